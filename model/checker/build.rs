@@ -16,5 +16,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
     }
     traces.sort();
-    Ok(fs::write(Path::new(&env::var("OUT_DIR")?).join("traces.rs"), format!("&{traces:?}"))?)
+    Ok(fs::write(
+        Path::new(&env::var("OUT_DIR")?).join("traces.rs"),
+        format!("&{traces:?}"),
+    )?)
 }

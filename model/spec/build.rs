@@ -10,7 +10,10 @@ use language::{Page, Specification, rust};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed=RULES.md");
-    let page = Page { name: "model/spec/RULES.md", text: include_str!("RULES.md") };
+    let page = Page {
+        name: "model/spec/RULES.md",
+        text: include_str!("RULES.md"),
+    };
 
     match Specification::parse(&[page]).and_then(|rules| rust::translate(&rules)) {
         Ok(code) => std::fs::write(Path::new(&std::env::var("OUT_DIR")?).join("rules.rs"), code)?,

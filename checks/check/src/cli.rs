@@ -213,7 +213,10 @@ pub struct ReplayArgs {
 /// Output format of a replay.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 #[group(multiple = false)]
-#[expect(clippy::struct_excessive_bools, reason = "one flag for each format, of which one may be given")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "one flag for each format, of which one may be given"
+)]
 pub struct FormatArgs {
     /// Draw an SVG picture
     #[arg(long)]
@@ -257,14 +260,33 @@ pub struct ExploreArgs {
 /// Returns the flags of the subcommand as they were typed, each after a space. `--world` is left out, because each
 /// world has its own command, and so are the options of all commands.
 pub fn typed_flags(matches: &ArgMatches) -> String {
-    let (Some((name, matches)), cli) = (matches.subcommand(), Cli::command()) else { return String::new() };
-    let typed =
-        cli.find_subcommand(name).into_iter().flat_map(clap::Command::get_arguments).filter_map(|flag| {
-            let (id, name) = (flag.get_id().as_str(), flag.get_long().filter(|name| *name != "world")?);
-            matches.value_source(id).filter(|source| *source == ValueSource::CommandLine)?;
-            let value = matches.get_raw(id)?.next().filter(|_| flag.get_action().takes_values());
-            let gap = if flag.is_require_equals_set() { "=" } else { " " };
-            Some(value.map_or(format!(" --{name}"), |value| format!(" --{name}{gap}{}", value.display())))
+    let (Some((name, matches)), cli) = (matches.subcommand(), Cli::command()) else {
+        return String::new();
+    };
+    let typed = cli
+        .find_subcommand(name)
+        .into_iter()
+        .flat_map(clap::Command::get_arguments)
+        .filter_map(|flag| {
+            let (id, name) = (
+                flag.get_id().as_str(),
+                flag.get_long().filter(|name| *name != "world")?,
+            );
+            matches
+                .value_source(id)
+                .filter(|source| *source == ValueSource::CommandLine)?;
+            let value = matches
+                .get_raw(id)?
+                .next()
+                .filter(|_| flag.get_action().takes_values());
+            let gap = if flag.is_require_equals_set() {
+                "="
+            } else {
+                " "
+            };
+            Some(value.map_or(format!(" --{name}"), |value| {
+                format!(" --{name}{gap}{}", value.display())
+            }))
         });
     typed.collect()
 }
@@ -275,22 +297,43 @@ type Choices<T> = &'static [(&'static str, T, &'static str)];
 const SWITCH: Choices<bool> = &[("on", true, "On"), ("off", false, "Off")];
 
 const TIERS: Choices<Tier> = &[
-    ("quick", Tier::Quick, "Two minutes for all checks, on two cores"),
-    ("deep", Tier::Deep, "Fifteen minutes for all checks, and 4 GiB"),
-    ("long", Tier::Long, "Worlds that do not fit into that; some fill all memory"),
+    (
+        "quick",
+        Tier::Quick,
+        "Two minutes for all checks, on two cores",
+    ),
+    (
+        "deep",
+        Tier::Deep,
+        "Fifteen minutes for all checks, and 4 GiB",
+    ),
+    (
+        "long",
+        Tier::Long,
+        "Worlds that do not fit into that; some fill all memory",
+    ),
 ];
 
 /// Returns a parser for a flag with few values.
 fn one_of<T: Copy + Send + Sync>(choices: Choices<T>) -> impl TypedValueParser<Value = T> {
-    let names = choices.iter().map(|(name, _, help)| PossibleValue::new(name).help(help));
-    let value = |typed: String| choices.iter().find(|(name, ..)| *name == typed).map(|(_, value, _)| *value);
+    let names = choices
+        .iter()
+        .map(|(name, _, help)| PossibleValue::new(name).help(help));
+    let value = |typed: String| {
+        choices
+            .iter()
+            .find(|(name, ..)| *name == typed)
+            .map(|(_, value, _)| *value)
+    };
     PossibleValuesParser::new(names).try_map(move |typed| value(typed).ok_or("unknown value"))
 }
 
 /// Parses `I/N`, with I from 1 to N.
 fn shard(text: &str) -> Result<(u64, u64), String> {
-    let parts = text.split_once('/').and_then(|(i, n)| Some((i.parse().ok()?, n.parse().ok()?)));
-    parts
-        .filter(|(i, n)| (1..=*n).contains(i))
-        .ok_or_else(|| format!("`{text}` is not a part such as 1/4; the parts are 1/4, 2/4, 3/4 and 4/4"))
+    let parts = text
+        .split_once('/')
+        .and_then(|(i, n)| Some((i.parse().ok()?, n.parse().ok()?)));
+    parts.filter(|(i, n)| (1..=*n).contains(i)).ok_or_else(|| {
+        format!("`{text}` is not a part such as 1/4; the parts are 1/4, 2/4, 3/4 and 4/4")
+    })
 }

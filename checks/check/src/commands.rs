@@ -36,8 +36,15 @@ struct Context {
 
 /// Runs the command from the command line, and returns the exit code.
 pub(crate) fn dispatch(Cli { command, common }: Cli, flags: String) -> Result<u8, Failure> {
-    let seed = common.seed.unwrap_or_else(|| RandomState::new().hash_one(()) >> 32);
-    let context = &Context { console: Console::new(&common), common, flags, seed };
+    let seed = common
+        .seed
+        .unwrap_or_else(|| RandomState::new().hash_one(()) >> 32);
+    let context = &Context {
+        console: Console::new(&common),
+        common,
+        flags,
+        seed,
+    };
     match command {
         None => return run::suite(context),
         Some(Command::Run(args)) => return run::run(&args, context),
@@ -54,7 +61,8 @@ pub(crate) fn dispatch(Cli { command, common }: Cli, flags: String) -> Result<u8
         }
         Some(Command::Man) => {
             let page = clap_mangen::Man::new(Cli::command());
-            page.render(&mut std::io::stdout()).map_err(|error| Failure::io(error.to_string()))?;
+            page.render(&mut std::io::stdout())
+                .map_err(|error| Failure::io(error.to_string()))?;
         }
     }
     Ok(exit::OK)
@@ -76,8 +84,11 @@ impl Context {
         verdict: Verdict,
         allows_incomplete: bool,
     ) -> Result<u8, Failure> {
-        let exit =
-            if verdict == Verdict::Incomplete && allows_incomplete { exit::OK } else { verdict.exit() };
+        let exit = if verdict == Verdict::Incomplete && allows_incomplete {
+            exit::OK
+        } else {
+            verdict.exit()
+        };
         (report["verdict"], report["exit"]) = (verdict.to_string().into(), exit.into());
         let json = format!("{report:#}\n");
         dir.write("report.json", &json)?;
@@ -87,7 +98,8 @@ impl Context {
 
     fn warn_if_trivial(&self, bounds: &Bounds) {
         if let Some(why) = bounds.trivial() {
-            self.console.note(&format!("warning: this world is trivial: {why}"));
+            self.console
+                .note(&format!("warning: this world is trivial: {why}"));
         }
     }
 }

@@ -39,7 +39,10 @@ fn json(output: &Output) -> serde_json::Value {
     serde_json::from_slice(&output.stdout).expect("one JSON document on stdout")
 }
 
-const TRACE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../counterexamples/persist-vote.trace");
+const TRACE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../../counterexamples/persist-vote.trace"
+);
 
 const SMALL: [&str; 4] = ["run", "election-5", "--servers", "3"];
 
@@ -51,21 +54,46 @@ fn a_complete_search_is_verified() {
     assert_eq!(report["schema"], "raftlab-check/1");
     let world = &report["checks"][0];
     assert_eq!(
-        (&world["engine"], &world["symmetry"], &world["told_apart_by"]),
+        (
+            &world["engine"],
+            &world["symmetry"],
+            &world["told_apart_by"]
+        ),
         (&"explorer".into(), &6.into(), &"states".into())
     );
-    assert_eq!((&world["states_full"], &world["limit"]), (&158.into(), &().into()));
+    assert_eq!(
+        (&world["states_full"], &world["limit"]),
+        (&158.into(), &().into())
+    );
     let states = world["states"].as_u64().expect("a count");
-    assert!((158 / 6..80).contains(&states), "{states} states with symmetry reduction");
+    assert!(
+        (158 / 6..80).contains(&states),
+        "{states} states with symmetry reduction"
+    );
     let sum = |field: &str| -> u64 {
         let levels = world["levels"].as_array().expect("levels").iter();
-        levels.map(|level| level[field].as_u64().expect("a count")).sum()
+        levels
+            .map(|level| level[field].as_u64().expect("a count"))
+            .sum()
     };
-    assert_eq!((sum("states"), Some(sum("generated"))), (states, world["generated"].as_u64()));
+    assert_eq!(
+        (sum("states"), Some(sum("generated"))),
+        (states, world["generated"].as_u64())
+    );
     let holds = |property: &serde_json::Value| property["holds"] == true;
-    assert!(world["properties"].as_array().expect("properties").iter().all(holds));
     assert!(
-        world["actions"].as_array().expect("actions").iter().all(|action| action["taken"].as_u64() > Some(0))
+        world["properties"]
+            .as_array()
+            .expect("properties")
+            .iter()
+            .all(holds)
+    );
+    assert!(
+        world["actions"]
+            .as_array()
+            .expect("actions")
+            .iter()
+            .all(|action| action["taken"].as_u64() > Some(0))
     );
 }
 
@@ -74,38 +102,80 @@ fn a_search_stopped_by_a_limit_is_incomplete() {
     let limited = ["run", "replication", "--max-states", "500", "-w", "json"];
     let output = check("incomplete", &limited);
     let report = json(&output);
-    assert_eq!((exit(&output), &report["verdict"]), (3, &"INCOMPLETE".into()));
+    assert_eq!(
+        (exit(&output), &report["verdict"]),
+        (3, &"INCOMPLETE".into())
+    );
     assert_eq!(report["checks"][1]["limit"], "states");
-    let allowed = check("incomplete", &[&limited[..], &["--allow-incomplete"]].concat());
-    assert_eq!((exit(&allowed), &json(&allowed)["verdict"]), (0, &"INCOMPLETE".into()));
+    let allowed = check(
+        "incomplete",
+        &[&limited[..], &["--allow-incomplete"]].concat(),
+    );
+    assert_eq!(
+        (exit(&allowed), &json(&allowed)["verdict"]),
+        (0, &"INCOMPLETE".into())
+    );
 }
 
 #[test]
 fn a_search_that_misses_a_witness_is_vacuous() {
-    let output = check("vacuous", &["run", "election", "--max-term", "1", "--color", "never"]);
+    let output = check(
+        "vacuous",
+        &["run", "election", "--max-term", "1", "--color", "never"],
+    );
     assert_eq!(exit(&output), 15);
     let text = stdout(&output);
-    assert!(text.contains("NEVER REACHED") && text.contains("VERDICT VACUOUS"), "{text}");
+    assert!(
+        text.contains("NEVER REACHED") && text.contains("VERDICT VACUOUS"),
+        "{text}"
+    );
 }
 
 #[test]
 fn a_random_walk_with_a_violation_writes_a_trace_that_replays() {
-    let args = ["random", "replication", "--without", "one-vote-per-term", "--seed", "7", "-w", "json"];
+    let args = [
+        "random",
+        "replication",
+        "--without",
+        "one-vote-per-term",
+        "--seed",
+        "7",
+        "-w",
+        "json",
+    ];
     let output = check("violated", &args);
     let report = json(&output);
-    assert_eq!((exit(&output), &report["verdict"]), (12, &"VIOLATED".into()));
+    assert_eq!(
+        (exit(&output), &report["verdict"]),
+        (12, &"VIOLATED".into())
+    );
     let again = check("violated", &args);
     assert!(report["violation"]["steps"].is_u64());
-    assert_eq!(json(&again)["violation"], report["violation"], "the same seed must have the same result");
+    assert_eq!(
+        json(&again)["violation"],
+        report["violation"],
+        "the same seed must have the same result"
+    );
     let trace = report["trace"].as_str().expect("a trace");
     let replayed = check("violated", &["replay", trace, "-w", "json"]);
-    assert_eq!((exit(&replayed), &json(&replayed)["reproduced"]), (0, &true.into()));
+    assert_eq!(
+        (exit(&replayed), &json(&replayed)["reproduced"]),
+        (0, &true.into())
+    );
 }
 
 #[test]
 fn random_walks_with_all_rules_find_no_violation() {
-    let output = check("walks", &["random", "crash", "--runs", "200", "--seed", "1", "-w", "json"]);
-    assert_eq!((exit(&output), &json(&output)["verdict"]), (3, &"INCOMPLETE".into()));
+    let output = check(
+        "walks",
+        &[
+            "random", "crash", "--runs", "200", "--seed", "1", "-w", "json",
+        ],
+    );
+    assert_eq!(
+        (exit(&output), &json(&output)["verdict"]),
+        (3, &"INCOMPLETE".into())
+    );
     assert_eq!(json(&output)["walks"], 200);
 }
 
@@ -114,39 +184,82 @@ fn all_engines_count_the_same_states() {
     let count = |args: &[&str]| {
         let output = check("engines", &[&SMALL[..], args, &["-w", "json"]].concat());
         let world = json(&output)["checks"][0].clone();
-        (world["states_full"].clone(), world["depth"].clone(), world["verdict"].clone())
+        (
+            world["states_full"].clone(),
+            world["depth"].clone(),
+            world["verdict"].clone(),
+        )
     };
     let by_stateright = count(&["--engine", "stateright-bfs"]);
     assert_eq!(by_stateright.0, 158);
     assert_eq!(count(&["--engine", "stateright-dfs"]).0, by_stateright.0);
     assert_eq!(count(&[]), by_stateright);
-    assert_eq!(count(&["--symmetry", "off", "--exact", "--threads", "2"]), by_stateright);
-    assert_eq!(count(&["--fingerprints", "--fingerprint-seed", "7"]), by_stateright);
-    let simulated =
-        check("engines", &[&SMALL[..], &["--engine", "stateright-simulation", "--timeout", "1s"]].concat());
+    assert_eq!(
+        count(&["--symmetry", "off", "--exact", "--threads", "2"]),
+        by_stateright
+    );
+    assert_eq!(
+        count(&["--fingerprints", "--fingerprint-seed", "7"]),
+        by_stateright
+    );
+    let simulated = check(
+        "engines",
+        &[
+            &SMALL[..],
+            &["--engine", "stateright-simulation", "--timeout", "1s"],
+        ]
+        .concat(),
+    );
     assert_eq!(exit(&simulated), 3);
 }
 
 #[test]
 fn a_world_is_unreduced_by_its_flag_as_by_its_bounds() {
     let world = |args: &[&str]| {
-        let output = check("unreduced", &[&["run", "replication", "-w", "json"], args].concat());
+        let output = check(
+            "unreduced",
+            &[&["run", "replication", "-w", "json"], args].concat(),
+        );
         json(&output)["checks"][0].clone()
     };
     let by_bounds = world(&["--world", "7"]);
-    let flags = ["--world", "1", "--servers", "2", "--max-term", "3", "--max-proposals", "0", "--unreduced"];
+    let flags = [
+        "--world",
+        "1",
+        "--servers",
+        "2",
+        "--max-term",
+        "3",
+        "--max-proposals",
+        "0",
+        "--unreduced",
+    ];
     let by_flag = world(&flags);
     let by_stateright = world(&[&flags[..], &["--engine", "stateright-bfs"]].concat());
 
     for other in [&by_flag, &by_stateright] {
-        for field in ["bounds", "states", "states_full", "symmetry", "drops_dead", "assumptions"] {
+        for field in [
+            "bounds",
+            "states",
+            "states_full",
+            "symmetry",
+            "drops_dead",
+            "assumptions",
+        ] {
             assert_eq!(other[field], by_bounds[field], "{field}");
         }
     }
     assert_eq!(by_flag["assumptions"], serde_json::json!([]));
 
     for flag in [["--reduce", "all"], ["--symmetry", "on"]] {
-        assert_eq!(exit(&check("unreduced", &[&SMALL[..], &["--unreduced"], &flag].concat())), 2, "{flag:?}");
+        assert_eq!(
+            exit(&check(
+                "unreduced",
+                &[&SMALL[..], &["--unreduced"], &flag].concat()
+            )),
+            2,
+            "{flag:?}"
+        );
     }
 }
 
@@ -154,14 +267,23 @@ fn a_world_is_unreduced_by_its_flag_as_by_its_bounds() {
 fn the_verdict_says_which_premises_were_only_sampled() {
     let verdict = |args: &[&str]| {
         let text = stdout(&check("premises", &[&["run", "election"], args].concat()));
-        text.split_once("VERDICT VERIFIED").expect("a verdict").1.to_string()
+        text.split_once("VERDICT VERIFIED")
+            .expect("a verdict")
+            .1
+            .to_string()
     };
     let one_world = verdict(&["--world", "3"]);
-    assert!(one_world.contains("sampled the premises of term order"), "{one_world}");
+    assert!(
+        one_world.contains("sampled the premises of term order"),
+        "{one_world}"
+    );
     assert!(one_world.contains("sampled symmetry"), "{one_world}");
 
     let audited = verdict(&["--world", "1", "--reduce", "audited", "--symmetry", "off"]);
-    assert!(audited.contains("tested  no dropped message") && !audited.contains("sampled"), "{audited}");
+    assert!(
+        audited.contains("tested  no dropped message") && !audited.contains("sampled"),
+        "{audited}"
+    );
 }
 
 /// An ignored flag would make the result misleading.
@@ -176,10 +298,16 @@ fn flags_that_an_engine_does_not_support_are_rejected() {
             &["--checkpoint", "kept"],
             &["--resume", "kept"],
         ] {
-            let output = check("refused", &[&SMALL[..], &["--engine", engine], flag].concat());
+            let output = check(
+                "refused",
+                &[&SMALL[..], &["--engine", engine], flag].concat(),
+            );
             let message = stderr(&output);
             assert_eq!(exit(&output), 2, "{engine} {flag:?}: {message}");
-            assert!(message.contains(engine) && message.contains(flag[0]), "{message}");
+            assert!(
+                message.contains(engine) && message.contains(flag[0]),
+                "{message}"
+            );
         }
     }
     for flags in [
@@ -188,27 +316,63 @@ fn flags_that_an_engine_does_not_support_are_rejected() {
         &["--threads", "0"],
         &["--symmetry", "1"],
     ] {
-        assert_eq!(exit(&check("refused", &[&SMALL[..], flags].concat())), 2, "{flags:?}");
+        assert_eq!(
+            exit(&check("refused", &[&SMALL[..], flags].concat())),
+            2,
+            "{flags:?}"
+        );
     }
 }
 
 /// A resumed search has the same result as one that was never stopped.
 #[test]
 fn a_search_can_be_saved_and_resumed() {
-    let world = ["run", "replication", "--world", "1", "--symmetry", "off", "-w", "json"];
+    let world = [
+        "run",
+        "replication",
+        "--world",
+        "1",
+        "--symmetry",
+        "off",
+        "-w",
+        "json",
+    ];
     let complete = json(&check("kept", &world))["checks"][0].clone();
     let _ = fs::remove_dir_all(scratch("kept").join("here"));
-    let first = check("kept", &[&world[..], &["--max-states", "700", "--checkpoint", "here"]].concat());
-    assert_eq!((exit(&first), &json(&first)["checks"][0]["limit"]), (3, &"states".into()));
+    let first = check(
+        "kept",
+        &[&world[..], &["--max-states", "700", "--checkpoint", "here"]].concat(),
+    );
+    assert_eq!(
+        (exit(&first), &json(&first)["checks"][0]["limit"]),
+        (3, &"states".into())
+    );
     let resumed = check("kept", &[&world[..], &["--resume", "here"]].concat());
     let rest = json(&resumed)["checks"][0].clone();
     assert_eq!(exit(&resumed), 0, "{}", stderr(&resumed));
-    for field in ["verdict", "states", "generated", "depth", "levels", "actions", "properties"] {
+    for field in [
+        "verdict",
+        "states",
+        "generated",
+        "depth",
+        "levels",
+        "actions",
+        "properties",
+    ] {
         assert_eq!(rest[field], complete[field], "{field}");
     }
-    let another = check("kept", &["run", "replication", "--world", "2", "--resume", "here"]);
+    let another = check(
+        "kept",
+        &["run", "replication", "--world", "2", "--resume", "here"],
+    );
     assert_eq!(exit(&another), 65, "{}", stderr(&another));
-    assert_eq!(exit(&check("kept", &[&world[..], &["--resume", "nowhere"]].concat())), 74);
+    assert_eq!(
+        exit(&check(
+            "kept",
+            &[&world[..], &["--resume", "nowhere"]].concat()
+        )),
+        74
+    );
     for flag in ["--resume", "--checkpoint"] {
         let several = check("kept", &["run", "replication", flag, "here"]);
         assert_eq!(exit(&several), 2);
@@ -220,10 +384,25 @@ fn a_search_can_be_saved_and_resumed() {
 #[test]
 fn every_large_world_can_be_searched() {
     for tier in ["deep", "long"] {
-        let started = check(tier, &["run", "all", "--tier", tier, "--max-states", "500", "-w", "simple"]);
+        let started = check(
+            tier,
+            &[
+                "run",
+                "all",
+                "--tier",
+                tier,
+                "--max-states",
+                "500",
+                "-w",
+                "simple",
+            ],
+        );
         let lines = String::from_utf8_lossy(&started.stdout).into_owned();
         assert_eq!(exit(&started), 3, "{lines}");
-        assert!(lines.contains("INCOMPLETE") && !lines.contains("ERROR"), "{lines}");
+        assert!(
+            lines.contains("INCOMPLETE") && !lines.contains("ERROR"),
+            "{lines}"
+        );
     }
 }
 
@@ -236,7 +415,10 @@ fn a_search_in_term_order_can_be_resumed() {
     };
     let complete = run(&[]);
     assert_eq!(complete["reductions"]["term_order"], true);
-    assert_eq!(run(&["--max-states", "5000", "--checkpoint", "here"])["verdict"], "INCOMPLETE");
+    assert_eq!(
+        run(&["--max-states", "5000", "--checkpoint", "here"])["verdict"],
+        "INCOMPLETE"
+    );
     let resumed = run(&["--resume", "here"]);
     for field in ["verdict", "states", "generated", "depth", "levels"] {
         assert_eq!(resumed[field], complete[field], "{field}");
@@ -246,27 +428,74 @@ fn a_search_in_term_order_can_be_resumed() {
 #[test]
 fn the_matrix_fits_into_a_narrow_terminal_and_explains_its_gaps() {
     let text = stdout(&check("lists", &["list", "matrix"]));
-    assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+    assert!(
+        text.lines().all(|line| line.chars().count() <= 80),
+        "{text}"
+    );
     assert!(text.contains("*  it needs a second server"), "{text}");
 }
 
 /// A search that continues on disk has the same result as one in memory.
 #[test]
 fn a_search_can_continue_on_disk() {
-    let world = ["run", "replication", "--world", "5", "--symmetry", "off", "--reduce", "dead", "-w", "json"];
-    let complete = json(&check("spilled", &[&world[..], &["--fingerprints"]].concat()))["checks"][0].clone();
+    let world = [
+        "run",
+        "replication",
+        "--world",
+        "5",
+        "--symmetry",
+        "off",
+        "--reduce",
+        "dead",
+        "-w",
+        "json",
+    ];
+    let complete = json(&check(
+        "spilled",
+        &[&world[..], &["--fingerprints"]].concat(),
+    ))["checks"][0]
+        .clone();
     let memory = (complete["peak_bytes"].as_u64().expect("bytes") / 8 * 7).to_string();
-    let limited = check("spilled", &[&world[..], &["--fingerprints", "--max-memory", &memory]].concat());
-    assert_eq!((exit(&limited), &json(&limited)["checks"][0]["limit"]), (3, &"memory".into()));
-    let spilled = check("spilled", &[&world[..], &["--max-memory", &memory, "--spill", "disk"]].concat());
+    let limited = check(
+        "spilled",
+        &[&world[..], &["--fingerprints", "--max-memory", &memory]].concat(),
+    );
+    assert_eq!(
+        (exit(&limited), &json(&limited)["checks"][0]["limit"]),
+        (3, &"memory".into())
+    );
+    let spilled = check(
+        "spilled",
+        &[&world[..], &["--max-memory", &memory, "--spill", "disk"]].concat(),
+    );
     let report = json(&spilled)["checks"][0].clone();
     assert_eq!(exit(&spilled), 0, "{}", stderr(&spilled));
-    for field in ["verdict", "states", "generated", "depth", "levels", "actions", "properties"] {
+    for field in [
+        "verdict",
+        "states",
+        "generated",
+        "depth",
+        "levels",
+        "actions",
+        "properties",
+    ] {
         assert_eq!(report[field], complete[field], "{field}");
     }
-    assert!(report["spilled"]["runs"].as_u64().is_some_and(|runs| runs > 0), "{report}");
-    for flag in [&["--exact"][..], &["--checkpoint", "here"], &["--resume", "here"]] {
-        let refused = check("spilled", &[&world[..], &["--spill", "disk"], flag].concat());
+    assert!(
+        report["spilled"]["runs"]
+            .as_u64()
+            .is_some_and(|runs| runs > 0),
+        "{report}"
+    );
+    for flag in [
+        &["--exact"][..],
+        &["--checkpoint", "here"],
+        &["--resume", "here"],
+    ] {
+        let refused = check(
+            "spilled",
+            &[&world[..], &["--spill", "disk"], flag].concat(),
+        );
         assert_eq!(exit(&refused), 2, "{flag:?}");
         assert!(stderr(&refused).contains("--spill"), "{}", stderr(&refused));
     }
@@ -283,7 +512,19 @@ fn two_processes_can_share_a_search() {
     let hosts = format!("# addresses\n{}\n\n{} # the second\n", ports[0], ports[1]);
     fs::write(scratch("shared").join("hosts"), hosts).expect("a file");
     let start = |process: &str| {
-        let args = [&world[..], &["--threads", "2", "--hosts", "hosts", "--process", process, "-o", process]];
+        let args = [
+            &world[..],
+            &[
+                "--threads",
+                "2",
+                "--hosts",
+                "hosts",
+                "--process",
+                process,
+                "-o",
+                process,
+            ],
+        ];
         let mut command = crate::check();
         command
             .args(args.concat())
@@ -296,15 +537,25 @@ fn two_processes_can_share_a_search() {
         let output = process.wait_with_output().expect("check ends");
         assert_eq!(exit(&output), 0, "{}", stderr(&output));
         let report = json(&output)["checks"][0].clone();
-        for field in
-            ["verdict", "states", "states_full", "generated", "depth", "levels", "actions", "properties"]
-        {
+        for field in [
+            "verdict",
+            "states",
+            "states_full",
+            "generated",
+            "depth",
+            "levels",
+            "actions",
+            "properties",
+        ] {
             assert_eq!(report[field], complete[field], "{field}");
         }
         assert_eq!(report["told_apart_by"], "fingerprints");
         let shared = &report["processes"];
         assert_eq!(shared["count"], 2);
-        assert!(shared["asked"].as_u64().is_some_and(|asked| asked > 0), "{shared}");
+        assert!(
+            shared["asked"].as_u64().is_some_and(|asked| asked > 0),
+            "{shared}"
+        );
     }
 }
 
@@ -321,9 +572,24 @@ fn invalid_lists_of_processes_are_rejected() {
     assert_eq!(refused(&["--process", "0"]).0, 2);
     assert_eq!(refused(&["--hosts", "nowhere", "--process", "0"]).0, 74);
     for (text, flags, code, expected) in [
-        ("127.0.0.1:7101\n", &["--process", "1"][..], 2, "from 0 to 0"),
-        ("127.0.0.1:7101\n", &["--process", "0", "--exact"], 2, "--exact"),
-        ("127.0.0.1:7101\nlocalhost\n", &["--process", "0"], 65, "hosts:2: `localhost`"),
+        (
+            "127.0.0.1:7101\n",
+            &["--process", "1"][..],
+            2,
+            "from 0 to 0",
+        ),
+        (
+            "127.0.0.1:7101\n",
+            &["--process", "0", "--exact"],
+            2,
+            "--exact",
+        ),
+        (
+            "127.0.0.1:7101\nlocalhost\n",
+            &["--process", "0"],
+            65,
+            "hosts:2: `localhost`",
+        ),
         ("a:1\na:1\n", &["--process", "0"], 65, "twice"),
         ("# no address\n", &["--process", "0"], 65, "no process"),
     ] {
@@ -336,22 +602,43 @@ fn invalid_lists_of_processes_are_rejected() {
 
 #[test]
 fn a_search_stopped_by_its_depth_is_incomplete() {
-    let output = check("depth", &[&SMALL[..], &["--max-depth", "3", "-w", "json"]].concat());
+    let output = check(
+        "depth",
+        &[&SMALL[..], &["--max-depth", "3", "-w", "json"]].concat(),
+    );
     let world = json(&output)["checks"][0].clone();
-    assert_eq!((exit(&output), &world["limit"], &world["depth"]), (3, &"depth".into(), &3.into()));
+    assert_eq!(
+        (exit(&output), &world["limit"], &world["depth"]),
+        (3, &"depth".into(), &3.into())
+    );
 }
 
 /// Seven servers have 5,040 permutations, which are too many to try at every step.
 #[test]
 fn seven_servers_are_searched_without_symmetry_reduction() {
-    let args = ["run", "election-5", "--servers", "7", "--max-states", "100", "-w", "json"];
+    let args = [
+        "run",
+        "election-5",
+        "--servers",
+        "7",
+        "--max-states",
+        "100",
+        "-w",
+        "json",
+    ];
     let output = check("many", &args);
-    assert_eq!((exit(&output), &json(&output)["checks"][0]["symmetry"]), (3, &1.into()));
+    assert_eq!(
+        (exit(&output), &json(&output)["checks"][0]["symmetry"]),
+        (3, &1.into())
+    );
 }
 
 #[test]
 fn verbose_output_has_tables_of_levels_and_actions() {
-    let output = check("verbose", &[&SMALL[..], &["-v", "--color", "never"]].concat());
+    let output = check(
+        "verbose",
+        &[&SMALL[..], &["-v", "--color", "never"]].concat(),
+    );
     let text = stdout(&output);
     for head in ["depth", "generated", "enabled", "first depth", "deliver"] {
         assert!(text.contains(head), "{head}: {text}");
@@ -379,19 +666,33 @@ fn writing_the_gallery_needs_its_directory() {
     assert_eq!(exit(&check("gallery", &args)), 0);
     let steps = |path: &std::path::Path| {
         let text = fs::read_to_string(path).expect("a trace");
-        raftlab_checker::trace::Trace::parse(&text).expect("it is valid").steps
+        raftlab_checker::trace::Trace::parse(&text)
+            .expect("it is valid")
+            .steps
     };
-    assert_eq!(steps(&dir.join("persist-vote.trace")), steps(TRACE.as_ref()));
+    assert_eq!(
+        steps(&dir.join("persist-vote.trace")),
+        steps(TRACE.as_ref())
+    );
     assert!(dir.join("README.md").is_file());
 }
 
 #[test]
 fn the_index_of_the_gallery_has_the_traces_of_earlier_commands() {
     let dir = scratch("index/counterexamples");
-    let edited = fs::read_to_string(TRACE).unwrap().replacen("seen in   ", "seen in   newer-", 1);
+    let edited = fs::read_to_string(TRACE)
+        .unwrap()
+        .replacen("seen in   ", "seen in   newer-", 1);
     fs::write(dir.join("persist-vote.trace"), edited).unwrap();
-    assert_eq!(exit(&check("index", &["weaken", "one-vote-per-term", "--write"])), 0);
-    assert!(fs::read_to_string(dir.join("README.md")).unwrap().contains("[newer-"));
+    assert_eq!(
+        exit(&check("index", &["weaken", "one-vote-per-term", "--write"])),
+        0
+    );
+    assert!(
+        fs::read_to_string(dir.join("README.md"))
+            .unwrap()
+            .contains("[newer-")
+    );
 }
 
 #[test]
@@ -406,7 +707,11 @@ fn mistyped_names_get_suggestions() {
     ] {
         let output = check("typos", args);
         assert_eq!(exit(&output), 2, "{args:?}");
-        assert!(stderr(&output).contains(near), "{args:?}: {}", stderr(&output));
+        assert!(
+            stderr(&output).contains(near),
+            "{args:?}: {}",
+            stderr(&output)
+        );
     }
     let unreachable = check("typos", &["weaken", "match-not-reset-on-election"]);
     assert_eq!(exit(&unreachable), 2);
@@ -416,7 +721,11 @@ fn mistyped_names_get_suggestions() {
 #[test]
 fn a_trivial_search_prints_a_warning() {
     let output = check("trivial", &["run", "election", "--max-term", "0"]);
-    assert!(stderr(&output).contains("trivial: 0 terms"), "{}", stderr(&output));
+    assert!(
+        stderr(&output).contains("trivial: 0 terms"),
+        "{}",
+        stderr(&output)
+    );
 }
 
 /// All commands with these flags reject invalid bounds.
@@ -431,10 +740,18 @@ fn invalid_bounds_are_rejected() {
             ("--network", "bagg"),
         ] {
             let output = check("sizes", &[verb, "election", flag, value]);
-            assert_eq!(exit(&output), 2, "{verb} {flag} {value}: {}", stderr(&output));
+            assert_eq!(
+                exit(&output),
+                2,
+                "{verb} {flag} {value}: {}",
+                stderr(&output)
+            );
         }
     }
-    assert_eq!(exit(&check("sizes", &["run", "election", "--world", "9"])), 2);
+    assert_eq!(
+        exit(&check("sizes", &["run", "election", "--world", "9"])),
+        2
+    );
 }
 
 /// The command in the last line of a report repeats the search.
@@ -458,7 +775,11 @@ fn the_rerun_command_repeats_the_search() {
     let again: Vec<&str> = line.split(' ').skip(1).chain(["-w", "json"]).collect();
     let output = check("rerun", &again);
     let second = json(&output);
-    assert_eq!((exit(&output), second["checks"].as_array().map(Vec::len)), (0, Some(1)), "{line}");
+    assert_eq!(
+        (exit(&output), second["checks"].as_array().map(Vec::len)),
+        (0, Some(1)),
+        "{line}"
+    );
     for field in ["states", "bounds", "engine", "verdict", "rerun"] {
         assert_eq!(second["checks"][0][field], world[field], "{line}");
     }
@@ -474,7 +795,19 @@ fn counterexamples_of_random_walks_can_be_replayed() {
         "stop-on-write-error",
         "persist-term",
     ] {
-        let output = check("walked", &["random", "crash", "--without", rule, "--seed", "1", "-w", "json"]);
+        let output = check(
+            "walked",
+            &[
+                "random",
+                "crash",
+                "--without",
+                rule,
+                "--seed",
+                "1",
+                "-w",
+                "json",
+            ],
+        );
         assert_eq!(exit(&output), 12, "{rule}");
         let report = json(&output);
         let trace = report["trace"].as_str().expect("a trace");
@@ -489,22 +822,62 @@ fn an_invalid_trace_is_rejected_with_a_line_number() {
     let dir = scratch("spoiled");
     let good = include_str!("../../../counterexamples/persist-vote.trace");
     let damaged = [
-        ("cut", good.lines().take(20).collect::<Vec<_>>().join("\n"), "incomplete"),
-        ("version", good.replace("format    1", "format    9"), "another version"),
-        ("label", good.replacen("> timeout n1", "> timeout n9", 1), "is not possible here"),
-        ("output", good.replacen("term 1 no vote", "term 2 no vote", 1), "the output is now"),
-        ("rule", good.replacen("persist-vote", "persist-vole", 1), "`persist-vote`"),
-        ("property", good.replacen("Election Safety", "Election Safely", 1), "`Election Safety`"),
-        ("bounds", good.replacen("crashes <= 1", "crashes <= x", 1), "unknown bound"),
+        (
+            "cut",
+            good.lines().take(20).collect::<Vec<_>>().join("\n"),
+            "incomplete",
+        ),
+        (
+            "version",
+            good.replace("format    1", "format    9"),
+            "another version",
+        ),
+        (
+            "label",
+            good.replacen("> timeout n1", "> timeout n9", 1),
+            "is not possible here",
+        ),
+        (
+            "output",
+            good.replacen("term 1 no vote", "term 2 no vote", 1),
+            "the output is now",
+        ),
+        (
+            "rule",
+            good.replacen("persist-vote", "persist-vole", 1),
+            "`persist-vote`",
+        ),
+        (
+            "property",
+            good.replacen("Election Safety", "Election Safely", 1),
+            "`Election Safety`",
+        ),
+        (
+            "bounds",
+            good.replacen("crashes <= 1", "crashes <= x", 1),
+            "unknown bound",
+        ),
         (
             "why",
             good.replacen("both led term 1\n", "both led term 2\n", 1),
             "the violation at the end is now",
         ),
-        ("after", format!("{good}> crash n9\n"), "is after the `end` line"),
-        ("count", good.replacen("end       7", "end       6", 1), "there are 7"),
+        (
+            "after",
+            format!("{good}> crash n9\n"),
+            "is after the `end` line",
+        ),
+        (
+            "count",
+            good.replacen("end       7", "end       6", 1),
+            "there are 7",
+        ),
         ("empty", String::new(), "starts with"),
-        ("noise", "# \u{0}\u{1}\nformat    1\nxx".to_string(), "line 3"),
+        (
+            "noise",
+            "# \u{0}\u{1}\nformat    1\nxx".to_string(),
+            "line 3",
+        ),
     ];
     for (name, text, expected) in damaged {
         let file = dir.join(format!("{name}.trace"));
@@ -512,18 +885,31 @@ fn an_invalid_trace_is_rejected_with_a_line_number() {
         let output = check("spoiled", &["replay", &file.display().to_string()]);
         let message = stderr(&output);
         assert_eq!(exit(&output), 65, "{name}: {message}");
-        assert!(message.contains(expected) && message.contains("line "), "{name}: {message}");
+        assert!(
+            message.contains(expected) && message.contains("line "),
+            "{name}: {message}"
+        );
     }
     let binary = dir.join("binary.trace");
     fs::write(&binary, [0xff, 0xfe, 0x00]).expect("a scratch file");
-    assert_eq!(exit(&check("spoiled", &["replay", &binary.display().to_string()])), 65);
+    assert_eq!(
+        exit(&check(
+            "spoiled",
+            &["replay", &binary.display().to_string()]
+        )),
+        65
+    );
 }
 
 #[test]
 fn unusable_paths_are_reported_at_once() {
     let output = check("paths", &["run", "all", "--out", "/proc/nowhere"]);
     assert_eq!(exit(&output), 74);
-    assert!(stderr(&output).contains("/proc/nowhere"), "{}", stderr(&output));
+    assert!(
+        stderr(&output).contains("/proc/nowhere"),
+        "{}",
+        stderr(&output)
+    );
     assert!(output.stdout.is_empty());
     assert_eq!(exit(&check("paths", &["replay", "no-such.trace"])), 74);
 }
@@ -548,12 +934,23 @@ fn ctrl_c_stops_a_search_and_prints_its_results() {
         .spawn()
         .expect("check runs");
     std::thread::sleep(std::time::Duration::from_secs(2));
-    let interrupt = Command::new("kill").args(["-INT", &child.id().to_string()]).status();
+    let interrupt = Command::new("kill")
+        .args(["-INT", &child.id().to_string()])
+        .status();
     assert!(interrupt.expect("kill runs").success());
     let output = child.wait_with_output().expect("check ends");
     let report = json(&output);
-    assert_eq!((exit(&output), &report["verdict"]), (3, &"INCOMPLETE".into()));
-    assert!(report["checks"].as_array().expect("checks").iter().any(|world| world["limit"] == "interrupt"));
+    assert_eq!(
+        (exit(&output), &report["verdict"]),
+        (3, &"INCOMPLETE".into())
+    );
+    assert!(
+        report["checks"]
+            .as_array()
+            .expect("checks")
+            .iter()
+            .any(|world| world["limit"] == "interrupt")
+    );
 }
 
 #[test]
@@ -568,12 +965,21 @@ fn replay_knows_every_kind_of_message() {
 #[test]
 fn random_walks_can_be_divided() {
     let walks = |part: &str| {
-        let args = ["random", "election", "--runs", "10", "--seed", "1", "--shard", part, "-w", "json"];
+        let args = [
+            "random", "election", "--runs", "10", "--seed", "1", "--shard", part, "-w", "json",
+        ];
         json(&check("parts", &args))["walks"].as_u64()
     };
-    assert_eq!(["1/3", "2/3", "3/3"].map(walks), [Some(4), Some(3), Some(3)]);
+    assert_eq!(
+        ["1/3", "2/3", "3/3"].map(walks),
+        [Some(4), Some(3), Some(3)]
+    );
     for part in ["0/3", "4/3", "1"] {
-        assert_eq!(exit(&check("parts", &["random", "election", "--shard", part])), 2, "{part}");
+        assert_eq!(
+            exit(&check("parts", &["random", "election", "--shard", part])),
+            2,
+            "{part}"
+        );
     }
 }
 
@@ -603,7 +1009,13 @@ fn replay_writes_a_file_and_prints_its_path() {
     let output = check("output", &["replay", TRACE, "--html", "--output", path]);
     assert_eq!((exit(&output), stdout(&output).trim()), (0, path));
     let page = std::fs::read_to_string(path).expect("the page was written");
-    assert_eq!(page, stdout(&check("output", &["replay", TRACE, "--html", "--output", "-"])));
+    assert_eq!(
+        page,
+        stdout(&check(
+            "output",
+            &["replay", TRACE, "--html", "--output", "-"]
+        ))
+    );
     assert!(
         page.contains(r#""verdict":{"name":"VIOLATED, as expected""#),
         "a disabled rule is expected to violate a property"
@@ -614,13 +1026,26 @@ fn replay_writes_a_file_and_prints_its_path() {
 #[test]
 fn lists_fit_into_a_narrow_terminal() {
     for (what, names) in [
-        ("rules", gallery::all().map(|rule| rule.name).collect::<Vec<_>>()),
+        (
+            "rules",
+            gallery::all().map(|rule| rule.name).collect::<Vec<_>>(),
+        ),
         ("checks", CHECKS.iter().map(|check| check.name).collect()),
     ] {
-        let output = crate::check().args(["list", what]).env("COLUMNS", "80").output().expect("check runs");
+        let output = crate::check()
+            .args(["list", what])
+            .env("COLUMNS", "80")
+            .output()
+            .expect("check runs");
         let text = stdout(&output);
-        assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
-        assert!(names.iter().all(|name| text.contains(&format!(" {name} "))), "{text}");
+        assert!(
+            text.lines().all(|line| line.chars().count() <= 80),
+            "{text}"
+        );
+        assert!(
+            names.iter().all(|name| text.contains(&format!(" {name} "))),
+            "{text}"
+        );
         let header = text.lines().nth(1).unwrap_or_default();
         assert!(
             !header.contains("violated") && !header.contains("could"),
@@ -634,11 +1059,26 @@ fn random_walks_and_errors_fit_into_a_narrow_terminal() {
     let dir = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("narrow");
     fs::create_dir_all(&dir).expect("a directory");
     for rule in ["persist-vote", "retry-sends-entries"] {
-        let args = ["random", "crash", "--without", rule, "--seed", "1", "--quiet"];
-        let output =
-            crate::check().args(args).current_dir(&dir).env("COLUMNS", "80").output().expect("check runs");
+        let args = [
+            "random",
+            "crash",
+            "--without",
+            rule,
+            "--seed",
+            "1",
+            "--quiet",
+        ];
+        let output = crate::check()
+            .args(args)
+            .current_dir(&dir)
+            .env("COLUMNS", "80")
+            .output()
+            .expect("check runs");
         let text = stdout(&output) + &String::from_utf8_lossy(&output.stderr);
-        assert!(text.contains(rule) && text.lines().all(|line| line.chars().count() <= 80), "{text}");
+        assert!(
+            text.contains(rule) && text.lines().all(|line| line.chars().count() <= 80),
+            "{text}"
+        );
     }
     fs::remove_dir_all(&dir).expect("the directory can be removed");
 }
@@ -647,7 +1087,12 @@ fn random_walks_and_errors_fit_into_a_narrow_terminal() {
 fn lists_completions_and_manual_are_printed() {
     for what in ["checks", "rules", "properties", "witnesses", "matrix"] {
         let output = check("lists", &["list", what, "-w", "json"]);
-        assert!(json(&output)["rows"].as_array().is_some_and(|rows| rows.len() > 3), "{what}");
+        assert!(
+            json(&output)["rows"]
+                .as_array()
+                .is_some_and(|rows| rows.len() > 3),
+            "{what}"
+        );
     }
     assert!(stdout(&check("lists", &["completions", "bash"])).contains("complete"));
     assert!(stdout(&check("lists", &["man"])).contains(".TH check"));
@@ -665,7 +1110,10 @@ fn a_trace_cannot_control_the_terminal_and_colors_still_work() {
         let text = stdout(&output) + &stderr(&output);
         assert_eq!(text.contains("\u{1b}[32m"), exit(&output) == 0, "{text:?}");
         let rest = text.replace("\u{1b}[32m", "").replace("\u{1b}[0m", "");
-        assert!(rest.contains("[2J") && !rest.contains(['\u{1b}', '\u{9b}', '\u{202e}']), "{text:?}");
+        assert!(
+            rest.contains("[2J") && !rest.contains(['\u{1b}', '\u{9b}', '\u{202e}']),
+            "{text:?}"
+        );
     }
 }
 
@@ -673,20 +1121,40 @@ fn a_trace_cannot_control_the_terminal_and_colors_still_work() {
 fn the_explorer_refuses_a_foreign_host() {
     use std::io::{BufRead, BufReader, Write};
     let args = ["explore", "election", "--addr", "127.0.0.1:0"];
-    let mut explorer = crate::check().args(args).stdout(Stdio::piped()).spawn().expect("check runs");
-    let mut lines = BufReader::new(explorer.stdout.take().expect("stdout")).lines().map_while(Result::ok);
-    let address = lines.find_map(|line| Some(line.split_once("http://")?.1.split('/').next()?.to_string()));
+    let mut explorer = crate::check()
+        .args(args)
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("check runs");
+    let mut lines = BufReader::new(explorer.stdout.take().expect("stdout"))
+        .lines()
+        .map_while(Result::ok);
+    let address =
+        lines.find_map(|line| Some(line.split_once("http://")?.1.split('/').next()?.to_string()));
     let statuses = ["localhost", "evil.example"].map(|host| {
         let mut server = std::net::TcpStream::connect(address.as_ref()?).ok()?;
         write!(server, "GET /.status HTTP/1.0\r\nHost: {host}\r\n\r\n").ok()?;
-        BufReader::new(server).lines().next()?.ok()?.split(' ').nth(1)?.parse().ok()
+        BufReader::new(server)
+            .lines()
+            .next()?
+            .ok()?
+            .split(' ')
+            .nth(1)?
+            .parse()
+            .ok()
     });
-    explorer.kill().and_then(|()| explorer.wait()).expect("it ends");
+    explorer
+        .kill()
+        .and_then(|()| explorer.wait())
+        .expect("it ends");
     assert_eq!(statuses, [Some(200), Some(403)]);
 }
 
 #[test]
 fn liveness_demands_no_commit_that_needs_a_stalled_disk() {
-    let output = check("stalled", &["run", "calm", "--world", "2", "--servers", "2"]);
+    let output = check(
+        "stalled",
+        &["run", "calm", "--world", "2", "--servers", "2"],
+    );
     assert_eq!(exit(&output), 0);
 }

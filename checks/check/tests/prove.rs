@@ -9,20 +9,39 @@ use serde_json::Value;
 /// Returns the exit code and the report.
 fn run(arguments: &[&str]) -> (i32, Value) {
     let out = concat!(env!("CARGO_TARGET_TMPDIR"), "/prove");
-    let output = crate::check().args(arguments).args(["-w", "json", "--out", out]).output().unwrap();
-    (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).unwrap_or_default())
+    let output = crate::check()
+        .args(arguments)
+        .args(["-w", "json", "--out", out])
+        .output()
+        .unwrap();
+    (
+        output.status.code().unwrap(),
+        serde_json::from_slice(&output.stdout).unwrap_or_default(),
+    )
 }
 
 #[test]
 fn only_a_real_answer_of_the_solver_counts() {
-    let answers =
-        [("echo unknown", 3), ("echo unsat", 15), ("echo '(error)'; echo unsat", 65), ("exit 1", 3)];
+    let answers = [
+        ("echo unknown", 3),
+        ("echo unsat", 15),
+        ("echo '(error)'; echo unsat", 65),
+        ("exit 1", 3),
+    ];
     for (at, (answer, exit)) in answers.into_iter().enumerate() {
         let solver = format!("{}/solver-{at}", env!("CARGO_TARGET_TMPDIR"));
-        std::fs::write(&solver, format!("#!/bin/sh\n[ $1 = --version ] && echo Z3\n{answer}\n")).unwrap();
+        std::fs::write(
+            &solver,
+            format!("#!/bin/sh\n[ $1 = --version ] && echo Z3\n{answer}\n"),
+        )
+        .unwrap();
         std::fs::set_permissions(&solver, PermissionsExt::from_mode(0o755)).unwrap();
         assert_eq!(run(&["prove", "--solver", &solver]).0, exit, "{answer}");
-        assert_eq!(run(&["prove", "--solver", &solver, "--without", "commit-own-term"]).0, exit, "{answer}");
+        assert_eq!(
+            run(&["prove", "--solver", &solver, "--without", "commit-own-term"]).0,
+            exit,
+            "{answer}"
+        );
     }
     assert_eq!(run(&["prove", "--solver", "no-such-solver"]).0, 69);
 }
@@ -30,7 +49,10 @@ fn only_a_real_answer_of_the_solver_counts() {
 #[test]
 fn a_broken_rule_is_named() {
     let (exit, report) = run(&["steps", "--without", "commit-own-term"]);
-    assert_eq!((exit, report["rows"][0]["broken"][0].as_str()), (12, Some("commit-own-term")));
+    assert_eq!(
+        (exit, report["rows"][0]["broken"][0].as_str()),
+        (12, Some("commit-own-term"))
+    );
 }
 
 /// The tests of `raftlab-spec` show that the search notices each of these guards.
@@ -49,9 +71,14 @@ fn the_rules_name_each_guard_whose_trace_breaks_safety() {
         Weakening::Rule(guard) if safety.contains(&trace.property) => Some(guard.name()),
         _ => None,
     });
-    let others: Vec<_> =
-        guards.filter(|guard| !RULES.iter().any(|rule| rule.guards.contains(guard))).collect();
-    assert_eq!(others, ["applied-entries-skipped"], "that one upholds a premise about the driver");
+    let others: Vec<_> = guards
+        .filter(|guard| !RULES.iter().any(|rule| rule.guards.contains(guard)))
+        .collect();
+    assert_eq!(
+        others,
+        ["applied-entries-skipped"],
+        "that one upholds a premise about the driver"
+    );
 }
 
 #[test]
@@ -66,6 +93,9 @@ fn the_solver_finds_a_counterexample_without_each_rule() {
     for name in RULES.iter().map(|rule| rule.name) {
         let (exit, _) = run(&["prove", "--seed", "1", "--without", name]);
         // Without this rule the proof fails too, but no small counterexample is known.
-        assert!(exit == 12 || (name, exit) == ("commit-or-append", 3), "{name}: {exit}");
+        assert!(
+            exit == 12 || (name, exit) == ("commit-or-append", 3),
+            "{name}: {exit}"
+        );
     }
 }

@@ -28,9 +28,13 @@ fn read(document: &str) -> String {
 
 /// Returns the console blocks: a command, and its output.
 fn blocks(readme: &str) -> Vec<(String, String)> {
-    let console = readme.split("```").filter_map(|block| block.strip_prefix("console\n$ "));
+    let console = readme
+        .split("```")
+        .filter_map(|block| block.strip_prefix("console\n$ "));
     let split = |block: &str| {
-        block.split_once('\n').map(|(command, output)| (command.to_string(), output.to_string()))
+        block
+            .split_once('\n')
+            .map(|(command, output)| (command.to_string(), output.to_string()))
     };
     console.filter_map(split).collect()
 }
@@ -40,7 +44,13 @@ fn without_measurements(text: &str) -> Vec<String> {
     let memory = ["B", "KiB", "MiB", "GiB"];
     let measured = ["s", "states/s", "bytes"];
     let line = |line: &str| {
-        let one_unit = |word| if memory.contains(&word) { "bytes" } else { word };
+        let one_unit = |word| {
+            if memory.contains(&word) {
+                "bytes"
+            } else {
+                word
+            }
+        };
         let words: Vec<&str> = line.split_whitespace().map(one_unit).collect();
         let word = |at: usize| match words.get(at + 1) {
             Some(unit) if measured.contains(unit) || unit.starts_with("thread") => "#",
@@ -49,7 +59,10 @@ fn without_measurements(text: &str) -> Vec<String> {
         };
         (0..words.len()).map(word).collect::<Vec<_>>().join(" ")
     };
-    text.lines().map(line).filter(|line| !line.is_empty()).collect()
+    text.lines()
+        .map(line)
+        .filter(|line| !line.is_empty())
+        .collect()
 }
 
 #[test]
@@ -57,7 +70,10 @@ fn console_blocks_match_the_output() {
     let blocks = blocks(&DOCUMENTS.map(read).concat());
     assert!(blocks.len() >= 3);
     for (command, shown) in blocks {
-        let args = command.strip_prefix("check ").expect("a block shows check").split(' ');
+        let args = command
+            .strip_prefix("check ")
+            .expect("a block shows check")
+            .split(' ');
         let out = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("readme");
         let mut run = crate::check();
         run.args(args).arg("--color=never");
@@ -65,10 +81,15 @@ fn console_blocks_match_the_output() {
             run.arg("--out").arg(&out);
         }
         let output = run.output().expect("check runs");
-        let printed = without_measurements(&String::from_utf8(output.stdout).expect("stdout is text"));
+        let printed =
+            without_measurements(&String::from_utf8(output.stdout).expect("stdout is text"));
         let shown = without_measurements(&shown);
         // A block can show only the first lines of a long output.
-        assert_eq!(shown, printed[..shown.len().min(printed.len())], "{command}");
+        assert_eq!(
+            shown,
+            printed[..shown.len().min(printed.len())],
+            "{command}"
+        );
     }
 }
 
@@ -76,10 +97,12 @@ fn console_blocks_match_the_output() {
 #[test]
 fn the_picture_matches_its_trace() {
     let mut run = crate::check();
-    let output = run.args(["replay", "counterexamples/commit-own-term.trace", "--svg"]).output();
+    let output = run
+        .args(["replay", "counterexamples/commit-own-term.trace", "--svg"])
+        .output();
     let drawn = output.expect("check runs").stdout;
-    let shown =
-        fs::read(repository().join("counterexamples/commit-own-term.svg")).expect("the picture can be read");
+    let shown = fs::read(repository().join("counterexamples/commit-own-term.svg"))
+        .expect("the picture can be read");
     assert!(
         drawn == shown,
         "check replay counterexamples/commit-own-term.trace --svg > …/commit-own-term.svg"
@@ -96,30 +119,54 @@ fn all_links_work() {
 /// Checks that all links in a document lead to existing files and headings.
 fn check_links(document: &str) {
     let (page, here) = (read(document), repository().join(document));
-    let links = page.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+    let links = page
+        .split("](")
+        .skip(1)
+        .filter_map(|rest| rest.split(')').next());
     for link in links.filter(|link| !link.starts_with("http")) {
         let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
-        let path = if file.is_empty() { here.clone() } else { here.with_file_name(file) };
+        let path = if file.is_empty() {
+            here.clone()
+        } else {
+            here.with_file_name(file)
+        };
         let text = fs::read_to_string(&path);
         assert!(path.exists(), "{document}: {link}");
         // An anchor is the text of a heading, in lower case and with dashes.
         let anchor_of = |line: &str| {
-            line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-").replace(',', "")
+            line.trim_start_matches('#')
+                .trim()
+                .to_lowercase()
+                .replace(' ', "-")
+                .replace(',', "")
         };
-        let has_heading =
-            |text: &str| text.lines().any(|line| line.starts_with('#') && anchor_of(line) == anchor);
-        assert!(anchor.is_empty() || text.is_ok_and(|text| has_heading(&text)), "{document}: {link}");
+        let has_heading = |text: &str| {
+            text.lines()
+                .any(|line| line.starts_with('#') && anchor_of(line) == anchor)
+        };
+        assert!(
+            anchor.is_empty() || text.is_ok_and(|text| has_heading(&text)),
+            "{document}: {link}"
+        );
     }
 }
 
 /// The page lists every property with its statement.
 #[test]
 fn the_page_of_properties_is_complete() {
-    let page = fs::read_to_string(repository().join("checks/PROPERTIES.md")).expect("the page can be read");
+    let page = fs::read_to_string(repository().join("checks/PROPERTIES.md"))
+        .expect("the page can be read");
     for property in raftlab_model::Property::all() {
-        let row = format!("| {} | {} | {} |", property.name, property.section, property.statement);
+        let row = format!(
+            "| {} | {} | {} |",
+            property.name, property.section, property.statement
+        );
         assert!(page.contains(&row), "{row}");
     }
-    let named = page.split('`').skip(1).step_by(2).filter(|word| raftlab_core::Rule::named(word).is_some());
+    let named = page
+        .split('`')
+        .skip(1)
+        .step_by(2)
+        .filter(|word| raftlab_core::Rule::named(word).is_some());
     assert!(named.count() > 8);
 }

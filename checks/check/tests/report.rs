@@ -8,8 +8,21 @@ use raftlab_explorer::Progress;
 #[test]
 fn progress_tolerates_counters_that_change_while_they_are_read() {
     let elapsed = Duration::from_secs(1);
-    let early = Progress { states: 8, generated: 7, depth: 1, elapsed, ..Progress::default() };
+    let early = Progress {
+        states: 8,
+        generated: 7,
+        depth: 1,
+        elapsed,
+        ..Progress::default()
+    };
     assert!(describe(&early).contains("0 % duplicates"));
-    let later = Progress { states: 25, generated: 100, ..early };
-    assert!(describe(&later).starts_with("25 states · 25/s") && describe(&later).contains("75 % duplicates"));
+    let later = Progress {
+        states: 25,
+        generated: 100,
+        ..early
+    };
+    assert!(
+        describe(&later).starts_with("25 states · 25/s")
+            && describe(&later).contains("75 % duplicates")
+    );
 }

@@ -38,11 +38,15 @@ const STATUS_EVERY: Duration = Duration::from_millis(100);
 const LINE_EVERY: Duration = Duration::from_secs(5);
 
 /// Start of a color code until it is printed. It is random, so that no input can contain it.
-static COLOR: LazyLock<String> = LazyLock::new(|| format!("\u{1b}[{};", RandomState::new().hash_one(())));
+static COLOR: LazyLock<String> =
+    LazyLock::new(|| format!("\u{1b}[{};", RandomState::new().hash_one(())));
 
 /// Returns `text` with the colors of [`Console`], and with all other control characters made visible.
 pub fn for_terminal(text: &str) -> String {
-    text.split(COLOR.as_str()).map(printable).collect::<Vec<_>>().join("\u{1b}[")
+    text.split(COLOR.as_str())
+        .map(printable)
+        .collect::<Vec<_>>()
+        .join("\u{1b}[")
 }
 
 impl Color {
@@ -57,14 +61,24 @@ impl Console {
     pub fn new(common: &Common) -> Console {
         let color = common.color.is_used_on(&std::io::stdout());
         let has_status_line = !common.quiet && std::io::stderr().is_terminal();
-        Console { quiet: common.quiet, color, has_status_line, shown: Mutex::new(Instant::now()) }
+        Console {
+            quiet: common.quiet,
+            color,
+            has_status_line,
+            shown: Mutex::new(Instant::now()),
+        }
     }
 
     /// Shows the progress that `describe` returns, unless some was shown a moment ago. The next output replaces it.
     pub fn progress(&self, describe: impl FnOnce() -> String) {
-        let Some(mut shown) = self.shown.try_lock().filter(|_| !self.quiet) else { return };
+        let Some(mut shown) = self.shown.try_lock().filter(|_| !self.quiet) else {
+            return;
+        };
         if self.has_status_line && shown.elapsed() >= STATUS_EVERY {
-            let line: String = printable(&describe()).chars().take(text_width().saturating_sub(1)).collect();
+            let line: String = printable(&describe())
+                .chars()
+                .take(text_width().saturating_sub(1))
+                .collect();
             // The cursor returns to the start, so that any other output overwrites the line.
             eprint!("{line}\u{1b}[K\r");
             *shown = Instant::now();
@@ -83,7 +97,10 @@ impl Console {
 
     /// Prints results on stdout. Ends the program quietly if the reader is gone, as with `| head`.
     pub fn print(&self, text: &str) {
-        if self.without_status_line(|| std::io::stdout().write_all(for_terminal(text).as_bytes())).is_err() {
+        if self
+            .without_status_line(|| std::io::stdout().write_all(for_terminal(text).as_bytes()))
+            .is_err()
+        {
             std::process::exit(0);
         }
     }
@@ -113,7 +130,11 @@ impl Console {
 
     fn paint(&self, color: u8, text: &str) -> String {
         let escape = COLOR.as_str();
-        if self.color { format!("{escape}{color}m{text}{escape}0m") } else { text.to_string() }
+        if self.color {
+            format!("{escape}{color}m{text}{escape}0m")
+        } else {
+            text.to_string()
+        }
     }
 }
 
@@ -126,11 +147,17 @@ impl Drop for Console {
 /// Writes log messages to stderr, as selected with `RUST_LOG`, `-v` or `-vv`.
 pub fn log_to_stderr(common: &Common) {
     let default = ["off", "info", "debug"][usize::from(common.verbose.min(2))];
-    let asked = std::env::var("RUST_LOG").ok().and_then(|filter| filter.parse::<Targets>().ok());
+    let asked = std::env::var("RUST_LOG")
+        .ok()
+        .and_then(|filter| filter.parse::<Targets>().ok());
     let filter = asked.unwrap_or_else(|| default.parse().unwrap_or_default());
     let ansi = common.color.is_used_on(&std::io::stderr());
-    let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(ansi);
-    tracing_subscriber::registry().with(lines.with_filter(filter)).init();
+    let lines = tracing_subscriber::fmt::layer()
+        .with_writer(std::io::stderr)
+        .with_ansi(ansi);
+    tracing_subscriber::registry()
+        .with(lines.with_filter(filter))
+        .init();
 }
 
 /// Returns the width for text output, in characters. Without a terminal, it is `COLUMNS` or 100, as for `--help`.
@@ -140,32 +167,50 @@ pub fn text_width() -> usize {
 
 /// Returns the width of the terminal in characters, or else `COLUMNS`. `None` if neither is known.
 pub fn known_width() -> Option<usize> {
-    let terminal = terminal_size::terminal_size_of(std::io::stdout()).map(|(width, _)| usize::from(width.0));
+    let terminal =
+        terminal_size::terminal_size_of(std::io::stdout()).map(|(width, _)| usize::from(width.0));
     terminal.or_else(|| std::env::var("COLUMNS").ok()?.parse().ok())
 }
 
 /// Fits each line into [`text_width`]. If a line is too long, its columns are wrapped, one below the other. Two spaces
 /// separate columns.
 pub fn fit(text: &str) -> String {
-    text.split('\n').map(fit_line).collect::<Vec<_>>().join("\n")
+    text.split('\n')
+        .map(fit_line)
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 /// Opens a file or a URL in the browser. Errors are ignored, because this machine may have none.
 pub fn open_in_browser(target: impl AsRef<std::ffi::OsStr>) {
-    let program = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
-    let _ = Command::new(program).arg(target).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
+    let program = if cfg!(target_os = "macos") {
+        "open"
+    } else {
+        "xdg-open"
+    };
+    let _ = Command::new(program)
+        .arg(target)
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn();
 }
 
 /// Prints an error on stderr. In a pipe, it stays on one line.
 pub fn print_error(message: &str) {
-    eprintln!("{}", fit_unless_piped(&for_terminal(&format!("error: {message}"))));
+    eprintln!(
+        "{}",
+        fit_unless_piped(&for_terminal(&format!("error: {message}")))
+    );
 }
 
 /// Returns the line with the command that repeats a run. It must not go through [`fit`].
 pub fn rerun(command: &str) -> String {
     // With a backslash at the end of each line, the wrapped command can be copied and run. A program that reads it from
     // a pipe expects it on one line.
-    format!("rerun   {}\n", known_width().map_or(command.to_string(), |_| wrap(command, " \\", 8)))
+    format!(
+        "rerun   {}\n",
+        known_width().map_or(command.to_string(), |_| wrap(command, " \\", 8))
+    )
 }
 
 fn fit_unless_piped(text: &str) -> String {
@@ -177,12 +222,21 @@ fn fit_line(line: &str) -> String {
     if display_width(line) <= width {
         return line.to_string();
     }
-    let mut starts = line.rmatch_indices("  ").map(|(gap, _)| line.len() - line[gap..].trim_start().len());
-    let start = starts.find(|start| display_width(&line[..*start]) <= width * 2 / 3).unwrap_or(0);
+    let mut starts = line
+        .rmatch_indices("  ")
+        .map(|(gap, _)| line.len() - line[gap..].trim_start().len());
+    let start = starts
+        .find(|start| display_width(&line[..*start]) <= width * 2 / 3)
+        .unwrap_or(0);
     let (head, rest) = line.split_at(start);
     let first_column = display_width(head);
-    let columns = rest.split("  ").map(str::trim).filter(|column| !column.is_empty());
-    let columns: Vec<_> = columns.map(|column| wrap_words(column, first_column)).collect();
+    let columns = rest
+        .split("  ")
+        .map(str::trim)
+        .filter(|column| !column.is_empty());
+    let columns: Vec<_> = columns
+        .map(|column| wrap_words(column, first_column))
+        .collect();
     head.to_string() + &columns.join(&format!("\n{:first_column$}", ""))
 }
 
@@ -199,15 +253,21 @@ pub fn columns(rows: impl IntoIterator<Item = Vec<String>>) -> String {
 /// Returns an empty table that will fit into [`text_width`].
 pub fn table(preset: &str) -> Table {
     let mut table = Table::new();
-    table.load_preset(preset).set_content_arrangement(ContentArrangement::Dynamic);
+    table
+        .load_preset(preset)
+        .set_content_arrangement(ContentArrangement::Dynamic);
     table.set_width(u16::try_from(text_width()).unwrap_or(u16::MAX));
     table
 }
 
 /// Wraps paragraphs, which are separated by empty lines, like [`wrap_words`]. Their own line breaks are removed.
 pub fn wrap_paragraphs(text: &str, first_column: usize) -> String {
-    let paragraphs = text.split("\n\n").map(|text| wrap_words(&text.replace('\n', " "), first_column));
-    paragraphs.collect::<Vec<_>>().join(&format!("\n\n{:first_column$}", ""))
+    let paragraphs = text
+        .split("\n\n")
+        .map(|text| wrap_words(&text.replace('\n', " "), first_column));
+    paragraphs
+        .collect::<Vec<_>>()
+        .join(&format!("\n\n{:first_column$}", ""))
 }
 
 /// Wraps text that starts in column `first_column` to [`text_width`]. Its other lines are indented to the same column.
@@ -225,8 +285,11 @@ pub fn wrap_list(list: &str, first_column: usize) -> String {
 
 /// Wraps text at spaces. `end` is added to all lines but the last.
 fn wrap(text: &str, end: &str, first_column: usize) -> String {
-    let width = text_width().saturating_sub(first_column + end.len()).max(20);
-    let options =
-        textwrap::Options::new(width).break_words(false).word_splitter(textwrap::WordSplitter::NoHyphenation);
+    let width = text_width()
+        .saturating_sub(first_column + end.len())
+        .max(20);
+    let options = textwrap::Options::new(width)
+        .break_words(false)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
     textwrap::wrap(text, options).join(&format!("{end}\n{:first_column$}", ""))
 }

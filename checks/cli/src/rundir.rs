@@ -68,13 +68,31 @@ fn fresh(command: &str) -> PathBuf {
 pub fn timestamp(seconds: u64) -> String {
     let (mut year, mut month, mut day) = (1970_u64, 0, seconds / 86_400);
     loop {
-        let is_leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
-        let days = [31, 28 + u64::from(is_leap), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31][month];
+        let is_leap =
+            year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
+        let days = [
+            31,
+            28 + u64::from(is_leap),
+            31,
+            30,
+            31,
+            30,
+            31,
+            31,
+            30,
+            31,
+            30,
+            31,
+        ][month];
         if day < days {
             break;
         }
         (year, month, day) = (year + u64::from(month == 11), (month + 1) % 12, day - days);
     }
     let (hour, minute, second) = (seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
-    format!("{year}{:02}{:02}T{hour:02}{minute:02}{second:02}Z", month + 1, day + 1)
+    format!(
+        "{year}{:02}{:02}T{hour:02}{minute:02}{second:02}Z",
+        month + 1,
+        day + 1
+    )
 }

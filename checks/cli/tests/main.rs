@@ -5,10 +5,22 @@ use raftlab_cli::rundir::timestamp;
 
 #[test]
 fn columns_of_long_lines_are_wrapped() {
-    let line = format!("VERDICT \u{1b}[32mVERIFIED\u{1b}[0m  {}   exit 0\n", ["four"; 60].join(" "));
+    let line = format!(
+        "VERDICT \u{1b}[32mVERIFIED\u{1b}[0m  {}   exit 0\n",
+        ["four"; 60].join(" ")
+    );
     let fitted = fit(&line);
-    assert!(fitted.lines().skip(1).all(|line| line.chars().count() <= text_width()), "{fitted}");
-    assert!(fitted.ends_with(" four\n                  exit 0\n"), "{fitted}");
+    assert!(
+        fitted
+            .lines()
+            .skip(1)
+            .all(|line| line.chars().count() <= text_width()),
+        "{fitted}"
+    );
+    assert!(
+        fitted.ends_with(" four\n                  exit 0\n"),
+        "{fitted}"
+    );
     assert_eq!(fit(&fitted), fitted, "a line that fits stays the same");
 }
 
@@ -16,8 +28,16 @@ fn columns_of_long_lines_are_wrapped() {
 fn lists_are_wrapped_between_items() {
     let items = ["four"; 40].join(" · ");
     let wrapped = wrap_list(&items, 10);
-    assert!(wrapped.lines().count() > 1 && wrapped.lines().all(|line| line.chars().count() <= text_width()));
-    assert_eq!(wrapped.split_whitespace().collect::<Vec<_>>().join(" "), items);
+    assert!(
+        wrapped.lines().count() > 1
+            && wrapped
+                .lines()
+                .all(|line| line.chars().count() <= text_width())
+    );
+    assert_eq!(
+        wrapped.split_whitespace().collect::<Vec<_>>().join(" "),
+        items
+    );
 }
 
 #[test]

@@ -90,14 +90,19 @@ pub struct Assessment {
 
 /// Returns all causes with their evidence: the named ones first, and of those the roots.
 pub fn assess(facts: &Facts, has_impact: bool) -> Vec<Assessment> {
-    let mut all: Vec<Assessment> =
-        TABLE.causes.iter().map(|cause| Assessment::measure(cause, facts)).collect();
+    let mut all: Vec<Assessment> = TABLE
+        .causes
+        .iter()
+        .map(|cause| Assessment::measure(cause, facts))
+        .collect();
     let is_explained = all.iter().any(|one| one.is_named() && !one.is_stated);
     let needs_messages = facts.lacks(Data::Metrics).is_some() || has_impact && !is_explained;
     for one in &mut all {
         // Clocks that are apart fail no health check. But a slow link fools the servers that compare them.
-        let is_clock = one.cause.name == "wrong-clock" && facts.lines("wrong-clock").next().is_some();
-        let is_needed = (!facts.is_confirmed() || has_impact) && (!one.is_measured() || needs_messages);
+        let is_clock =
+            one.cause.name == "wrong-clock" && facts.lines("wrong-clock").next().is_some();
+        let is_needed =
+            (!facts.is_confirmed() || has_impact) && (!one.is_measured() || needs_messages);
         // The duration of fsyncs says more about a disk than any guess.
         let is_refuted = one.cause.name == "slow-disk" && facts.lacks(Data::Fsyncs).is_none();
         if is_needed && !is_refuted || is_clock && !is_explained {
@@ -108,13 +113,20 @@ pub fn assess(facts: &Facts, has_impact: bool) -> Vec<Assessment> {
     trust_excerpt(&mut all, facts);
     for one in &mut all {
         // A weak message does not make up for missing metrics: the cause stays unknown, and is not ruled out.
-        one.evidence.missing = one.evidence.missing.filter(|_| one.evidence.score() < STRONG);
+        one.evidence.missing = one
+            .evidence
+            .missing
+            .filter(|_| one.evidence.score() < STRONG);
         one.confidence = one.evidence.confidence();
     }
     plan_repairs(&mut all, facts);
     // A fatal message has one line, and a slow disk has thousands. So among the stated causes, the table's order decides.
     all.sort_by_key(|one| {
-        let rank = if one.is_named() && !one.is_measured() { i32::MAX } else { one.evidence.score() };
+        let rank = if one.is_named() && !one.is_measured() {
+            i32::MAX
+        } else {
+            one.evidence.score()
+        };
         (!one.is_named(), one.follows_from.len(), Reverse(rank))
     });
     all
@@ -122,24 +134,42 @@ pub fn assess(facts: &Facts, has_impact: bool) -> Vec<Assessment> {
 
 /// Tells the named causes from their consequences, and gives each a plan that says what it leaves to do.
 fn plan_repairs(all: &mut [Assessment], facts: &Facts) {
-    let named: Vec<usize> = (0..all.len()).filter(|index| all[*index].is_named()).collect();
+    let named: Vec<usize> = (0..all.len())
+        .filter(|index| all[*index].is_named())
+        .collect();
     for &index in &named {
-        let roots = named.iter().map(|root| &all[*root]).filter(|root| root.explains(&all[index], facts));
+        let roots = named
+            .iter()
+            .map(|root| &all[*root])
+            .filter(|root| root.explains(&all[index], facts));
         all[index].follows_from = roots.map(|root| root.cause.name.as_str()).collect();
     }
 
     for &index in &named {
-        let Assessment { cause, evidence, .. } = &all[index];
+        let Assessment {
+            cause, evidence, ..
+        } = &all[index];
         let mut remaining = Vec::new();
         if cause.risk.is_some_and(Risk::destroys) && cause.risk != Some(Risk::Disarm) {
-            remaining
-                .extend(evidence.servers.iter().skip(1).map(|server| format!("{} at {server}", cause.name)));
+            remaining.extend(
+                evidence
+                    .servers
+                    .iter()
+                    .skip(1)
+                    .map(|server| format!("{} at {server}", cause.name)),
+            );
         }
-        for other in named.iter().filter(|other| **other != index).map(|other| &all[*other]) {
+        for other in named
+            .iter()
+            .filter(|other| **other != index)
+            .map(|other| &all[*other])
+        {
             // The repair of a server also starts it.
-            let is_started = other.cause.name == "server-down" && other.evidence.servers == evidence.servers;
-            remaining
-                .extend((other.follows_from.is_empty() && !is_started).then(|| other.cause.name.clone()));
+            let is_started =
+                other.cause.name == "server-down" && other.evidence.servers == evidence.servers;
+            remaining.extend(
+                (other.follows_from.is_empty() && !is_started).then(|| other.cause.name.clone()),
+            );
         }
 
         let mut plan = Plan::of(cause, &evidence.servers, facts.system, &facts.input);
@@ -150,13 +180,24 @@ fn plan_repairs(all: &mut [Assessment], facts: &Facts) {
 
 /// Strengthens the possible causes that would explain a lost majority, unless servers that are down explain it.
 fn explain_lost_majority(all: &mut [Assessment], facts: &Facts) {
-    let is_lost = |one: &Assessment| one.cause.name == "majority-lost" && one.evidence.score() >= STRONG;
-    let has_dead = facts.current("server-down").any(|line| line.rule.message.weight.of(1) > STRONG);
+    let is_lost =
+        |one: &Assessment| one.cause.name == "majority-lost" && one.evidence.score() >= STRONG;
+    let has_dead = facts
+        .current("server-down")
+        .any(|line| line.rule.message.weight.of(1) > STRONG);
     let is_open = all.iter().filter(|one| one.is_stated).any(is_lost) && !has_dead;
-    for one in all.iter_mut().filter(|one| is_open && one.is_stated && one.evidence.contra.is_empty()) {
-        let would_explain = one.cause.leads_to.iter().any(|name| name == "majority-lost");
+    for one in all
+        .iter_mut()
+        .filter(|one| is_open && one.is_stated && one.evidence.contra.is_empty())
+    {
+        let would_explain = one
+            .cause
+            .leads_to
+            .iter()
+            .any(|name| name == "majority-lost");
         if would_explain && one.evidence.confidence() == Confidence::Possible {
-            one.evidence.pro(STRONG, "it would explain why there is no leader");
+            one.evidence
+                .pro(STRONG, "it would explain why there is no leader");
         }
     }
 }
@@ -164,8 +205,11 @@ fn explain_lost_majority(all: &mut [Assessment], facts: &Facts) {
 /// Strengthens the best of the possible causes if the input is only a few lines: a person chose them as the problem.
 fn trust_excerpt(all: &mut [Assessment], facts: &Facts) {
     let is_excerpt = facts.is_excerpt();
-    let signs: Vec<String> =
-        all.iter().flat_map(|cause| &cause.evidence.pro).map(|sign| sign.text.clone()).collect();
+    let signs: Vec<String> = all
+        .iter()
+        .flat_map(|cause| &cause.evidence.pro)
+        .map(|sign| sign.text.clone())
+        .collect();
     let best = all
         .iter_mut()
         .rev()
@@ -174,11 +218,21 @@ fn trust_excerpt(all: &mut [Assessment], facts: &Facts) {
 
     // A line that fits several causes does not choose between them.
     let is_shared = |sign: &Sign| signs.iter().filter(|text| **text == sign.text).count() > 1;
-    let is_ambiguous =
-        |evidence: &Evidence| evidence.pro.iter().filter(|sign| sign.weight >= STRONG).all(is_shared);
+    let is_ambiguous = |evidence: &Evidence| {
+        evidence
+            .pro
+            .iter()
+            .filter(|sign| sign.weight >= STRONG)
+            .all(is_shared)
+    };
     let best = best.filter(|best| best.evidence.contra.is_empty() && !is_ambiguous(&best.evidence));
-    if let Some(one) = best.filter(|one| is_excerpt && one.evidence.confidence() == Confidence::Possible) {
-        one.evidence.pro(STRONG, "no other known cause shows as clearly in this excerpt");
+    if let Some(one) =
+        best.filter(|one| is_excerpt && one.evidence.confidence() == Confidence::Possible)
+    {
+        one.evidence.pro(
+            STRONG,
+            "no other known cause shows as clearly in this excerpt",
+        );
     }
 }
 
@@ -196,12 +250,25 @@ impl Assessment {
         }
         let confidence = Confidence::RuledOut;
         let plan = Plan::default();
-        let mut one =
-            Assessment { cause, confidence, evidence, follows_from: Vec::new(), plan, is_stated: false };
+        let mut one = Assessment {
+            cause,
+            confidence,
+            evidence,
+            follows_from: Vec::new(),
+            plan,
+            is_stated: false,
+        };
         let mut stated = Evidence::default();
-        for finding in facts.input.findings.iter().filter(|finding| finding.cause == cause.name) {
+        for finding in facts
+            .input
+            .findings
+            .iter()
+            .filter(|finding| finding.cause == cause.name)
+        {
             let server = Some(&finding.server).filter(|server| !server.is_empty());
-            let text = server.map_or(finding.text.clone(), |server| format!("{server}: {}", finding.text));
+            let text = server.map_or(finding.text.clone(), |server| {
+                format!("{server}: {}", finding.text)
+            });
             stated.at(server).pro(finding.weight, text);
         }
         one.add(stated);
@@ -240,13 +307,25 @@ impl Assessment {
 
         // A member runs on with different data, unless its log says otherwise.
         if self.cause.name == "data-differs" {
-            return facts.current("data-differs").any(|line| messages::is_last_word(facts, line));
+            return facts
+                .current("data-differs")
+                .any(|line| messages::is_last_word(facts, line));
         }
 
         // One member's fault does not stop another. Only the list of members shows that two names are not the same server.
-        let is_member = |name: &String| facts.input.cluster.listed().any(|member| member.alias == *name);
+        let is_member = |name: &String| {
+            facts
+                .input
+                .cluster
+                .listed()
+                .any(|member| member.alias == *name)
+        };
         let are_members = |servers: &[String]| !servers.is_empty() && servers.iter().all(is_member);
-        let are_apart = self.evidence.servers.iter().all(|server| !other.evidence.servers.contains(server));
+        let are_apart = self
+            .evidence
+            .servers
+            .iter()
+            .all(|server| !other.evidence.servers.contains(server));
         !(are_apart && are_members(&self.evidence.servers) && are_members(&other.evidence.servers))
     }
 
@@ -260,9 +339,19 @@ impl Assessment {
 
     /// Returns the strongest evidence against the cause, or the data that is missing.
     pub(crate) fn why_not(&self) -> String {
-        let strongest = self.evidence.contra.iter().rev().max_by_key(|sign| sign.weight);
-        let missing = self.evidence.missing.map(|missing| format!("{missing} would show it"));
-        missing.or(strongest.map(|sign| sign.text.clone())).unwrap_or("too little evidence for it".into())
+        let strongest = self
+            .evidence
+            .contra
+            .iter()
+            .rev()
+            .max_by_key(|sign| sign.weight);
+        let missing = self
+            .evidence
+            .missing
+            .map(|missing| format!("{missing} would show it"));
+        missing
+            .or(strongest.map(|sign| sign.text.clone()))
+            .unwrap_or("too little evidence for it".into())
     }
 }
 
@@ -273,6 +362,12 @@ fn unstated(_: &Facts, evidence: &mut Evidence) {
 /// Formats the cause as `slow-disk at n1 (likely)`.
 impl Display for Assessment {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{} ({})", self.cause.name, self.evidence.place(), self.confidence)
+        write!(
+            f,
+            "{}{} ({})",
+            self.cause.name,
+            self.evidence.place(),
+            self.confidence
+        )
     }
 }

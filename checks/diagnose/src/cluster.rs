@@ -98,7 +98,10 @@ pub struct Digest {
 impl Member {
     /// Returns whether it takes part in Raft now.
     pub(crate) fn is_active(&self) -> bool {
-        matches!(self.state, MemberState::Up | MemberState::Unhealthy | MemberState::Vouched)
+        matches!(
+            self.state,
+            MemberState::Up | MemberState::Unhealthy | MemberState::Vouched
+        )
     }
 
     pub(crate) fn is_voter(&self) -> bool {
@@ -126,17 +129,27 @@ impl Cluster {
 
     /// Returns the size of the smallest majority of the voters.
     pub fn majority(&self) -> usize {
-        self.members.iter().filter(|member| member.is_voter()).count() / 2 + 1
+        self.members
+            .iter()
+            .filter(|member| member.is_voter())
+            .count()
+            / 2
+            + 1
     }
 
     pub fn has_leader(&self) -> bool {
         let has_one = |member: &Member| member.is_active() && member.role == Some(Role::Follower);
-        self.listed().any(|member| member.leads() || has_one(member))
+        self.listed()
+            .any(|member| member.leads() || has_one(member))
     }
 
     /// Returns the members that were compared, grouped by their data.
     pub fn by_digest(&self) -> Vec<(Digest, Vec<&String>)> {
-        grouped(self.members.iter().filter_map(|member| Some((member.digest?, &member.name))))
+        grouped(
+            self.members
+                .iter()
+                .filter_map(|member| Some((member.digest?, &member.name))),
+        )
     }
 
     /// Returns whether any two members have different data.
@@ -146,13 +159,18 @@ impl Cluster {
 
     /// Returns whether every member was compared, and all have the same data.
     pub fn agrees(&self) -> bool {
-        self.is_listed && self.listed().all(|member| member.has_good_data == Some(true))
+        self.is_listed
+            && self
+                .listed()
+                .all(|member| member.has_good_data == Some(true))
     }
 
     /// Returns the members that take part in Raft, and whose data was not compared.
     pub fn unchecked(&self) -> impl Iterator<Item = &Member> {
-        let is_compared = |member: &Member| member.digest.is_some() || member.has_good_data.is_some();
-        self.listed().filter(move |member| member.is_active() && !is_compared(member))
+        let is_compared =
+            |member: &Member| member.digest.is_some() || member.has_good_data.is_some();
+        self.listed()
+            .filter(move |member| member.is_active() && !is_compared(member))
     }
 
     /// Returns whether the comparison was tried, and has left out a member that works.
@@ -165,7 +183,10 @@ impl Cluster {
     /// The majority is one of all voters: two equal hashes among five members prove nothing about the other three.
     pub fn majority_digest(&self) -> Option<Digest> {
         let votes_for = |digest: &Digest| {
-            self.members.iter().filter(|member| member.is_voter() && member.digest == Some(*digest)).count()
+            self.members
+                .iter()
+                .filter(|member| member.is_voter() && member.digest == Some(*digest))
+                .count()
         };
         let mut digests = self.members.iter().filter_map(|member| member.digest);
         digests.find(|digest| votes_for(digest) >= self.majority())
@@ -173,9 +194,14 @@ impl Cluster {
 
     /// Returns the members that the same entries have led to a later revision than the majority.
     pub fn ahead(&self) -> Vec<&Member> {
-        let Some(common) = self.majority_digest() else { return Vec::new() };
+        let Some(common) = self.majority_digest() else {
+            return Vec::new();
+        };
         let is_ahead = |digest: Digest| digest.last_revision > common.last_revision;
-        self.members.iter().filter(|member| member.digest.is_some_and(is_ahead)).collect()
+        self.members
+            .iter()
+            .filter(|member| member.digest.is_some_and(is_ahead))
+            .collect()
     }
 
     /// Stores the digests, by the members' IDs, and marks the data of a majority as good.
@@ -204,9 +230,17 @@ pub fn members(facts: &Facts) -> Vec<Member> {
         let (state, role) = match server.samples.last() {
             Some(sample) if sample.reachable => (MemberState::Up, sample.role),
             Some(_) => (MemberState::Silent, None),
-            None => (MemberState::Unknown, server.role_changes.last().map(|change| change.role)),
+            None => (
+                MemberState::Unknown,
+                server.role_changes.last().map(|change| change.role),
+            ),
         };
-        members.push(Member { name: server.name.clone(), state, role, ..Member::default() });
+        members.push(Member {
+            name: server.name.clone(),
+            state,
+            role,
+            ..Member::default()
+        });
     }
     members
 }

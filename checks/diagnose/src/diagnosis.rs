@@ -32,11 +32,9 @@ const LINES_MAX: usize = 20;
 const UNSUPPORTED: &str =
     "unsupported: this is not recognized as a log of etcd, Consul, Nomad, Vault or raftlab";
 
-const UNCOMPARED: &str =
-    "undecided: no fault shows, but the members' data may differ. --no-hashes leaves that question out";
+const UNCOMPARED: &str = "undecided: no fault shows, but the members' data may differ. --no-hashes leaves that question out";
 
-const UNNAMED: &str =
-    "the system: no line shows it, so no commands are printed. Pass the log from the server's start on";
+const UNNAMED: &str = "the system: no line shows it, so no commands are printed. Pass the log from the server's start on";
 
 /// Symptoms, impact and causes of an incident.
 #[derive(Debug, Serialize)]
@@ -109,7 +107,11 @@ impl Health {
     }
 
     fn of(facts: &Facts, causes: &[Assessment], has_impact: bool) -> Health {
-        let is_stated = |least| causes.iter().any(|cause| cause.is_stated && cause.confidence >= least);
+        let is_stated = |least| {
+            causes
+                .iter()
+                .any(|cause| cause.is_stated && cause.confidence >= least)
+        };
         let origin = facts.input.origin;
 
         if origin < Origin::Unnamed {
@@ -136,7 +138,11 @@ impl Diagnosis {
     pub fn of(mut input: Input) -> Diagnosis {
         input.complete();
         let facts = Facts::of(input);
-        let Impact { impact, notes, earlier: mut ended } = Impact::of(&facts);
+        let Impact {
+            impact,
+            notes,
+            earlier: mut ended,
+        } = Impact::of(&facts);
         let mut causes = assess(&facts, !impact.is_empty());
         let health = Health::of(&facts, &causes, !impact.is_empty());
         if facts.input.checks.is_some() || !facts.has_scrapes() {
@@ -151,8 +157,12 @@ impl Diagnosis {
             }
         }
 
-        let fatal =
-            facts.input.logs.iter().filter_map(|log| log.fatal.as_ref()).max_by_key(|line| line.moment);
+        let fatal = facts
+            .input
+            .logs
+            .iter()
+            .filter_map(|log| log.fatal.as_ref())
+            .max_by_key(|line| line.moment);
         let checks = facts.input.checks.clone().unwrap_or_default();
         let mut diagnosis = Diagnosis {
             system: is_supported.then_some(facts.system),
@@ -166,7 +176,11 @@ impl Diagnosis {
             planned: planned::work(&facts),
             notes,
             confirmed: checks.passed,
-            unconfirmed: checks.open.into_iter().chain(facts.input.cluster.uncompared.clone()).collect(),
+            unconfirmed: checks
+                .open
+                .into_iter()
+                .chain(facts.input.cluster.uncompared.clone())
+                .collect(),
             last_fatal: fatal.map(ToString::to_string),
             errors: errors(&facts),
             symptoms: symptoms(&facts),
@@ -189,7 +203,9 @@ impl Diagnosis {
     }
 
     pub(crate) fn with_confidence(&self, least: Confidence) -> impl Iterator<Item = &Assessment> {
-        self.causes.iter().filter(move |cause| self.has_fault() && cause.confidence >= least)
+        self.causes
+            .iter()
+            .filter(move |cause| self.has_fault() && cause.confidence >= least)
     }
 
     pub(crate) fn has_fault(&self) -> bool {
@@ -199,29 +215,50 @@ impl Diagnosis {
     /// Returns the result in one line, with these warnings.
     pub(crate) fn conclude(&self, warnings: &[String]) -> String {
         let is_unnamed = self.system.is_none() && self.health != Health::Unsupported;
-        let doubt = if is_unnamed { ". The system is unknown, and may be unsupported" } else { "" };
+        let doubt = if is_unnamed {
+            ". The system is unknown, and may be unsupported"
+        } else {
+            ""
+        };
         self.verdict(warnings) + doubt
     }
 
     fn verdict(&self, warnings: &[String]) -> String {
         let part = |label: &str, items: &[String]| {
-            if items.is_empty() { String::new() } else { format!("{label}{}", items.join("; ")) }
+            if items.is_empty() {
+                String::new()
+            } else {
+                format!("{label}{}", items.join("; "))
+            }
         };
         let state = match self.health {
             Health::Healthy => "the cluster is healthy",
             Health::NoFault if self.earlier.is_empty() => "no fault in this data",
             Health::NoFault => "no fault at the end of this data",
-            Health::Undecided if self.impact.is_empty() && self.is_comparison_incomplete => UNCOMPARED,
+            Health::Undecided if self.impact.is_empty() && self.is_comparison_incomplete => {
+                UNCOMPARED
+            }
             Health::Undecided => "undecided: something is wrong, but the data does not show why",
             Health::Unsupported => return UNSUPPORTED.into(),
             Health::Explained => {
                 let named: Vec<&Assessment> = self.named().collect();
                 let follows = |one: &&&Assessment| !one.follows_from.is_empty();
-                let others: Vec<String> =
-                    named[1..].iter().filter(|one| !follows(one)).map(ToString::to_string).collect();
+                let others: Vec<String> = named[1..]
+                    .iter()
+                    .filter(|one| !follows(one))
+                    .map(ToString::to_string)
+                    .collect();
                 let effects = listed(named[1..].iter().filter(follows).map(|one| &one.cause.name));
-                let therefore = if effects.is_empty() { "" } else { ", therefore " };
-                return format!("{}{}{therefore}{effects}", named[0], part("; also ", &others));
+                let therefore = if effects.is_empty() {
+                    ""
+                } else {
+                    ", therefore "
+                };
+                return format!(
+                    "{}{}{therefore}{effects}",
+                    named[0],
+                    part("; also ", &others)
+                );
             }
         };
         let warnings = part(". Warning: ", warnings);
@@ -236,11 +273,29 @@ impl Diagnosis {
     fn hide(&mut self, secrets: &[String]) {
         let all = self.causes.iter_mut().map(|one| &mut one.evidence);
         let signs = all.flat_map(|evidence| evidence.pro.iter_mut().chain(&mut evidence.contra));
-        let lists = [&mut self.notes, &mut self.unconfirmed, &mut self.missing, &mut self.read];
-        let lists = lists.into_iter().chain([&mut self.impact, &mut self.warnings, &mut self.earlier]);
-        let errors = self.errors.iter_mut().map(|(_, line)| line).chain(&mut self.last_fatal);
-        let errors = errors.chain([&mut self.conclusion]).chain(&mut self.planned);
-        for text in signs.map(|sign| &mut sign.text).chain(lists.flatten()).chain(errors) {
+        let lists = [
+            &mut self.notes,
+            &mut self.unconfirmed,
+            &mut self.missing,
+            &mut self.read,
+        ];
+        let lists =
+            lists
+                .into_iter()
+                .chain([&mut self.impact, &mut self.warnings, &mut self.earlier]);
+        let errors = self
+            .errors
+            .iter_mut()
+            .map(|(_, line)| line)
+            .chain(&mut self.last_fatal);
+        let errors = errors
+            .chain([&mut self.conclusion])
+            .chain(&mut self.planned);
+        for text in signs
+            .map(|sign| &mut sign.text)
+            .chain(lists.flatten())
+            .chain(errors)
+        {
             *text = hide(text, secrets);
         }
     }
@@ -255,8 +310,14 @@ impl Diagnosis {
             }
             writeln!(f, "  {}", open.cause.title)?;
             let shown = if at == 0 { LINES_MAX } else { 3 };
-            for (side, signs) in [("for", &open.evidence.pro), ("against", &open.evidence.contra)] {
-                signs.iter().take(shown).try_for_each(|sign| writeln!(f, "  {side:7}  {}", sign.text))?;
+            for (side, signs) in [
+                ("for", &open.evidence.pro),
+                ("against", &open.evidence.contra),
+            ] {
+                signs
+                    .iter()
+                    .take(shown)
+                    .try_for_each(|sign| writeln!(f, "  {side:7}  {}", sign.text))?;
             }
         }
         Ok(())
@@ -264,14 +325,26 @@ impl Diagnosis {
 
     /// Writes why the measured causes are not named. If a server states the cause, that would only distract.
     fn write_others(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let is_wanted = self.has_fault() && self.named().next().is_none_or(|first| !first.is_stated);
+        let is_wanted =
+            self.has_fault() && self.named().next().is_none_or(|first| !first.is_stated);
         let is_shown = |one: &&Assessment| is_wanted && one.is_measured();
         for confidence in [Confidence::NotKnown, Confidence::RuledOut] {
-            let causes = self.causes.iter().filter(is_shown).filter(|other| other.confidence == confidence);
+            let causes = self
+                .causes
+                .iter()
+                .filter(is_shown)
+                .filter(|other| other.confidence == confidence);
             let reasons = grouped(causes.map(|other| (other.why_not(), &other.cause.name)));
-            let named =
-                |all: &[&String]| if all.len() > 5 { format!("{} causes", all.len()) } else { listed(all) };
-            let lines = reasons.iter().map(|(why, names)| format!("{}: {why}", named(names)));
+            let named = |all: &[&String]| {
+                if all.len() > 5 {
+                    format!("{} causes", all.len())
+                } else {
+                    listed(all)
+                }
+            };
+            let lines = reasons
+                .iter()
+                .map(|(why, names)| format!("{}: {why}", named(names)));
             section(f, &confidence.to_string(), lines)?;
         }
         Ok(())
@@ -280,7 +353,13 @@ impl Diagnosis {
 
 /// Returns each warning once, after the servers that it is about.
 fn warnings(facts: &Facts) -> Vec<String> {
-    let groups = grouped(facts.input.warnings.iter().map(|warning| (&warning.text, &warning.server)));
+    let groups = grouped(
+        facts
+            .input
+            .warnings
+            .iter()
+            .map(|warning| (&warning.text, &warning.server)),
+    );
     let describe = |(text, mut servers): (&String, Vec<&String>)| {
         servers.sort();
         match listed(servers) {
@@ -301,11 +380,22 @@ fn errors(facts: &Facts) -> Vec<(u64, String)> {
     let mut sums: Vec<_> = sums.into_iter().collect();
     let troubles = troubles(facts);
     let is_trouble = |pattern: &String| {
-        let mut same = facts.input.logs.iter().filter_map(|log| log.errors.get(pattern));
-        same.any(|errors| troubles.iter().any(|trouble| std::ptr::eq(trouble.errors, errors)))
+        let mut same = facts
+            .input
+            .logs
+            .iter()
+            .filter_map(|log| log.errors.get(pattern));
+        same.any(|errors| {
+            troubles
+                .iter()
+                .any(|trouble| std::ptr::eq(trouble.errors, errors))
+        })
     };
     sums.sort_by_cached_key(|(pattern, (count, _))| Reverse((is_trouble(pattern), *count)));
-    sums.into_iter().take(ERRORS_MAX).map(|(_, (count, first))| (count, first.to_string())).collect()
+    sums.into_iter()
+        .take(ERRORS_MAX)
+        .map(|(_, (count, first))| (count, first.to_string()))
+        .collect()
 }
 
 /// Formats the diagnosis: the cause first, the evidence below, and what to do last.
@@ -313,8 +403,14 @@ impl Display for Diagnosis {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         writeln!(f, "DIAGNOSIS {}", self.conclusion)?;
         self.write_causes(f)?;
-        member_table(&self.members, usize::MAX).iter().try_for_each(|row| writeln!(f, "{row}"))?;
-        section(f, "confirmed", self.confirmed.iter().filter(|_| !self.has_fault()))?;
+        member_table(&self.members, usize::MAX)
+            .iter()
+            .try_for_each(|row| writeln!(f, "{row}"))?;
+        section(
+            f,
+            "confirmed",
+            self.confirmed.iter().filter(|_| !self.has_fault()),
+        )?;
         section(f, "not confirmed", &self.unconfirmed)?;
         section(f, "impact", &self.impact)?;
         if self.health == Health::Explained {
@@ -322,48 +418,131 @@ impl Display for Diagnosis {
             section(f, "planned work", &self.planned)?;
             section(f, "earlier", &self.earlier)?;
         }
-        section(f, if self.has_fault() { "also seen" } else { "without impact" }, &self.notes)?;
-        let is_open = matches!(self.health, Health::NoFault | Health::Undecided | Health::Unsupported);
-        let is_quoted =
-            |line: &String| self.causes[0].evidence.pro.iter().any(|it| it.text.starts_with(line));
-        let fatal = self.last_fatal.iter().filter(|line| is_open || self.has_fault() && !is_quoted(line));
+        section(
+            f,
+            if self.has_fault() {
+                "also seen"
+            } else {
+                "without impact"
+            },
+            &self.notes,
+        )?;
+        let is_open = matches!(
+            self.health,
+            Health::NoFault | Health::Undecided | Health::Unsupported
+        );
+        let is_quoted = |line: &String| {
+            self.causes[0]
+                .evidence
+                .pro
+                .iter()
+                .any(|it| it.text.starts_with(line))
+        };
+        let fatal = self
+            .last_fatal
+            .iter()
+            .filter(|line| is_open || self.has_fault() && !is_quoted(line));
         section(f, "last fatal line", fatal)?;
         let errors = self.errors.iter().filter(|_| is_open);
-        let title =
-            if self.health == Health::NoFault { "logged without impact" } else { "most frequent errors" };
-        section(f, title, errors.map(|(count, line)| format!("{count:>5} ×  {line}")))?;
+        let title = if self.health == Health::NoFault {
+            "logged without impact"
+        } else {
+            "most frequent errors"
+        };
+        section(
+            f,
+            title,
+            errors.map(|(count, line)| format!("{count:>5} ×  {line}")),
+        )?;
         self.write_others(f)?;
-        section(f, "measured", self.symptoms.iter().map(|line| format!("{:14}  {}", line.what, line.text)))?;
+        section(
+            f,
+            "measured",
+            self.symptoms
+                .iter()
+                .map(|line| format!("{:14}  {}", line.what, line.text)),
+        )?;
         section(f, "not seen", self.missing.iter().skip(is_open.into()))?;
         let span = (self.observed_us > 0).then(|| duration(self.observed_us));
-        section(f, "observed", [span.iter().chain(&self.read).cloned().collect::<Vec<_>>().join(" · ")])?;
+        section(
+            f,
+            "observed",
+            [span
+                .iter()
+                .chain(&self.read)
+                .cloned()
+                .collect::<Vec<_>>()
+                .join(" · ")],
+        )?;
         section(f, "collect next", self.missing.first().filter(|_| is_open))?;
-        let Some(first) = self.named().next() else { return Ok(()) };
-        section(f, "example", first.cause.scenario.iter().map(|scenario| format!("raftlab run {scenario}")))?;
-        let (last, next): (Vec<_>, Vec<_>) =
-            first.plan.next.iter().partition(|it| it.kind == StepKind::LastResort);
+        let Some(first) = self.named().next() else {
+            return Ok(());
+        };
+        section(
+            f,
+            "example",
+            first
+                .cause
+                .scenario
+                .iter()
+                .map(|scenario| format!("raftlab run {scenario}")),
+        )?;
+        let (last, next): (Vec<_>, Vec<_>) = first
+            .plan
+            .next
+            .iter()
+            .partition(|it| it.kind == StepKind::LastResort);
         if next.is_empty() {
             return Ok(());
         }
         writeln!(f, "next")?;
-        first.plan.preface().try_for_each(|line| writeln!(f, "  {line}"))?;
-        if next.iter().any(|step| step.loses.is_some() && step.command.is_some()) {
-            writeln!(f, "  Run one command at a time. If one fails, do not go on with the next.")?;
-            if next.iter().any(|step| step.kind == StepKind::Repair && step.command.is_none()) {
-                writeln!(f, "  Some steps have no command. Do each by hand before the command after it.")?;
+        first
+            .plan
+            .preface()
+            .try_for_each(|line| writeln!(f, "  {line}"))?;
+        if next
+            .iter()
+            .any(|step| step.loses.is_some() && step.command.is_some())
+        {
+            writeln!(
+                f,
+                "  Run one command at a time. If one fails, do not go on with the next."
+            )?;
+            if next
+                .iter()
+                .any(|step| step.kind == StepKind::Repair && step.command.is_none())
+            {
+                writeln!(
+                    f,
+                    "  Some steps have no command. Do each by hand before the command after it."
+                )?;
             }
         }
-        next.iter().try_for_each(|step| writeln!(f, "  {}", step.lines(step.kind)))?;
-        section(f, "if that is impossible", (1..).zip(last).map(|(number, step)| step.lines(number)))
+        next.iter()
+            .try_for_each(|step| writeln!(f, "  {}", step.lines(step.kind)))?;
+        section(
+            f,
+            "if that is impossible",
+            (1..).zip(last).map(|(number, step)| step.lines(number)),
+        )
     }
 }
 
 impl Step {
     /// Formats the step after a label. What it loses comes before its command.
     pub(crate) fn lines(&self, label: impl Display) -> String {
-        let loses = self.loses.iter().map(|what| format!("\n          LOSES {what}."));
-        let machine = self.on.iter().map(|machine| format!("\n          On {machine}:"));
-        let command = self.command.iter().map(|command| format!("\n          $ {command}"));
+        let loses = self
+            .loses
+            .iter()
+            .map(|what| format!("\n          LOSES {what}."));
+        let machine = self
+            .on
+            .iter()
+            .map(|machine| format!("\n          On {machine}:"));
+        let command = self
+            .command
+            .iter()
+            .map(|command| format!("\n          $ {command}"));
         format!(
             "{:6}  {}{}",
             label.to_string(),
@@ -374,7 +553,11 @@ impl Step {
 }
 
 /// Writes lines under a title, or nothing if there are none. Of too many, the last are written.
-fn section(f: &mut Formatter<'_>, title: &str, lines: impl IntoIterator<Item: Display>) -> fmt::Result {
+fn section(
+    f: &mut Formatter<'_>,
+    title: &str,
+    lines: impl IntoIterator<Item: Display>,
+) -> fmt::Result {
     let lines: Vec<_> = lines.into_iter().collect();
     let (left_out, shown) = lines.split_at(lines.len().saturating_sub(LINES_MAX));
     if !lines.is_empty() {

@@ -58,12 +58,18 @@ pub enum Confidence {
 impl Evidence {
     /// Adds evidence for the cause.
     pub fn pro(&mut self, weight: i32, text: impl Into<String>) {
-        self.pro.push(Sign { weight, text: text.into() });
+        self.pro.push(Sign {
+            weight,
+            text: text.into(),
+        });
     }
 
     /// Adds evidence against the cause.
     pub fn contra(&mut self, weight: i32, text: impl Into<String>) {
-        self.contra.push(Sign { weight, text: text.into() });
+        self.contra.push(Sign {
+            weight,
+            text: text.into(),
+        });
     }
 
     /// Adds evidence against the cause, if there is no evidence so far.

@@ -125,18 +125,44 @@ impl Input {
     /// # Errors
     ///
     /// Returns an error if there is no sample, or if one is incomplete.
-    pub fn recorded(Monitoring { samples, events, load }: Monitoring) -> Result<Input, Failure> {
-        let is_incomplete = |sample: &Sample| sample.reachable && sample.role.zip(sample.term).is_none();
+    pub fn recorded(
+        Monitoring {
+            samples,
+            events,
+            load,
+        }: Monitoring,
+    ) -> Result<Input, Failure> {
+        let is_incomplete =
+            |sample: &Sample| sample.reachable && sample.role.zip(sample.term).is_none();
         if samples.is_empty() || samples.iter().any(is_incomplete) {
-            return Err(Failure::data("no server was scraped, or a sample lacks its role or term"));
+            return Err(Failure::data(
+                "no server was scraped, or a sample lacks its role or term",
+            ));
         }
         let change = |line: &EventLine| {
             let (at_us, server, term) = (line.at_us, line.event.server.clone(), line.event.term);
-            Some(RoleChange { at_us, server, role: line.role()?, term, is_transfer: line.is_transfer() })
+            Some(RoleChange {
+                at_us,
+                server,
+                role: line.role()?,
+                term,
+                is_transfer: line.is_transfer(),
+            })
         };
         let role_changes: Vec<RoleChange> = events.iter().filter_map(change).collect();
-        let read = vec![format!("{} samples, {} seconds of load", samples.len(), load.len())];
-        Ok(Input { samples, role_changes, load, read, is_recorded: true, ..Input::default() })
+        let read = vec![format!(
+            "{} samples, {} seconds of load",
+            samples.len(),
+            load.len()
+        )];
+        Ok(Input {
+            samples,
+            role_changes,
+            load,
+            read,
+            is_recorded: true,
+            ..Input::default()
+        })
     }
 
     /// Adds the logs of the scraped servers from a directory, as far as they are there: `n1.log` and so on.
@@ -145,7 +171,8 @@ impl Input {
         for server in self.servers() {
             let file = format!("{server}.log");
             let text = fs::File::open(dir.join(&file)).map(std::io::BufReader::new);
-            self.files.extend(text.and_then(|text| LogFile::read(&file, &server, text)));
+            self.files
+                .extend(text.and_then(|text| LogFile::read(&file, &server, text)));
         }
         self
     }
@@ -157,8 +184,16 @@ impl Input {
     /// # Errors
     ///
     /// Returns an error if a source is unknown, or if none can be read. Other unreadable files are listed as missing.
-    pub fn gather(sources: &[String], options: &Options, progress: impl Fn(&str)) -> Result<Input, Failure> {
-        let sources = if sources.is_empty() { options.addresses()? } else { sources.to_vec() };
+    pub fn gather(
+        sources: &[String],
+        options: &Options,
+        progress: impl Fn(&str),
+    ) -> Result<Input, Failure> {
+        let sources = if sources.is_empty() {
+            options.addresses()?
+        } else {
+            sources.to_vec()
+        };
         let (mut files, mut addresses) = (Vec::new(), Vec::new());
         for source in &sources {
             let path = Path::new(source);
@@ -174,10 +209,14 @@ impl Input {
             } else if source.contains("/api/") {
                 addresses.push(source.clone());
             } else if source.contains(':') {
-                addresses.extend(source.split(',').filter(|address| !address.is_empty()).map(str::to_string));
+                addresses.extend(
+                    source
+                        .split(',')
+                        .filter(|address| !address.is_empty())
+                        .map(str::to_string),
+                );
             } else {
-                let problem =
-                    "not a directory, a file or a server: a server needs its port, as in 10.0.0.1:2379";
+                let problem = "not a directory, a file or a server: a server needs its port, as in 10.0.0.1:2379";
                 return Err(Failure::data(format!("{source}: {problem}")));
             }
         }
@@ -185,7 +224,8 @@ impl Input {
             secrets: options.secrets(),
             site: options.site.clone(),
             variables: options.variables.keys().cloned().collect(),
-            has_secret_flag: options.credentials.token.is_some() || options.credentials.user.is_some(),
+            has_secret_flag: options.credentials.token.is_some()
+                || options.credentials.user.is_some(),
             ..Input::default()
         };
         if let Err(Failure { exit, message }) = input.watch(&addresses, options, progress) {
@@ -210,9 +250,12 @@ impl Input {
             }
         }
         if self.servers().len() > SERVERS_MAX {
-            return Err(Failure::data(format!("more than {SERVERS_MAX} servers: pass those of one cluster")));
+            return Err(Failure::data(format!(
+                "more than {SERVERS_MAX} servers: pass those of one cluster"
+            )));
         }
-        let has_data = !(self.gauges.is_empty() && self.files.is_empty() && self.findings.is_empty());
+        let has_data =
+            !(self.gauges.is_empty() && self.files.is_empty() && self.findings.is_empty());
         let what = match empty.as_slice() {
             [] => "no page has an answer of a server".to_string(),
             [one] => format!("{one}: empty"),
@@ -226,19 +269,32 @@ impl Input {
                  token. Pass its address instead, or see the error with: {SAVE}"
             )));
         }
-        self.missing.extend(empty.first().map(|_| format!("{what}, which says nothing about a server")));
-        self.read.extend((self.pages > 0).then(|| format!("files with metrics: {}", self.pages)));
-        self.missing.extend(unread.into_iter().map(|failure| failure.message));
+        self.missing.extend(
+            empty
+                .first()
+                .map(|_| format!("{what}, which says nothing about a server")),
+        );
+        self.read
+            .extend((self.pages > 0).then(|| format!("files with metrics: {}", self.pages)));
+        self.missing
+            .extend(unread.into_iter().map(|failure| failure.message));
         self.read.extend(self.files.iter().map(LogFile::summary));
         Ok(())
     }
 
     /// Returns the servers' names, in the order of their numbers.
     pub(crate) fn servers(&self) -> Vec<String> {
-        let logged =
-            self.role_changes.iter().map(|change| &change.server).filter(|_| self.samples.is_empty());
-        let mut names: Vec<&String> =
-            self.samples.iter().map(|sample| &sample.server).chain(logged).collect();
+        let logged = self
+            .role_changes
+            .iter()
+            .map(|change| &change.server)
+            .filter(|_| self.samples.is_empty());
+        let mut names: Vec<&String> = self
+            .samples
+            .iter()
+            .map(|sample| &sample.server)
+            .chain(logged)
+            .collect();
         names.sort_by_key(|name| (name.len(), *name));
         names.dedup();
         names.into_iter().cloned().collect()

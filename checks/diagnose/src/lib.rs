@@ -70,6 +70,10 @@ pub fn alerts(system: &str) -> String {
         "etcd" => include_str!("alerts.yml").to_string(),
         _ => include_str!("alerts-hashicorp.yml").replace("consul_", &format!("{system}_")),
     };
-    let seal = if system == "vault" { include_str!("alerts-vault.yml") } else { "" };
+    let seal = if system == "vault" {
+        include_str!("alerts-vault.yml")
+    } else {
+        ""
+    };
     own + seal + include_str!("alerts-machine.yml")
 }

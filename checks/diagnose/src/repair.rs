@@ -122,31 +122,65 @@ impl Cause {
 impl Plan {
     /// Plans the repair of a cause at these servers.
     pub(crate) fn of(cause: &Cause, servers: &[String], system: System, input: &Input) -> Plan {
-        let affected = servers.iter().map(|name| values::resolve(name, input)).collect();
-        let situation = Situation { input, system, affected };
+        let affected = servers
+            .iter()
+            .map(|name| values::resolve(name, input))
+            .collect();
+        let situation = Situation {
+            input,
+            system,
+            affected,
+        };
         let safety = cause.risk.map(|risk| situation.safety(risk));
-        let mut plan = Plan { safety, ..Plan::default() };
+        let mut plan = Plan {
+            safety,
+            ..Plan::default()
+        };
 
         // Servers lose their data one at a time, each after a diagnosis of its own.
-        let limit = if cause.risk.is_some_and(Risk::destroys) { 1 } else { usize::MAX };
+        let limit = if cause.risk.is_some_and(Risk::destroys) {
+            1
+        } else {
+            usize::MAX
+        };
         let unnamed = [values::resolve("the affected server", input)];
-        let targets =
-            if servers.is_empty() { &unnamed } else { &situation.affected[..limit.min(servers.len())] };
+        let targets = if servers.is_empty() {
+            &unnamed
+        } else {
+            &situation.affected[..limit.min(servers.len())]
+        };
 
         plan.add(&cause.check, StepKind::Check, &situation, targets);
         if !matches!(plan.safety, Some(Safety::Unsafe(_))) {
             if cause.risk.is_some_and(Risk::destroys) {
-                plan.add(&TABLE.procedures["snapshot"], StepKind::Backup, &situation, targets);
+                plan.add(
+                    &TABLE.procedures["snapshot"],
+                    StepKind::Backup,
+                    &situation,
+                    targets,
+                );
             }
             plan.add(&cause.repair, StepKind::Repair, &situation, targets);
         }
-        plan.add(&cause.last_resort, StepKind::LastResort, &situation, targets);
+        plan.add(
+            &cause.last_resort,
+            StepKind::LastResort,
+            &situation,
+            targets,
+        );
 
-        let uses_tool = plan.next.iter().any(|step| step.command.is_some() && step.on.is_none());
+        let uses_tool = plan
+            .next
+            .iter()
+            .any(|step| step.command.is_some() && step.on.is_none());
         if let Some(variable) = situation.missing_secret().filter(|_| uses_tool) {
-            plan.hints.insert(0, format!("Export {variable} first: the commands do not repeat your secret."));
+            plan.hints.insert(
+                0,
+                format!("Export {variable} first: the commands do not repeat your secret."),
+            );
         }
-        if matches!(plan.safety, Some(Safety::Unknown(_))) && cause.risk.is_some_and(Risk::destroys) {
+        if matches!(plan.safety, Some(Safety::Unknown(_))) && cause.risk.is_some_and(Risk::destroys)
+        {
             plan.hints.clear();
             plan.withhold_commands(&[StepKind::Backup, StepKind::Repair]);
         }
@@ -160,25 +194,52 @@ impl Plan {
 
     /// Ends a repair with another diagnosis. `remaining` has the faults that it leaves.
     pub(crate) fn end_with_diagnosis(&mut self, remaining: &[String]) {
-        let Some(last) = self.next.iter().rposition(|step| step.kind == StepKind::Repair) else { return };
+        let Some(last) = self
+            .next
+            .iter()
+            .rposition(|step| step.kind == StepKind::Repair)
+        else {
+            return;
+        };
         let text = if remaining.is_empty() {
             "Diagnose again, to confirm that nothing is left.".to_string()
         } else {
-            format!("Diagnose again for the next repair: this one leaves {}.", remaining.join(" and "))
+            format!(
+                "Diagnose again for the next repair: this one leaves {}.",
+                remaining.join(" and ")
+            )
         };
-        let step =
-            Step { kind: StepKind::Check, text, command: None, command_name: None, on: None, loses: None };
+        let step = Step {
+            kind: StepKind::Check,
+            text,
+            command: None,
+            command_name: None,
+            on: None,
+            loses: None,
+        };
         self.next.insert(last + 1, step);
     }
 
     /// Returns the sentences that come before the steps.
     pub(crate) fn preface(&self) -> impl Iterator<Item = String> {
-        self.safety.iter().map(Safety::to_string).chain(self.hints.iter().cloned())
+        self.safety
+            .iter()
+            .map(Safety::to_string)
+            .chain(self.hints.iter().cloned())
     }
 
     /// Adds the steps of these templates. A procedure is repeated for each target, and other steps are about the first.
-    fn add(&mut self, templates: &[Template], kind: StepKind, situation: &Situation<'_>, targets: &[Member]) {
-        for template in templates.iter().filter(|template| situation.needs(template, &targets[0])) {
+    fn add(
+        &mut self,
+        templates: &[Template],
+        kind: StepKind,
+        situation: &Situation<'_>,
+        targets: &[Member],
+    ) {
+        for template in templates
+            .iter()
+            .filter(|template| situation.needs(template, &targets[0]))
+        {
             match &template.procedure {
                 Some(name) => {
                     for target in targets.chunks(1) {
@@ -190,19 +251,37 @@ impl Plan {
         }
     }
 
-    fn add_step(&mut self, template: &Template, kind: StepKind, situation: &Situation<'_>, target: &Member) {
+    fn add_step(
+        &mut self,
+        template: &Template,
+        kind: StepKind,
+        situation: &Situation<'_>,
+        target: &Member,
+    ) {
         // A step about a setting that this system lacks is left out.
-        let text = fill_in(&template.say.replace("{server}", "\0"), &api(situation.system).words);
+        let text = fill_in(
+            &template.say.replace("{server}", "\0"),
+            &api(situation.system).words,
+        );
         if text.contains('{') {
             return;
         }
 
         let text = text.replace('\0', &target.name);
         let loses = template.loses.clone();
-        let mut step = Step { kind, text, command: None, command_name: None, on: None, loses };
+        let mut step = Step {
+            kind,
+            text,
+            command: None,
+            command_name: None,
+            on: None,
+            loses,
+        };
         if let Some(name) = &template.run {
             let found = situation.command(name, target);
-            let filled = found.as_ref().map(|(_, command)| values::fill(command, &situation.values(target)));
+            let filled = found
+                .as_ref()
+                .map(|(_, command)| values::fill(command, &situation.values(target)));
             match filled {
                 Some(Ok(command)) => {
                     step.command = Some(command);
@@ -220,7 +299,10 @@ impl Plan {
                 }
                 Some(Err("data-dir")) if target.setup.supervisor != Supervisor::K3s => {
                     self.lacks_path |= step.loses.is_some();
-                    self.hint(&format!("For commands on the data of {}, add --data-dir DIR.", target.name));
+                    self.hint(&format!(
+                        "For commands on the data of {}, add --data-dir DIR.",
+                        target.name
+                    ));
                 }
                 _ => {}
             }
@@ -240,7 +322,11 @@ impl Plan {
 
     /// Leaves only the words of the steps of these kinds.
     fn withhold_commands(&mut self, kinds: &[StepKind]) {
-        for step in self.next.iter_mut().filter(|step| kinds.contains(&step.kind)) {
+        for step in self
+            .next
+            .iter_mut()
+            .filter(|step| kinds.contains(&step.kind))
+        {
             step.command = None;
             step.command_name = None;
             step.on = None;
@@ -257,32 +343,55 @@ impl Situation<'_> {
             Condition::Listed => !cluster.is_listed || target.id.is_some(),
             // A server that tells nothing is probably set up like the others.
             Condition::WalDir => {
-                let others_have_one = cluster.members.iter().any(|member| member.setup.wal_dir.is_some());
-                target.setup.wal_dir.is_some() || target.setup.arguments.is_empty() && others_have_one
+                let others_have_one = cluster
+                    .members
+                    .iter()
+                    .any(|member| member.setup.wal_dir.is_some());
+                target.setup.wal_dir.is_some()
+                    || target.setup.arguments.is_empty() && others_have_one
             }
             Condition::Uncompared => target.id.is_some() && target.digest.is_none(),
             Condition::K3s => target.setup.supervisor == Supervisor::K3s,
             Condition::NotK3s => target.setup.supervisor != Supervisor::K3s,
             Condition::LastOdd => {
-                let is_good = |member: &Member| member.has_good_data == Some(true) || member.id == target.id;
+                let is_good =
+                    |member: &Member| member.has_good_data == Some(true) || member.id == target.id;
                 cluster.has_corrupt_alarm && cluster.listed().all(is_good)
             }
-            Condition::History => cluster.revision.is_none() || cluster.compact_revision < cluster.revision,
+            Condition::History => {
+                cluster.revision.is_none() || cluster.compact_revision < cluster.revision
+            }
         };
-        template.only.as_ref().is_none_or(|only| only.contains(&self.system))
+        template
+            .only
+            .as_ref()
+            .is_none_or(|only| only.contains(&self.system))
             && template.when.iter().all(holds)
     }
 
     /// Returns the full name and the text of a command for this server, if the table has one.
     fn command(&self, name: &str, target: &Member) -> Option<(String, &'static str)> {
-        let supervisor = if target.setup.supervisor == Supervisor::Kubeadm { "kubeadm" } else { "systemd" };
-        let system = api(self.system).words.get("program").map_or("any", String::as_str);
+        let supervisor = if target.setup.supervisor == Supervisor::Kubeadm {
+            "kubeadm"
+        } else {
+            "systemd"
+        };
+        let system = api(self.system)
+            .words
+            .get("program")
+            .map_or("any", String::as_str);
 
         // Only a supervisor that is known may act on raftlab's own servers, which have no standard unit.
         let is_supervised = system != "any" || target.setup.supervisor != Supervisor::Unknown;
-        let groups = is_supervised.then_some(supervisor).into_iter().chain([system, "any"]);
-        groups
+        let groups = is_supervised
+            .then_some(supervisor)
             .into_iter()
-            .find_map(|group| Some((format!("{group}.{name}"), COMMANDS[group].get(name)?.as_str())))
+            .chain([system, "any"]);
+        groups.into_iter().find_map(|group| {
+            Some((
+                format!("{group}.{name}"),
+                COMMANDS[group].get(name)?.as_str(),
+            ))
+        })
     }
 }

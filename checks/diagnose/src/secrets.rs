@@ -9,7 +9,8 @@ use crate::systems::regex;
 /// Endings of names whose values are secret, and of names that also occur in ordinary sentences before a colon.
 const NAMES: &str = "token|password|passwd|passphrase|passcode|secret|credentials?|authorization|cookie|encrypt|\
                      (?:api|access|private|unseal|recovery|master|license|account)[-_]?key|(?:unseal|recovery) key";
-const COMMON_NAMES: &str = "keys?|(?:\\b|_)(?:pass|pwd|pw|pin|psk|otp|auth|sig|signature|jwt|session|salt)";
+const COMMON_NAMES: &str =
+    "keys?|(?:\\b|_)(?:pass|pwd|pw|pin|psk|otp|auth|sig|signature|jwt|session|salt)";
 const SUFFIX: &str = r"(?:[-_]?(?:id|key|access_key|value|hash|b64|base64))? ?\d*";
 
 static SECRET_NAME: LazyLock<Regex> =
@@ -24,7 +25,8 @@ static SECRET: LazyLock<Regex> = LazyLock::new(|| {
     // In a list of arguments, a comma stands between a flag and its value.
     let comma = r#"\\?["'], ?"#;
     let label = format!(r#"(?:{any_name}(?:\\?["'])? ?[=:] ?|-{name} |-{any_name}{comma})"#);
-    let user_label = format!(r#"(?:(?i-u:user(?:name)?)(?:[ =]|{comma}|\\?": ?)|[ "']-u(?:{comma}| ?))"#);
+    let user_label =
+        format!(r#"(?:(?i-u:user(?:name)?)(?:[ =]|{comma}|\\?": ?)|[ "']-u(?:{comma}| ?))"#);
     let account = "[A-Za-z0-9_.@-]+:";
 
     // Within quotes, a secret may have spaces. They may open before the value, the account, or the whole argument.
@@ -32,13 +34,18 @@ static SECRET: LazyLock<Regex> = LazyLock::new(|| {
     let opening = |quote: &str| {
         format!("({label}{quote}|{user_label}(?:{quote}{account}|{account}{quote})|{quote}{flag})")
     };
-    let quoted = format!(r#"{}(?:\\.|[^"])+|{}[^"]+"#, opening("\""), opening(r#"\\""#));
+    let quoted = format!(
+        r#"{}(?:\\.|[^"])+|{}[^"]+"#,
+        opening("\""),
+        opening(r#"\\""#)
+    );
     let enclosed = format!(r"{}[^']+|({label}\[)[^\]]+", opening("'"));
 
     let scheme = "(?:Basic |Bearer )?";
     let word = r#"(?:\\ |[^ "])+"#;
-    let plain =
-        format!("({any_name}={scheme}|{name}(?: = |: ?){scheme}|-[a-z_-]*{name} |Bearer |/acl/token/){word}");
+    let plain = format!(
+        "({any_name}={scheme}|{name}(?: = |: ?){scheme}|-[a-z_-]*{name} |Bearer |/acl/token/){word}"
+    );
     let login = format!("({user_label}{account}){word}");
     let user = r#"([A-Za-z0-9_/]:)[^ /:@][^ "]*(?<at>@)"#;
     let pem = r"(PRIVATE KEY-----).+";
@@ -54,10 +61,20 @@ pub fn is_secret_name(name: &str) -> bool {
 
 /// Returns the text with `***` in place of everything that looks like a secret, and of the `known` ones.
 pub fn hide(text: &str, known: &[String]) -> String {
-    let text = known.iter().fold(text.to_string(), |text, secret| text.replace(secret, "***"));
+    let text = known
+        .iter()
+        .fold(text.to_string(), |text, secret| text.replace(secret, "***"));
     let masked = |found: &Captures<'_>| {
-        let before = found.iter().skip(1).flatten().next().map_or("", |group| group.as_str());
-        format!("{before}***{}", found.name("at").map_or("", |group| group.as_str()))
+        let before = found
+            .iter()
+            .skip(1)
+            .flatten()
+            .next()
+            .map_or("", |group| group.as_str());
+        format!(
+            "{before}***{}",
+            found.name("at").map_or("", |group| group.as_str())
+        )
     };
     SECRET.replace_all(&text, masked).into_owned()
 }
@@ -68,7 +85,12 @@ pub fn shorten(text: &str, bytes: usize) -> String {
         return text.to_string();
     }
     let spaces = || text.match_indices(' ').map(|(at, _)| at);
-    let head = spaces().take_while(|at| *at <= bytes * 3 / 5).last().unwrap_or(0);
-    let tail = spaces().find(|at| text.len() - at <= bytes * 2 / 5).unwrap_or(text.len());
+    let head = spaces()
+        .take_while(|at| *at <= bytes * 3 / 5)
+        .last()
+        .unwrap_or(0);
+    let tail = spaces()
+        .find(|at| text.len() - at <= bytes * 2 / 5)
+        .unwrap_or(text.len());
     format!("{} …{}", &text[..head], &text[tail..])
 }

@@ -15,7 +15,12 @@ use crate::systems::regex;
 const SERVICES: [&str; 4] = ["etcd", "consul", "nomad", "vault"];
 
 /// Starts of the lines in which etcd prints its settings: in its plain format, and in JSON.
-const SETTINGS: [&str; 4] = ["embed: ", "pkg/flags: ", "starting an etcd server", "Running: "];
+const SETTINGS: [&str; 4] = [
+    "embed: ",
+    "pkg/flags: ",
+    "starting an etcd server",
+    "Running: ",
+];
 
 /// The program that starts a server. Later ones are more specific: k3s runs under systemd, too.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,8 +50,15 @@ pub struct Setup {
 impl Setup {
     /// Reads a command line of etcd, or of the program that contains it.
     pub fn of_arguments(arguments: Vec<String>) -> Setup {
-        let supervisor = arguments.iter().map(|argument| Supervisor::of_text(argument)).max();
-        let mut setup = Setup { supervisor: supervisor.unwrap_or_default(), arguments, ..Setup::default() };
+        let supervisor = arguments
+            .iter()
+            .map(|argument| Supervisor::of_text(argument))
+            .max();
+        let mut setup = Setup {
+            supervisor: supervisor.unwrap_or_default(),
+            arguments,
+            ..Setup::default()
+        };
 
         // With a configuration file, etcd ignores its flags.
         if setup.flag("config-file").is_none() {
@@ -59,8 +71,16 @@ impl Setup {
     /// Returns the last value of a flag, in any of Go's spellings. That of a switch is empty.
     pub fn flag(&self, name: &str) -> Option<String> {
         let mut value = None;
-        for (index, argument) in self.arguments.iter().enumerate().filter(|(_, it)| it.starts_with('-')) {
-            let next = self.arguments.get(index + 1).filter(|next| !next.starts_with('-'));
+        for (index, argument) in self
+            .arguments
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| it.starts_with('-'))
+        {
+            let next = self
+                .arguments
+                .get(index + 1)
+                .filter(|next| !next.starts_with('-'));
             match argument.trim_start_matches('-').strip_prefix(name) {
                 Some("") => value = Some(next.cloned().unwrap_or_default()),
                 Some(rest) => value = rest.strip_prefix('=').map(str::to_string).or(value),
@@ -72,8 +92,9 @@ impl Setup {
 
     /// Notes what a line of the server's log shows. `program` is the writer of the line, according to the journal.
     pub fn read_line(&mut self, text: &str, program: Option<&str>) {
-        static UNIT: LazyLock<Regex> =
-            LazyLock::new(|| regex(r"^(?:Started )?((?:etcd|consul|nomad|vault|k3s)[\w@-]*)\.service"));
+        static UNIT: LazyLock<Regex> = LazyLock::new(|| {
+            regex(r"^(?:Started )?((?:etcd|consul|nomad|vault|k3s)[\w@-]*)\.service")
+        });
 
         match program {
             Some("k3s") => self.supervisor = Supervisor::K3s,
@@ -83,7 +104,9 @@ impl Setup {
                     self.supervisor = Supervisor::of_unit(&found[1]);
                 }
             }
-            Some(program) if self.supervisor == Supervisor::Unknown && SERVICES.contains(&program) => {
+            Some(program)
+                if self.supervisor == Supervisor::Unknown && SERVICES.contains(&program) =>
+            {
                 self.supervisor = Supervisor::of_unit(program);
             }
             _ => {}
@@ -95,17 +118,24 @@ impl Setup {
 
     fn read_settings(&mut self, text: &str) {
         static SETTING: LazyLock<Regex> = LazyLock::new(|| {
-            let plain = "^embed: (name|data dir|dedicated WAL dir|initial advertise peer URLs) = (.+)$";
+            let plain =
+                "^embed: (name|data dir|dedicated WAL dir|initial advertise peer URLs) = (.+)$";
             let json = r#" (name|data-dir|wal-dir|initial-advertise-peer-urls)=(?:\[")?([^ "]+)"#;
             let variable = "^pkg/flags: .* (ETCD_INITIAL_ADVERTISE_PEER_URLS)=(.+)$";
             regex(&format!("{plain}|{json}|{variable}"))
         });
 
-        if let Some((_, list)) = text.strip_prefix("Running: ").and_then(|rest| rest.split_once("args=")) {
+        if let Some((_, list)) = text
+            .strip_prefix("Running: ")
+            .and_then(|rest| rest.split_once("args="))
+        {
             // Each start replaces the settings of the one before.
             let started = Setup::of_arguments(serde_json::from_str(list).unwrap_or_default());
             let supervisor = started.supervisor.clone().max(self.supervisor.clone());
-            *self = Setup { supervisor, ..started };
+            *self = Setup {
+                supervisor,
+                ..started
+            };
             return;
         }
 
@@ -128,8 +158,11 @@ impl Setup {
     /// Sets the absolute path of the data directory. Beside a relative one, it shows the working directory, too.
     pub fn set_data_dir(&mut self, absolute: &str) {
         let relative = self.data_dir.as_deref().filter(|dir| !dir.starts_with('/'));
-        let suffix = relative.map(|dir| format!("/{}", dir.trim_start_matches("./").trim_end_matches('/')));
-        if let Some(base) = suffix.and_then(|suffix| absolute.trim_end_matches('/').strip_suffix(&suffix)) {
+        let suffix =
+            relative.map(|dir| format!("/{}", dir.trim_start_matches("./").trim_end_matches('/')));
+        if let Some(base) =
+            suffix.and_then(|suffix| absolute.trim_end_matches('/').strip_suffix(&suffix))
+        {
             self.resolve_paths(Path::new(&format!("{base}/")));
         }
         self.data_dir = Some(absolute.to_string());
@@ -137,7 +170,10 @@ impl Setup {
 
     /// Makes relative paths absolute, given the server's working directory.
     pub fn resolve_paths(&mut self, working_dir: &Path) {
-        for dir in [&mut self.data_dir, &mut self.wal_dir].into_iter().flatten().filter(|dir| !dir.is_empty())
+        for dir in [&mut self.data_dir, &mut self.wal_dir]
+            .into_iter()
+            .flatten()
+            .filter(|dir| !dir.is_empty())
         {
             *dir = working_dir.join(&dir).display().to_string();
         }
@@ -149,10 +185,14 @@ impl Setup {
         let our_mounts = fs::read_link("/proc/self/ns/mnt").ok()?;
         fs::read_dir("/proc").ok()?.flatten().find_map(|process| {
             let path = process.path();
-            fs::read_to_string(path.join("cmdline")).ok().filter(|found| *found == command_line)?;
+            fs::read_to_string(path.join("cmdline"))
+                .ok()
+                .filter(|found| *found == command_line)?;
 
             // The paths in a container are not those of the machine.
-            fs::read_link(path.join("ns/mnt")).ok().filter(|mounts| *mounts == our_mounts)?;
+            fs::read_link(path.join("ns/mnt"))
+                .ok()
+                .filter(|mounts| *mounts == our_mounts)?;
             fs::read_link(path.join("cwd")).ok()
         })
     }
@@ -161,7 +201,11 @@ impl Setup {
     pub fn or(self, other: &Setup) -> Setup {
         Setup {
             supervisor: self.supervisor.max(other.supervisor.clone()),
-            arguments: if self.arguments.is_empty() { other.arguments.clone() } else { self.arguments },
+            arguments: if self.arguments.is_empty() {
+                other.arguments.clone()
+            } else {
+                self.arguments
+            },
             name: self.name.or(other.name.clone()),
             peer_url: self.peer_url.or(other.peer_url.clone()),
             data_dir: self.data_dir.or(other.data_dir.clone()),
@@ -180,7 +224,10 @@ impl Supervisor {
 
     /// Recognizes k3s and kubeadm by the paths that they choose.
     pub fn of_text(text: &str) -> Supervisor {
-        if text.contains("/var/lib/rancher/k3s/") || text.ends_with("/k3s") || text.ends_with("/k3s server") {
+        if text.contains("/var/lib/rancher/k3s/")
+            || text.ends_with("/k3s")
+            || text.ends_with("/k3s server")
+        {
             Supervisor::K3s
         } else if text.contains("/etc/kubernetes/pki/etcd/") {
             Supervisor::Kubeadm
@@ -197,9 +244,12 @@ impl Supervisor {
             let groups = read("cgroup")?;
 
             // A server that was started by hand is in the unit of the terminal, which must not be stopped.
-            let mut units =
-                groups.lines().filter_map(|line| line.rsplit('/').next()?.strip_suffix(".service"));
-            units.find(|unit| unit.contains(program)).map(Supervisor::of_unit)
+            let mut units = groups
+                .lines()
+                .filter_map(|line| line.rsplit('/').next()?.strip_suffix(".service"));
+            units
+                .find(|unit| unit.contains(program))
+                .map(Supervisor::of_unit)
         })
     }
 }

@@ -42,13 +42,19 @@ impl Page {
     /// Wraps all lines but the commands. The terminal wraps those without a line break, so that they can be pasted.
     fn lay_out(self, text: &str) -> String {
         let fit = |line: &str| {
-            if line.trim_start().starts_with("$ ") { line.to_string() } else { (self.fit)(line) }
+            if line.trim_start().starts_with("$ ") {
+                line.to_string()
+            } else {
+                (self.fit)(line)
+            }
         };
         text.lines().map(|line| fit(line) + "\n").collect()
     }
 
     fn count_rows(self, text: &str) -> usize {
-        text.lines().map(|line| line.chars().count().div_ceil(self.width.max(1)).max(1)).sum()
+        text.lines()
+            .map(|line| line.chars().count().div_ceil(self.width.max(1)).max(1))
+            .sum()
     }
 }
 
@@ -67,15 +73,31 @@ impl Budget {
         let lengths = (page.width / 2..=page.width * rows_max).rev().step_by(8);
         let mut versions = lengths.map(|bytes| shorten(line, bytes));
         let fitting = versions.find(|version| page.count_rows(&page.lay_out(version)) <= rows_max);
-        fitting.and_then(|version| self.take(&version)).unwrap_or_default()
+        fitting
+            .and_then(|version| self.take(&version))
+            .unwrap_or_default()
     }
 
     /// Returns the first few items, each after a label, and says how many more there are.
-    fn take_list(&mut self, label: &str, items: &[String], count_max: usize, rows_max: usize) -> String {
+    fn take_list(
+        &mut self,
+        label: &str,
+        items: &[String],
+        count_max: usize,
+        rows_max: usize,
+    ) -> String {
         let mut text = String::new();
         for (index, item) in items.iter().enumerate().take(count_max) {
-            let more = if index + 1 == count_max { items.len() - count_max } else { 0 };
-            let more = if more > 0 { format!(" ({more} more with -v)") } else { String::new() };
+            let more = if index + 1 == count_max {
+                items.len() - count_max
+            } else {
+                0
+            };
+            let more = if more > 0 {
+                format!(" ({more} more with -v)")
+            } else {
+                String::new()
+            };
             text += &self.take_shortened(&format!("{label}  {item}{more}"), rows_max);
         }
         text
@@ -94,9 +116,15 @@ impl Diagnosis {
         let is_open = first.is_none() && self.health != Health::Healthy;
 
         // The last row points to the rest.
-        let mut budget = Budget { page, rows: ROWS_MAX - 1 };
-        let verdict = budget.take_shortened(&format!("DIAGNOSIS {}", hide(&self.conclude(&[]), &[])), 3);
-        let members = budget.take(&member_table(&self.members, MEMBERS_MAX).join("\n")).unwrap_or_default();
+        let mut budget = Budget {
+            page,
+            rows: ROWS_MAX - 1,
+        };
+        let verdict =
+            budget.take_shortened(&format!("DIAGNOSIS {}", hide(&self.conclude(&[]), &[])), 3);
+        let members = budget
+            .take(&member_table(&self.members, MEMBERS_MAX).join("\n"))
+            .unwrap_or_default();
 
         // Each warning has rows of its own: shortened together, one would get the date of another.
         let warnings = if self.has_fault() {
@@ -106,24 +134,51 @@ impl Diagnosis {
         };
 
         // A limit changes what the verdict means, so it comes before the advice unless there is a cause to act on.
-        let mut limits =
-            budget.take_list("not confirmed", &self.unconfirmed, if first.is_some() { 0 } else { 2 }, 3);
-        let (action, steps_shown) =
-            first.map(|cause| first_action(&cause.plan, &mut budget)).unwrap_or_default();
-        let title = first.map(|cause| budget.take_shortened(&format!("  {}", cause.cause.title), 2));
+        let mut limits = budget.take_list(
+            "not confirmed",
+            &self.unconfirmed,
+            if first.is_some() { 0 } else { 2 },
+            3,
+        );
+        let (action, steps_shown) = first
+            .map(|cause| first_action(&cause.plan, &mut budget))
+            .unwrap_or_default();
+        let title =
+            first.map(|cause| budget.take_shortened(&format!("  {}", cause.cause.title), 2));
         let evidence = budget.take_list("  for", &self.main_evidence(), 1, 2);
-        limits += &budget.take_list("not confirmed", &self.unconfirmed, first.is_some().into(), 2);
+        limits += &budget.take_list(
+            "not confirmed",
+            &self.unconfirmed,
+            first.is_some().into(),
+            2,
+        );
 
         let mut clues = String::new();
         if is_open {
-            let errors: Vec<String> =
-                self.errors.iter().map(|(count, line)| format!("{count} × {line}")).collect();
-            clues += &budget.take_list("collect next", &self.missing[..self.missing.len().min(1)], 1, 2);
+            let errors: Vec<String> = self
+                .errors
+                .iter()
+                .map(|(count, line)| format!("{count} × {line}"))
+                .collect();
+            clues += &budget.take_list(
+                "collect next",
+                &self.missing[..self.missing.len().min(1)],
+                1,
+                2,
+            );
             clues.insert_str(
                 0,
-                &budget.take_list("errors", &errors, if self.health == Health::NoFault { 0 } else { 2 }, 2),
+                &budget.take_list(
+                    "errors",
+                    &errors,
+                    if self.health == Health::NoFault { 0 } else { 2 },
+                    2,
+                ),
             );
-            clues.insert_str(0, &budget.take_list("last fatal line", self.last_fatal.as_slice(), 1, 2));
+            clues.insert_str(
+                0,
+                &budget.take_list("last fatal line", self.last_fatal.as_slice(), 1, 2),
+            );
         }
         let findings = if self.has_fault() {
             budget.take_list("impact", &self.impact, 1, 2)
@@ -160,22 +215,46 @@ impl Diagnosis {
         signs.sort_by_key(|sign| -sign.weight);
 
         // The verdict has only the causes that are named.
-        let name = if cause.is_named() { String::new() } else { format!("{cause}: ") };
-        signs.iter().map(|sign| format!("{name}{}", sign.text)).collect()
+        let name = if cause.is_named() {
+            String::new()
+        } else {
+            format!("{cause}: ")
+        };
+        signs
+            .iter()
+            .map(|sign| format!("{name}{}", sign.text))
+            .collect()
     }
 }
 
 /// Formats whether the repair is safe, and its steps up to the first command. Returns the number of these steps, too.
 fn first_action(plan: &Plan, budget: &mut Budget) -> (String, usize) {
-    let heading = if plan.next.is_empty() { None } else { budget.take("next") };
-    let Some(mut text) = heading else { return Default::default() };
-    text.extend(plan.safety.iter().map(|safety| budget.take_shortened(&format!("  {safety}"), 3)));
+    let heading = if plan.next.is_empty() {
+        None
+    } else {
+        budget.take("next")
+    };
+    let Some(mut text) = heading else {
+        return Default::default();
+    };
+    text.extend(
+        plan.safety
+            .iter()
+            .map(|safety| budget.take_shortened(&format!("  {safety}"), 3)),
+    );
 
     // No step is skipped: a later one may rely on it.
     let mut steps = String::new();
     let mut count = 0;
-    for step in plan.next.iter().filter(|step| step.kind != StepKind::LastResort).take(2) {
-        let Some(lines) = budget.take(&format!("  {}", step.lines(step.kind))) else { break };
+    for step in plan
+        .next
+        .iter()
+        .filter(|step| step.kind != StepKind::LastResort)
+        .take(2)
+    {
+        let Some(lines) = budget.take(&format!("  {}", step.lines(step.kind))) else {
+            break;
+        };
         steps += &lines;
         count += 1;
         if step.command.is_some() {
@@ -183,7 +262,11 @@ fn first_action(plan: &Plan, budget: &mut Budget) -> (String, usize) {
         }
     }
 
-    text.extend(plan.hints.iter().filter_map(|hint| budget.take(&format!("  {hint}"))));
+    text.extend(
+        plan.hints
+            .iter()
+            .filter_map(|hint| budget.take(&format!("  {hint}"))),
+    );
     (text + &steps, count)
 }
 
@@ -192,20 +275,36 @@ pub fn member_table(members: &[Member], count_max: usize) -> Vec<String> {
     let mut shown: Vec<&Member> = members.iter().collect();
     if members.len() > count_max {
         shown.sort_by_key(|member| {
-            (member.state == MemberState::Up && member.has_good_data != Some(false), !member.leads())
+            (
+                member.state == MemberState::Up && member.has_good_data != Some(false),
+                !member.leads(),
+            )
         });
         shown.truncate(count_max - 1);
     }
 
     let is_listed = members.iter().any(|member| member.id.is_some());
-    let revisions = || members.iter().filter_map(|member| member.digest?.last_revision);
+    let revisions = || {
+        members
+            .iter()
+            .filter_map(|member| member.digest?.last_revision)
+    };
     let shows_revision = revisions().min() != revisions().max();
-    let rows: Vec<[String; 5]> =
-        shown.iter().map(|member| cells(member, is_listed, shows_revision)).collect();
+    let rows: Vec<[String; 5]> = shown
+        .iter()
+        .map(|member| cells(member, is_listed, shows_revision))
+        .collect();
     let mut lines = vec![String::new(); rows.len() + 1];
-    for (column, heading) in ["MEMBER", "ADDRESS", "ROLE", "STATE", "DATA"].into_iter().enumerate() {
+    for (column, heading) in ["MEMBER", "ADDRESS", "ROLE", "STATE", "DATA"]
+        .into_iter()
+        .enumerate()
+    {
         let cells = || rows.iter().map(|row| row[column].as_str());
-        let Some(widest) = cells().map(|cell| cell.chars().count()).max().filter(|width| *width > 0) else {
+        let Some(widest) = cells()
+            .map(|cell| cell.chars().count())
+            .max()
+            .filter(|width| *width > 0)
+        else {
             continue;
         };
         let width = widest.max(heading.len());
@@ -214,19 +313,32 @@ pub fn member_table(members: &[Member], count_max: usize) -> Vec<String> {
         }
     }
 
+    lines.extend(
+        (shown.len() < members.len())
+            .then(|| format!("  and {} more", members.len() - shown.len())),
+    );
     lines
-        .extend((shown.len() < members.len()).then(|| format!("  and {} more", members.len() - shown.len())));
-    lines.iter().map(|line| line.trim_end().to_string()).filter(|line| !line.is_empty()).collect()
+        .iter()
+        .map(|line| line.trim_end().to_string())
+        .filter(|line| !line.is_empty())
+        .collect()
 }
 
 fn cells(member: &Member, is_listed: bool, shows_revision: bool) -> [String; 5] {
-    let address = member.url.as_deref().map(authority).filter(|it| *it != member.name);
+    let address = member
+        .url
+        .as_deref()
+        .map(authority)
+        .filter(|it| *it != member.name);
     let role = match member.role {
         _ if is_listed && member.id.is_none() => "no member".to_string(),
         _ if member.is_learner => "learner".to_string(),
         role => role.map(|role| role.to_string()).unwrap_or_default(),
     };
-    let revision = member.digest.and_then(|digest| digest.last_revision).filter(|_| shows_revision);
+    let revision = member
+        .digest
+        .and_then(|digest| digest.last_revision)
+        .filter(|_| shows_revision);
     let data = match (member.digest, member.has_good_data, revision) {
         (None, ..) => String::new(),
         (_, Some(true), None) => "good".to_string(),
@@ -234,9 +346,17 @@ fn cells(member: &Member, is_listed: bool, shows_revision: bool) -> [String; 5] 
         (_, Some(false), None) => "DIFFERS".to_string(),
         (_, Some(false), Some(revision)) => format!("DIFFERS, rev. {revision}"),
         (_, None, Some(revision)) => format!("revision {revision}"),
-        (Some(digest), None, None) => digest.hash.map_or("differs".into(), |hash| format!("hash {hash}")),
+        (Some(digest), None, None) => digest
+            .hash
+            .map_or("differs".into(), |hash| format!("hash {hash}")),
     };
-    [clipped(&member.name), clipped(address.unwrap_or_default()), role, member.state.to_string(), data]
+    [
+        clipped(&member.name),
+        clipped(address.unwrap_or_default()),
+        role,
+        member.state.to_string(),
+        data,
+    ]
 }
 
 /// Leaves out the middle of a long name: names of one cluster differ at their start or at their end.

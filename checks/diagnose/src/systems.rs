@@ -9,7 +9,8 @@ use serde::Deserialize;
 
 use crate::table::{fill_in, parse};
 
-pub static SYSTEMS: LazyLock<Systems> = LazyLock::new(|| parse("systems.toml", include_str!("systems.toml")));
+pub static SYSTEMS: LazyLock<Systems> =
+    LazyLock::new(|| parse("systems.toml", include_str!("systems.toml")));
 
 #[derive(Deserialize)]
 pub struct Systems {

@@ -12,7 +12,8 @@ use crate::repair::{Risk, Template};
 /// Number of lines from which on a message with the weight `repeated` is a proof.
 pub const REPEATS: u64 = 3;
 
-pub static TABLE: LazyLock<Table> = LazyLock::new(|| parse("causes.toml", include_str!("causes.toml")));
+pub static TABLE: LazyLock<Table> =
+    LazyLock::new(|| parse("causes.toml", include_str!("causes.toml")));
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -135,7 +136,9 @@ impl Message {
 
 /// Replaces each `{name}` by its value.
 pub fn fill_in(text: &str, values: &BTreeMap<String, String>) -> String {
-    values.iter().fold(text.to_string(), |text, (name, value)| text.replace(&format!("{{{name}}}"), value))
+    values.iter().fold(text.to_string(), |text, (name, value)| {
+        text.replace(&format!("{{{name}}}"), value)
+    })
 }
 
 impl Weight {

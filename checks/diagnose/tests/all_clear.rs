@@ -15,7 +15,8 @@ const STOPPED: &str = "N | pkg/osutil: received terminated signal, shutting down
 const READY: &str = "I | embed: ready to serve client requests";
 const QUIET: &str = "I | mvcc: finished compaction";
 const ELECTION: &str = "I | raft: aaaaaaaaaaaaaaa1 is starting a new election at term 5";
-const ELECTED: &str = "I | raft: raft.node: aaaaaaaaaaaaaaa1 elected leader bbbbbbbbbbbbbbb2 at term 5";
+const ELECTED: &str =
+    "I | raft: raft.node: aaaaaaaaaaaaaaa1 elected leader bbbbbbbbbbbbbbb2 at term 5";
 
 fn incident(name: &str) -> Diagnosis {
     diagnose(&[&fixture("incidents").join(name)])
@@ -24,11 +25,18 @@ fn incident(name: &str) -> Diagnosis {
 /// Diagnoses a whole log of etcd, in which these lines are far from the start and from the end.
 fn amid_calm(name: &str, lines: &[&str]) -> Diagnosis {
     let calm = [QUIET; 100];
-    of_log(name, etcd(&[&[STARTED, READY][..], &calm, lines, &calm, &[ELECTED]].concat()))
+    of_log(
+        name,
+        etcd(&[&[STARTED, READY][..], &calm, lines, &calm, &[ELECTED]].concat()),
+    )
 }
 
 fn has_commands(diagnosis: &Diagnosis) -> bool {
-    diagnosis.causes.iter().flat_map(|cause| &cause.plan.next).any(|step| step.command.is_some())
+    diagnosis
+        .causes
+        .iter()
+        .flat_map(|cause| &cause.plan.next)
+        .any(|step| step.command.is_some())
 }
 
 #[test]
@@ -37,7 +45,12 @@ fn unknown_trouble_is_undecided() {
         &["E | mvcc: widget 17 is upside down"][..],
         &["E | rafthttp: the peer has sent a widget"],
         &["E | mvcc: widget 17 is upside down", ELECTED],
-        &["E | mvcc: widget 17 is upside down", STOPPED, STARTED, READY],
+        &[
+            "E | mvcc: widget 17 is upside down",
+            STOPPED,
+            STARTED,
+            READY,
+        ],
         &[STARTED, "E | mvcc: widget 17 is upside down", READY],
         &["C | mvcc: widget 17 has exploded", STARTED, READY],
         &["W | mvcc: the moon is full"; 3],
@@ -53,7 +66,10 @@ fn unknown_trouble_is_undecided() {
             "W | mvcc: widget beta is wobbly",
             "W | mvcc: widget gamma is wobbly",
         ],
-        &["ERROR: [core] grpc: server failed to encode response", ELECTED],
+        &[
+            "ERROR: [core] grpc: server failed to encode response",
+            ELECTED,
+        ],
         &[r#"{"level":"dpanic","msg":"odd number of arguments"}"#],
         &["I | traceutil: trace[1] range duration=9.2s"],
         &["W | v3rpc: request stats time spent=1m2.5s"],
@@ -62,8 +78,18 @@ fn unknown_trouble_is_undecided() {
         &["n1 systemd[1]: etcd.service: Failed with result 'timeout'."],
     ] {
         let diagnosis = amid_calm("unknown-trouble", lines);
-        assert_eq!(diagnosis.health, Health::Undecided, "{lines:?}: {diagnosis}");
-        assert!(diagnosis.impact.iter().any(|line| line.contains("file.log:")), "{diagnosis}");
+        assert_eq!(
+            diagnosis.health,
+            Health::Undecided,
+            "{lines:?}: {diagnosis}"
+        );
+        assert!(
+            diagnosis
+                .impact
+                .iter()
+                .any(|line| line.contains("file.log:")),
+            "{diagnosis}"
+        );
     }
 }
 
@@ -72,7 +98,9 @@ fn the_noise_of_a_healthy_server_is_no_trouble() {
     let setting = "W | auth: simple token is not cryptographically signed";
     for lines in [
         &["W | mvcc: the moon is full"; 2][..],
-        &[STARTED, setting, setting, READY, STOPPED, STARTED, setting, setting, READY],
+        &[
+            STARTED, setting, setting, READY, STOPPED, STARTED, setting, setting, READY,
+        ],
         &["E | rafthttp: the peer has sent a widget", ELECTED],
         &[STOPPED, "E | mvcc: widget 17 is gone", STARTED, READY],
         &["W | etcdserver: request with result \"size:5\" took too long (120.5ms) to execute"],
@@ -90,10 +118,20 @@ fn the_noise_of_a_healthy_server_is_no_trouble() {
 fn the_logs_of_healthy_clusters_are_clean() {
     for system in ["etcd-3.4", "etcd-3.5", "consul", "nomad", "vault"] {
         let diagnosis = diagnose(&[&fixture("healthy").join(system)]);
-        assert_eq!(diagnosis.health.exit_code(), exit::OK, "{system}: {diagnosis}");
-        let summary = diagnosis.summary(Page { width: 80, fit: str::to_string });
+        assert_eq!(
+            diagnosis.health.exit_code(),
+            exit::OK,
+            "{system}: {diagnosis}"
+        );
+        let summary = diagnosis.summary(Page {
+            width: 80,
+            fit: str::to_string,
+        });
         assert!(!summary.contains("\nerrors"), "{summary}");
-        assert!(diagnosis.earlier.is_empty() && !diagnosis.planned.is_empty(), "{system}: {diagnosis}");
+        assert!(
+            diagnosis.earlier.is_empty() && !diagnosis.planned.is_empty(),
+            "{system}: {diagnosis}"
+        );
     }
 }
 
@@ -103,7 +141,10 @@ fn one_log_tells_a_stopped_leader_from_a_crashed_one() {
     let lost = "E | rafthttp: failed to read bbbbbbbbbbbbbbb2 on stream Message (unexpected EOF)";
     let back = "I | rafthttp: peer bbbbbbbbbbbbbbb2 became active";
 
-    for (events, expected) in [([next, lost], Health::NoFault), ([lost, next], Health::Undecided)] {
+    for (events, expected) in [
+        ([next, lost], Health::NoFault),
+        ([lost, next], Health::Undecided),
+    ] {
         let lines = [&[ELECTED][..], &[QUIET; 30], &events, &[back]].concat();
         let diagnosis = of_log("one-log", etcd(&lines));
         assert_eq!(diagnosis.health, expected, "{diagnosis}");
@@ -112,9 +153,16 @@ fn one_log_tells_a_stopped_leader_from_a_crashed_one() {
 
 #[test]
 fn a_flood_of_different_warnings_does_not_hide_an_error() {
-    let word =
-        |number: u32| -> String { number.to_string().bytes().map(|digit| char::from(digit + 49)).collect() };
-    let flood: Vec<String> = (0..500).map(|number| format!("W | mvcc: {}", word(number))).collect();
+    let word = |number: u32| -> String {
+        number
+            .to_string()
+            .bytes()
+            .map(|digit| char::from(digit + 49))
+            .collect()
+    };
+    let flood: Vec<String> = (0..500)
+        .map(|number| format!("W | mvcc: {}", word(number)))
+        .collect();
     let mut lines = vec!["E | mvcc: widget 17 is upside down"];
     lines.extend(flood.iter().map(String::as_str));
 
@@ -136,7 +184,10 @@ fn a_restart_loop_is_no_planned_work() {
 #[test]
 fn reports_without_a_known_cause_are_undecided() {
     // https://github.com/siderolabs/talos/issues/10980 is the second.
-    for (name, shown) in [("slow-read-timeout", "took 9.10 s"), ("talos-runtime-crash", "exit code 255")] {
+    for (name, shown) in [
+        ("slow-read-timeout", "took 9.10 s"),
+        ("talos-runtime-crash", "exit code 255"),
+    ] {
         let diagnosis = incident(name);
         assert_eq!(diagnosis.health, Health::Undecided, "{diagnosis}");
         assert!(diagnosis.impact[0].contains(shown), "{diagnosis}");
@@ -147,7 +198,11 @@ fn reports_without_a_known_cause_are_undecided() {
 fn the_cause_of_a_missing_leader_is_named() {
     assert_first(&incident("bootstrap-expect"), "not-bootstrapped", &["n1"]);
     // https://github.com/hashicorp/nomad/issues/193
-    assert_first(&incident("loopback-voter"), "address-unusable", &["127.0.0.1:4647"]);
+    assert_first(
+        &incident("loopback-voter"),
+        "address-unusable",
+        &["127.0.0.1:4647"],
+    );
     // https://github.com/hashicorp/consul/issues/3130
     let gone = ["192.0.2.7:8300", "192.0.2.8:8300", "192.0.2.9:8300"];
     assert_first(&incident("consul-info"), "stale-voters", &gone);
@@ -155,11 +210,16 @@ fn the_cause_of_a_missing_leader_is_named() {
 
 #[test]
 fn late_heartbeats_do_not_choose_between_a_disk_and_a_pause() {
-    let late =
-        "W | etcdserver: failed to send out heartbeat on time (exceeded the 100ms timeout for 2.4s, to b2)";
+    let late = "W | etcdserver: failed to send out heartbeat on time (exceeded the 100ms timeout for 2.4s, to b2)";
     let slow = "W | etcdserver: request with result \"size:5\" took too long (2.4s) to execute";
-    for diagnosis in [incident("paused-not-disk"), of_log("late", etcd(&[late, late, late, slow]))] {
-        let possible = diagnosis.causes.iter().filter(|cause| cause.confidence == Confidence::Possible);
+    for diagnosis in [
+        incident("paused-not-disk"),
+        of_log("late", etcd(&[late, late, late, slow])),
+    ] {
+        let possible = diagnosis
+            .causes
+            .iter()
+            .filter(|cause| cause.confidence == Confidence::Possible);
         let possible: Vec<_> = possible.map(|cause| cause.cause.name.as_str()).collect();
         assert_eq!(
             (named(&diagnosis), possible),
@@ -169,7 +229,10 @@ fn late_heartbeats_do_not_choose_between_a_disk_and_a_pause() {
     }
 
     let fsync = "W | wal: sync duration of 2.4s, expected less than 1s";
-    assert_eq!(named(&of_log("late", etcd(&[fsync, late, late]))), ["slow-disk"]);
+    assert_eq!(
+        named(&of_log("late", etcd(&[fsync, late, late]))),
+        ["slow-disk"]
+    );
 }
 
 #[test]
@@ -189,9 +252,19 @@ fn the_log_of_another_system_is_unsupported() {
         r#"{"level":"error","time":"2026-01-10T10:00:00Z","msg":"failed to heartbeat to","peer":"a:8300"}"#,
     ];
 
-    for diagnosis in saved.into_iter().chain(written.map(|log| of_log("other-system", log))) {
-        assert_eq!((diagnosis.health, diagnosis.system), (Health::Unsupported, None), "{diagnosis}");
-        assert!(named(&diagnosis).is_empty() && !has_commands(&diagnosis), "{diagnosis}");
+    for diagnosis in saved
+        .into_iter()
+        .chain(written.map(|log| of_log("other-system", log)))
+    {
+        assert_eq!(
+            (diagnosis.health, diagnosis.system),
+            (Health::Unsupported, None),
+            "{diagnosis}"
+        );
+        assert!(
+            named(&diagnosis).is_empty() && !has_commands(&diagnosis),
+            "{diagnosis}"
+        );
     }
 }
 
@@ -202,7 +275,10 @@ fn a_crash_in_a_shared_library_gets_no_commands() {
     let diagnosis = of_log("library", log);
 
     assert_eq!(named(&diagnosis), ["data-lost"]);
-    assert!(diagnosis.conclusion.contains("unsupported") && !has_commands(&diagnosis), "{diagnosis}");
+    assert!(
+        diagnosis.conclusion.contains("unsupported") && !has_commands(&diagnosis),
+        "{diagnosis}"
+    );
 }
 
 #[test]
@@ -212,13 +288,22 @@ fn the_log_of_another_system_beside_a_supported_one_is_left_out() {
     let diagnosis = diagnose(&[&quiet, &fixture("incidents/foreign-postgres")]);
 
     assert_eq!(diagnosis.health, Health::NoFault, "{diagnosis}");
-    assert!(diagnosis.missing.iter().any(|line| line.contains("unsupported")), "{diagnosis}");
+    assert!(
+        diagnosis
+            .missing
+            .iter()
+            .any(|line| line.contains("unsupported")),
+        "{diagnosis}"
+    );
 }
 
 #[test]
 fn secrets_of_any_name_are_masked() {
     let output = json!(incident("secrets")).to_string();
-    assert!(output.contains("passphrase=***") && !output.contains("SEKRIT"), "{output}");
+    assert!(
+        output.contains("passphrase=***") && !output.contains("SEKRIT"),
+        "{output}"
+    );
 }
 
 #[test]
@@ -232,7 +317,10 @@ fn secrets_in_quotes_and_in_lists_of_arguments_are_masked() {
         r#"--user "root:SEKRIT SEKRIT" -u root:SEKRIT\ SEKRIT"#,
     ] {
         let output = json!(of_log("arguments", etcd(&[&format!("E | hook: {text}")]))).to_string();
-        assert!(output.contains("***") && !output.contains("SEKRIT"), "{text}: {output}");
+        assert!(
+            output.contains("***") && !output.contains("SEKRIT"),
+            "{text}: {output}"
+        );
     }
 }
 
@@ -246,11 +334,18 @@ fn a_healed_isolation_is_no_lost_majority() {
 
     let missed = "W | rafthttp: health check for peer aaaaaaaaaaaaaaa1 could not connect: EOF";
     let back = "I | rafthttp: peer aaaaaaaaaaaaaaa1 became active";
-    let leader =
-        [&["I | raft: bbbbbbbbbbbbbbb2 became leader at term 5"][..], &[missed; 40], &[back]].concat();
+    let leader = [
+        &["I | raft: bbbbbbbbbbbbbbb2 became leader at term 5"][..],
+        &[missed; 40],
+        &[back],
+    ]
+    .concat();
     fs::write(dir.join("n2.log"), etcd(&leader)).unwrap();
     let earlier = diagnose(&[&dir]).earlier;
-    assert!(earlier[0].starts_with("server-cut-off at n1"), "{earlier:?}");
+    assert!(
+        earlier[0].starts_with("server-cut-off at n1"),
+        "{earlier:?}"
+    );
 }
 
 #[test]

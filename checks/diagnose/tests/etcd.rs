@@ -20,7 +20,10 @@ fn captured(name: &str) -> PathBuf {
 
 /// Returns the names of the causes with this confidence.
 fn with(diagnosis: &Diagnosis, confidence: Confidence) -> Vec<&'static str> {
-    let causes = diagnosis.causes.iter().filter(|cause| cause.confidence == confidence);
+    let causes = diagnosis
+        .causes
+        .iter()
+        .filter(|cause| cause.confidence == confidence);
     causes.map(|cause| cause.cause.name.as_str()).collect()
 }
 
@@ -36,15 +39,30 @@ fn assert_at_n1(diagnosis: &Diagnosis, expected: Result<&str, Health>) {
 /// Checks that there is no impact, but that this data is missing to rule causes out.
 #[track_caller]
 fn assert_unseen(diagnosis: &Diagnosis, data: &str) {
-    assert_eq!((diagnosis.health, diagnosis.impact.len()), (Health::NoFault, 0), "{diagnosis}");
-    assert!(diagnosis.causes.iter().any(|cause| cause.evidence.missing == Some(data)), "{diagnosis}");
+    assert_eq!(
+        (diagnosis.health, diagnosis.impact.len()),
+        (Health::NoFault, 0),
+        "{diagnosis}"
+    );
+    assert!(
+        diagnosis
+            .causes
+            .iter()
+            .any(|cause| cause.evidence.missing == Some(data)),
+        "{diagnosis}"
+    );
 }
 
 #[test]
 fn captured_incidents() {
     for (name, cause, server, confidence) in [
         ("paused", "leader-paused", "n3", Confidence::AlmostCertain),
-        ("rejoin", "rejoin-disruptive", "n2", Confidence::AlmostCertain),
+        (
+            "rejoin",
+            "rejoin-disruptive",
+            "n2",
+            Confidence::AlmostCertain,
+        ),
         ("mismatch", "other-cluster", "n3", Confidence::AlmostCertain),
         ("behind", "follower-behind", "n1", Confidence::Likely),
         ("slow-disk", "slow-disk", "n3", Confidence::Likely),
@@ -67,12 +85,24 @@ fn a_log_that_blames_the_disk_for_a_pause_is_contradicted() {
 
 #[test]
 fn metrics_or_logs_alone() {
-    assert_first(&diagnose(&[&captured("paused/metrics.json")]), "leader-paused", &["n3"]);
+    assert_first(
+        &diagnose(&[&captured("paused/metrics.json")]),
+        "leader-paused",
+        &["n3"],
+    );
     let logs = ["n1", "n2", "n3"].map(|server| captured(&format!("mismatch/{server}.json")));
-    assert_first(&diagnose(&logs.each_ref().map(PathBuf::as_path)), "other-cluster", &["n3"]);
+    assert_first(
+        &diagnose(&logs.each_ref().map(PathBuf::as_path)),
+        "other-cluster",
+        &["n3"],
+    );
     // Logs without a problem do not prove that there is none.
     let log = fresh("quiet").join("n1.log");
-    fs::write(&log, "raft2026/01/31 12:00:00 INFO: 8e9e05c52164694d became follower at term 2\n").unwrap();
+    fs::write(
+        &log,
+        "raft2026/01/31 12:00:00 INFO: 8e9e05c52164694d became follower at term 2\n",
+    )
+    .unwrap();
     assert_unseen(&diagnose(&[&log]), "metrics");
 }
 
@@ -81,10 +111,26 @@ fn missing_metrics_rule_nothing_out() {
     let logs = ["n1", "n2", "n3"].map(|server| captured(&format!("mismatch/{server}.json")));
     let diagnosis = diagnose(&logs.each_ref().map(PathBuf::as_path));
     // Only a cause that a log would state can be ruled out by logs.
-    let mut ruled_out = diagnosis.causes.iter().filter(|one| one.confidence == Confidence::RuledOut);
-    assert!(ruled_out.all(|one| one.evidence.contra[0].text == "no server states it"), "{diagnosis}");
-    for cause in ["leader-died", "leader-paused", "slow-disk", "stalled-disk", "majority-lost", "overload"] {
-        assert!(with(&diagnosis, Confidence::NotKnown).contains(&cause), "{cause}: {diagnosis}");
+    let mut ruled_out = diagnosis
+        .causes
+        .iter()
+        .filter(|one| one.confidence == Confidence::RuledOut);
+    assert!(
+        ruled_out.all(|one| one.evidence.contra[0].text == "no server states it"),
+        "{diagnosis}"
+    );
+    for cause in [
+        "leader-died",
+        "leader-paused",
+        "slow-disk",
+        "stalled-disk",
+        "majority-lost",
+        "overload",
+    ] {
+        assert!(
+            with(&diagnosis, Confidence::NotKnown).contains(&cause),
+            "{cause}: {diagnosis}"
+        );
     }
     assert_golden(&diagnosis, "etcd-logs-alone");
 }
@@ -98,7 +144,11 @@ fn follower(name: &str, has_leader: bool) -> PathBuf {
          etcd_server_has_leader {has}\netcd_server_id{{server_id=\"a1\"}} 1\netcd_server_is_leader 0\n"
     );
     for second in 0..10 {
-        fs::write(dir.join(format!("n1-{}.prom", 1_700_000_000 + second)), &page).unwrap();
+        fs::write(
+            dir.join(format!("n1-{}.prom", 1_700_000_000 + second)),
+            &page,
+        )
+        .unwrap();
     }
     dir
 }
@@ -110,7 +160,11 @@ fn a_majority_that_was_lost_before_the_first_scrape() {
     assert_first(&diagnosis, "majority-lost", &["b2", "c3"]);
     for second in 0..10 {
         for server in ["n2", "n3"] {
-            fs::write(dir.join(format!("{server}-{}.prom", 1_700_000_000 + second)), "up 0\n").unwrap();
+            fs::write(
+                dir.join(format!("{server}-{}.prom", 1_700_000_000 + second)),
+                "up 0\n",
+            )
+            .unwrap();
         }
     }
     let diagnosis = diagnose(&[&dir]);
@@ -122,12 +176,21 @@ fn one_server_without_a_leader_is_no_majority() {
     let dir = fresh("no-majority");
     for second in 0..10 {
         let page = "etcd_server_has_leader 0\netcd_server_is_leader 0\n";
-        fs::write(dir.join(format!("n1-{}.prom", 1_700_000_000 + second)), page).unwrap();
+        fs::write(
+            dir.join(format!("n1-{}.prom", 1_700_000_000 + second)),
+            page,
+        )
+        .unwrap();
     }
 
     let diagnosis = diagnose(&[&dir]);
     assert_first(&diagnosis, "majority-lost", &[]);
-    assert!(diagnosis.causes[0].evidence.pro[0].text.ends_with("only n1 answered"), "{diagnosis}");
+    assert!(
+        diagnosis.causes[0].evidence.pro[0]
+            .text
+            .ends_with("only n1 answered"),
+        "{diagnosis}"
+    );
 }
 
 #[test]
@@ -145,19 +208,30 @@ fn a_backlog_without_a_calm_period_may_be_overload_or_slow_links() {
              etcd_server_proposals_committed_total {}\n",
             second * 10
         );
-        fs::write(dir.join(format!("n1-{}.prom", 1_700_000_000 + second)), page).unwrap();
+        fs::write(
+            dir.join(format!("n1-{}.prom", 1_700_000_000 + second)),
+            page,
+        )
+        .unwrap();
     }
     let diagnosis = diagnose(&[&dir]);
     assert_eq!(diagnosis.health, Health::Undecided, "{diagnosis}");
-    assert_eq!(with(&diagnosis, Confidence::Possible), ["bad-links", "overload"], "{diagnosis}");
+    assert_eq!(
+        with(&diagnosis, Confidence::Possible),
+        ["bad-links", "overload"],
+        "{diagnosis}"
+    );
 }
 
 /// Diagnoses twelve pages of each of three servers. `page` gets the number of the server, and the second.
 fn scraped(name: &str, page: impl Fn(u32, u32) -> String) -> Diagnosis {
     let dir = fresh(name);
     for (server, second) in (1..=3).flat_map(|server| (0..12).map(move |second| (server, second))) {
-        fs::write(dir.join(format!("n{server}-{}.prom", 1_700_000_000 + second)), page(server, second))
-            .unwrap();
+        fs::write(
+            dir.join(format!("n{server}-{}.prom", 1_700_000_000 + second)),
+            page(server, second),
+        )
+        .unwrap();
     }
     diagnose(&[&dir])
 }
@@ -173,8 +247,10 @@ fn etcd(server: u32) -> String {
 #[test]
 fn a_pause_during_an_fsync_is_not_a_slow_disk() {
     let diagnosis = scraped("paused-in-fsync", |server, second| {
-        let (name, sum) =
-            ("etcd_disk_wal_fsync_duration_seconds", if server == 2 && second > 3 { 4 } else { 0 });
+        let (name, sum) = (
+            "etcd_disk_wal_fsync_duration_seconds",
+            if server == 2 && second > 3 { 4 } else { 0 },
+        );
         let is_paused = server == 2 && (4..8).contains(&second);
         if is_paused {
             "up 0\n".into()
@@ -187,12 +263,15 @@ fn a_pause_during_an_fsync_is_not_a_slow_disk() {
 
 #[test]
 fn empty_and_missing_pages_are_no_dead_server() {
-    let is_left_out = |server, second| server == 2 && second > 3 || server == 3 && (2..10).contains(&second);
-    let diagnosis =
-        scraped(
-            "left-out",
-            |server, second| if is_left_out(server, second) { String::new() } else { etcd(server) },
-        );
+    let is_left_out =
+        |server, second| server == 2 && second > 3 || server == 3 && (2..10).contains(&second);
+    let diagnosis = scraped("left-out", |server, second| {
+        if is_left_out(server, second) {
+            String::new()
+        } else {
+            etcd(server)
+        }
+    });
     assert_eq!(diagnosis.health, Health::NoFault, "{diagnosis}");
 }
 
@@ -200,9 +279,14 @@ fn empty_and_missing_pages_are_no_dead_server() {
 fn a_peer_without_a_connection_is_down_only_while_the_leader_tries_to_reach_it() {
     for (tries, expected) in [(10, Health::Explained), (0, Health::NoFault)] {
         let diagnosis = scraped("removed-peer", |server, second| {
-            let failures =
-                format!("etcd_network_peer_sent_failures_total{{To=\"d4\"}} {}\n", 5 + tries * second);
-            format!("{}etcd_network_active_peers{{Remote=\"d4\"}} 0\n{failures}", etcd(server))
+            let failures = format!(
+                "etcd_network_peer_sent_failures_total{{To=\"d4\"}} {}\n",
+                5 + tries * second
+            );
+            format!(
+                "{}etcd_network_active_peers{{Remote=\"d4\"}} 0\n{failures}",
+                etcd(server)
+            )
         });
         assert_eq!(diagnosis.health, expected, "{diagnosis}");
     }
@@ -210,7 +294,10 @@ fn a_peer_without_a_connection_is_down_only_while_the_leader_tries_to_reach_it()
 
 #[test]
 fn a_pause_between_two_scrapes_shows_in_the_log() {
-    for (late, expected) in [("17.8s", Ok("leader-paused")), ("17.8ms", Err(Health::Undecided))] {
+    for (late, expected) in [
+        ("17.8s", Ok("leader-paused")),
+        ("17.8ms", Err(Health::Undecided)),
+    ] {
         let dir = fresh("pause-in-log");
         let old = format!(
             "raft2026/01/31 12:00:00 INFO: a1 became leader at term 2\n\
@@ -219,7 +306,11 @@ fn a_pause_between_two_scrapes_shows_in_the_log() {
              raft2026/01/31 12:00:48 INFO: a1 became follower at term 3\n"
         );
         fs::write(dir.join("n1.log"), old).unwrap();
-        fs::write(dir.join("n2.log"), "raft2026/01/31 12:00:31 INFO: b2 became leader at term 3\n").unwrap();
+        fs::write(
+            dir.join("n2.log"),
+            "raft2026/01/31 12:00:31 INFO: b2 became leader at term 3\n",
+        )
+        .unwrap();
         let diagnosis = diagnose(&[&dir]);
         assert_at_n1(&diagnosis, expected);
     }
@@ -230,15 +321,21 @@ fn a_pause_between_two_scrapes_shows_in_late_heartbeats() {
     let name = "etcd_disk_wal_fsync_duration_seconds";
     let fast = &*format!("{name}_bucket{{le=\"0.128\"}} 9\n{name}_count 9\n");
     // Without data about the disk, a slow one could be the reason.
-    for (late, disk, expected) in
-        [(2, fast, Ok("leader-paused")), (0, fast, Err(Health::Undecided)), (2, "", Err(Health::Undecided))]
-    {
+    for (late, disk, expected) in [
+        (2, fast, Ok("leader-paused")),
+        (0, fast, Err(Health::Undecided)),
+        (2, "", Err(Health::Undecided)),
+    ] {
         let dir = fresh("pause-in-counter");
         for (server, second) in [(1, 0), (2, 0), (1, 15), (2, 15)] {
             let late = if (server, second) == (1, 15) { late } else { 0 };
             let role = etcd(if (server == 1) == (second == 0) { 1 } else { 2 });
             let page = format!("{role}{disk}etcd_server_heartbeat_send_failures_total {late}\n");
-            fs::write(dir.join(format!("n{server}-{}.prom", 1_700_000_000 + second)), page).unwrap();
+            fs::write(
+                dir.join(format!("n{server}-{}.prom", 1_700_000_000 + second)),
+                page,
+            )
+            .unwrap();
         }
         let diagnosis = diagnose(&[&dir]);
         assert_at_n1(&diagnosis, expected);
@@ -272,10 +369,23 @@ fn single_slow_fsyncs_among_many_are_not_a_slow_disk() {
 fn the_evidence_against_a_slow_disk_admits_its_slow_fsyncs() {
     let diagnosis = scraped("admitted", |server, second| {
         let (name, all) = ("etcd_disk_wal_fsync_duration_seconds", 900 + second);
-        format!("{}{name}_bucket{{le=\"0.256\"}} {all}\n{name}_count {all}\n{name}_sum 9\n", etcd(server))
+        format!(
+            "{}{name}_bucket{{le=\"0.256\"}} {all}\n{name}_count {all}\n{name}_sum 9\n",
+            etcd(server)
+        )
     });
-    let slow = diagnosis.causes.iter().find(|one| one.cause.name == "slow-disk").unwrap();
-    assert!(slow.evidence.contra[0].text.starts_with("fsyncs took up to 256 ms"), "{:?}", slow.evidence);
+    let slow = diagnosis
+        .causes
+        .iter()
+        .find(|one| one.cause.name == "slow-disk")
+        .unwrap();
+    assert!(
+        slow.evidence.contra[0]
+            .text
+            .starts_with("fsyncs took up to 256 ms"),
+        "{:?}",
+        slow.evidence
+    );
 }
 
 #[test]
@@ -295,7 +405,11 @@ fn slow_requests_of_idle_servers_are_not_overload() {
 fn the_slow_disk_of_a_follower_under_every_prefix() {
     for program in ["consul", "nomad", "vault"] {
         let diagnosis = scraped("prefixes", |server, second| {
-            let log = if server == 1 { "leader_lastContact" } else { "rpc_appendEntries_storeLogs" };
+            let log = if server == 1 {
+                "leader_lastContact"
+            } else {
+                "rpc_appendEntries_storeLogs"
+            };
             let sum = second * if server == 3 { 400 } else { 1 };
             format!(
                 "{program}_raft_{log}_count {second}\n{program}_raft_{log}_sum {sum}\n{program}_rpc_raft_handoff 1\n"
@@ -339,18 +453,26 @@ fn alerts_are_valid_and_fire_for_captured_incidents() {
     let dir = fresh("alerts");
     for system in SYSTEMS_WITH_ALERTS {
         let rules = alerts(system);
-        let named = rules.lines().filter_map(|line| line.split_once("cause: ")?.1.split(' ').next());
+        let named = rules
+            .lines()
+            .filter_map(|line| line.split_once("cause: ")?.1.split(' ').next());
         let mut count = 0;
         for cause in named {
             assert!(causes().iter().any(|known| known.name == cause), "{cause}");
             count += 1;
         }
-        assert!(count >= 4 && (system == "etcd" || rules.contains(&format!("{system}_raft_"))), "{rules}");
+        assert!(
+            count >= 4 && (system == "etcd" || rules.contains(&format!("{system}_raft_"))),
+            "{rules}"
+        );
         let path = dir.join(format!("{system}.yml"));
         fs::write(&path, rules).unwrap();
         promtool(&["check", "rules"], &path);
     }
-    for name in ["alerts-etcd-limits.test.yml", "alerts-vault-limits.test.yml"] {
+    for name in [
+        "alerts-etcd-limits.test.yml",
+        "alerts-vault-limits.test.yml",
+    ] {
         fs::copy(fixture(name), dir.join(name)).unwrap();
         promtool(&["test", "rules"], &dir.join(name));
     }
@@ -361,7 +483,11 @@ fn alerts_are_valid_and_fire_for_captured_incidents() {
 /// Runs promtool, if it is installed.
 fn promtool(verb: &[&str], path: &Path) {
     match Command::new("promtool").args(verb).arg(path).output() {
-        Ok(output) => assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr)),
+        Ok(output) => assert!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stderr)
+        ),
         // Unlike `eprintln!`, this is shown for tests that pass.
         Err(error) => drop(std::io::Write::write_fmt(
             &mut std::io::stderr(),

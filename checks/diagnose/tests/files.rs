@@ -9,12 +9,16 @@ use raftlab_units::{Failure, exit};
 
 use super::{diagnose, fresh, gather};
 
-const SAMPLE: &str = r#"{"at_us":1,"server":"n1","reachable":true,"role":"leader","term":1,"commit":0}"#;
+const SAMPLE: &str =
+    r#"{"at_us":1,"server":"n1","reachable":true,"role":"leader","term":1,"commit":0}"#;
 
 /// Returns the message of the error about a damaged source.
 fn damage(path: &Path) -> String {
     match gather(&[path]) {
-        Err(Failure { exit: exit::DATA, message }) => message,
+        Err(Failure {
+            exit: exit::DATA,
+            message,
+        }) => message,
         other => panic!("{}: {:?}", path.display(), other.err()),
     }
 }
@@ -29,9 +33,15 @@ fn a_recording_must_be_complete() {
     for (text, expected) in [
         (String::new(), "monitoring.json: EOF"),
         (recording("", ""), "no server was scraped"),
-        (recording(SAMPLE, "")[..40].to_string(), "monitoring.json: EOF"),
+        (
+            recording(SAMPLE, "")[..40].to_string(),
+            "monitoring.json: EOF",
+        ),
         (recording(SAMPLE, "{\"at_us\":1}"), "line 2"),
-        (recording(r#"{"at_us":2,"server":"n1","reachable":true}"#, ""), "lacks its role or term"),
+        (
+            recording(r#"{"at_us":2,"server":"n1","reachable":true}"#, ""),
+            "lacks its role or term",
+        ),
     ] {
         fs::write(dir.join(MONITORING), text).unwrap();
         assert!(damage(&dir).contains(expected), "{}", damage(&dir));
@@ -45,15 +55,24 @@ fn damaged_files_are_errors() {
     let dir = fresh("damaged");
     let page = "# HELP\netcd_server_has_leader 1\netcd_server_is_leader 1";
     let range = "{\"status\":\"success\",\"data\":{\"resultType\":\"matrix\",\n\"result\":[{\"metr";
-    let computed = "{\"status\":\"success\",\"data\":{\"result\":[{\"metric\":{},\"values\":[[1,\"1\"]]}]}}";
+    let computed =
+        "{\"status\":\"success\",\"data\":{\"result\":[{\"metric\":{},\"values\":[[1,\"1\"]]}]}}";
     for (name, text, expected) in [
         ("n1.prom", "", "n1.prom: empty"),
-        ("n1.prom", "# TYPE raftlab_term gauge\nraftlab_term 1\n", "n1.prom: truncated in line 2"),
+        (
+            "n1.prom",
+            "# TYPE raftlab_term gauge\nraftlab_term 1\n",
+            "n1.prom: truncated in line 2",
+        ),
         ("n1.prom", "up 0\n", "does not mean that a server is down"),
         ("n1.prom", "up 1\n# EOF\n", "no metrics of a Raft server"),
         ("n1.prom", page, "n1.prom: truncated in line 3"),
         ("range.json", range, "range.json: not a complete answer"),
-        ("rate.json", computed, "rate.json: a series without __name__"),
+        (
+            "rate.json",
+            computed,
+            "rate.json: a series without __name__",
+        ),
         ("notes.txt", "Buy milk.\n", "notes.txt: neither metrics"),
     ] {
         let path = dir.join(name);
@@ -79,6 +98,10 @@ fn a_page_of_raftlab_names_its_server_by_its_peers() {
         raftlab_peer_heard_age_seconds{to=\"n1\"} 0.01\n# EOF\n";
     fs::write(&path, page).unwrap();
     let diagnosis = diagnose(&[&path]);
-    assert_eq!((diagnosis.system, diagnosis.health), (Some(System::Raftlab), Health::NoFault), "{diagnosis}");
+    assert_eq!(
+        (diagnosis.system, diagnosis.health),
+        (Some(System::Raftlab), Health::NoFault),
+        "{diagnosis}"
+    );
     assert!(diagnosis.symptoms[0].text.starts_with("n2 "), "{diagnosis}");
 }

@@ -25,9 +25,17 @@ fn the_cause_is_named_first() {
         // https://github.com/etcd-io/etcd/issues/5870
         ("fsync-histogram", "slow-disk", &["n1"]),
         ("k3s-first-20-lines", "slow-disk", &["n1"]),
-        ("leader-sees-dead-peer", "server-down", &["ccccccccccccccc3"]),
+        (
+            "leader-sees-dead-peer",
+            "server-down",
+            &["ccccccccccccccc3"],
+        ),
         // https://github.com/kubernetes/kubeadm/issues/2188
-        ("lost-quorum", "majority-lost", &["192.0.2.2:2380", "192.0.2.3:2380"]),
+        (
+            "lost-quorum",
+            "majority-lost",
+            &["192.0.2.2:2380", "192.0.2.3:2380"],
+        ),
         // https://github.com/rancher/rke2/issues/1874
         ("member-removed", "member-removed", &["n1"]),
         // https://github.com/hashicorp/nomad/issues/4864
@@ -59,20 +67,39 @@ fn planned_work_and_a_late_gauge_are_no_faults() {
 
 #[test]
 fn empty_pages_are_an_error() {
-    let failure = gather(&[&fixture("incidents/empty-pages")]).err().expect("there is no data");
+    let failure = gather(&[&fixture("incidents/empty-pages")])
+        .err()
+        .expect("there is no data");
     assert_eq!(failure.exit, exit::DATA);
 }
 
 #[test]
 fn a_histogram_on_one_page_is_quoted_with_its_numbers() {
     let text = &incident("fsync-histogram").causes[0].evidence.pro[0].text;
-    assert_eq!(text, "n1: 50 % of the fsyncs since the start took over 256 ms");
+    assert_eq!(
+        text,
+        "n1: 50 % of the fsyncs since the start took over 256 ms"
+    );
 }
 
 #[test]
 fn a_wiped_disk_is_replaced_after_a_check_and_a_backup() {
     let diagnosis = incident("wiped-disk");
-    let kinds: Vec<StepKind> = diagnosis.causes[0].plan.next.iter().map(|step| step.kind).take(4).collect();
-    assert_eq!(kinds, [StepKind::Check, StepKind::Check, StepKind::Backup, StepKind::Repair]);
+    let kinds: Vec<StepKind> = diagnosis.causes[0]
+        .plan
+        .next
+        .iter()
+        .map(|step| step.kind)
+        .take(4)
+        .collect();
+    assert_eq!(
+        kinds,
+        [
+            StepKind::Check,
+            StepKind::Check,
+            StepKind::Backup,
+            StepKind::Repair
+        ]
+    );
     assert_golden(&diagnosis, "wiped-disk");
 }

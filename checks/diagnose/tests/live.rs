@@ -39,7 +39,10 @@ impl Server {
     /// Starts a server on a free port. With a certificate, it speaks TLS and demands one of its clients.
     pub fn start(certificate: Option<&str>, pages: Pages) -> Server {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-        let server = Server { address: listener.local_addr().unwrap().to_string(), requests: Arc::default() };
+        let server = Server {
+            address: listener.local_addr().unwrap().to_string(),
+            requests: Arc::default(),
+        };
         let (requests, tls) = (server.requests.clone(), certificate.map(tls));
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
@@ -63,30 +66,49 @@ impl Server {
 #[expect(deprecated, reason = "the same provider as the client's")]
 fn tls(certificate: &str) -> Arc<ServerConfig> {
     let read = |name: &str| CertificateDer::from_pem_file(fixture("tls").join(name)).unwrap();
-    let (provider, mut roots) = (Arc::new(rustls::crypto::ring::default_provider()), RootCertStore::empty());
+    let (provider, mut roots) = (
+        Arc::new(rustls::crypto::ring::default_provider()),
+        RootCertStore::empty(),
+    );
     roots.add(read("ca.pem")).unwrap();
-    let clients =
-        WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone()).build().unwrap();
-    let config = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
+    let clients = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone())
+        .build()
+        .unwrap();
+    let config = ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .unwrap();
     let key = PrivateKeyDer::from_pem_file(fixture("tls/server.key")).unwrap();
     let chain = match certificate {
         EXPIRING => vec![read("server.pem"), expiring(&read("server.pem"))],
         name => vec![read(name)],
     };
-    Arc::new(config.with_client_cert_verifier(clients).with_single_cert(chain, key).unwrap())
+    Arc::new(
+        config
+            .with_client_cert_verifier(clients)
+            .with_single_cert(chain, key)
+            .unwrap(),
+    )
 }
 
 /// Returns a copy of a certificate that expires in a week instead of in 2120. Its signature no longer fits.
 fn expiring(certificate: &CertificateDer<'_>) -> CertificateDer<'static> {
-    let date =
-        (jiff::Timestamp::now() + jiff::SignedDuration::from_hours(7 * 24)).strftime("%Y%m%d").to_string();
+    let date = (jiff::Timestamp::now() + jiff::SignedDuration::from_hours(7 * 24))
+        .strftime("%Y%m%d")
+        .to_string();
     let mut bytes = certificate.to_vec();
-    let start = bytes.windows(8).position(|digits| digits == b"21200101").unwrap();
+    let start = bytes
+        .windows(8)
+        .position(|digits| digits == b"21200101")
+        .unwrap();
     bytes[start..start + 8].copy_from_slice(date.as_bytes());
     bytes.into()
 }
 
-fn answer(stream: impl Read + Write, pages: &Pages, requests: &Mutex<String>) -> std::io::Result<()> {
+fn answer(
+    stream: impl Read + Write,
+    pages: &Pages,
+    requests: &Mutex<String>,
+) -> std::io::Result<()> {
     let (mut reader, mut head) = (BufReader::new(stream), String::new());
     while reader.read_line(&mut head)? > 2 {}
     requests.lock().unwrap().push_str(&head);
@@ -100,15 +122,34 @@ fn answer(stream: impl Read + Write, pages: &Pages, requests: &Mutex<String>) ->
         return Ok(());
     }
     let head = format!("HTTP/1.1 {status} X\r\nconnection: close\r\nlocation: {body:.40}\r\n");
-    let head = if status == 307 { &head } else { head.split("location").next().unwrap() };
-    write!(reader.get_mut(), "{head}content-length: {}\r\n\r\n{body}", body.len())?;
+    let head = if status == 307 {
+        &head
+    } else {
+        head.split("location").next().unwrap()
+    };
+    write!(
+        reader.get_mut(),
+        "{head}content-length: {}\r\n\r\n{body}",
+        body.len()
+    )?;
     reader.get_mut().flush()
 }
 
-fn run(sources: &[&str], credentials: Credentials, variables: &[(&str, &str)]) -> Result<Diagnosis, Failure> {
-    let variables: BTreeMap<_, _> =
-        variables.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
-    let options = Options { watch: Duration::from_millis(10), credentials, variables, ..Options::default() };
+fn run(
+    sources: &[&str],
+    credentials: Credentials,
+    variables: &[(&str, &str)],
+) -> Result<Diagnosis, Failure> {
+    let variables: BTreeMap<_, _> = variables
+        .iter()
+        .map(|(name, value)| ((*name).into(), (*value).into()))
+        .collect();
+    let options = Options {
+        watch: Duration::from_millis(10),
+        credentials,
+        variables,
+        ..Options::default()
+    };
     let sources: Vec<String> = sources.iter().map(ToString::to_string).collect();
     Input::gather(&sources, &options, |_| ()).map(Diagnosis::of)
 }
@@ -136,59 +177,118 @@ fn etcd(peer: Option<&str>, is_connected: bool, changes: Pages) -> Pages {
     );
     let follower = is_connected.then(|| Server::start(None, etcd_member(0xb2, false, SAME_DATA)));
     let urls = Vec::from_iter(follower.map(|server| format!("http://{}", server.address)));
-    let members =
-        json!({"members": [{"ID": "161", "name": "n1"}, {"ID": "178", "name": peer, "clientURLs": urls}]});
-    let usual = [("/metrics", 200, metrics), ("/v3/cluster/member/list", 200, members.to_string())];
-    changes.into_iter().chain(usual).chain(etcd_member(0xa1, true, SAME_DATA)).collect()
+    let members = json!({"members": [{"ID": "161", "name": "n1"}, {"ID": "178", "name": peer, "clientURLs": urls}]});
+    let usual = [
+        ("/metrics", 200, metrics),
+        ("/v3/cluster/member/list", 200, members.to_string()),
+    ];
+    changes
+        .into_iter()
+        .chain(usual)
+        .chain(etcd_member(0xa1, true, SAME_DATA))
+        .collect()
 }
 
 /// Returns the pages of a Vault server. As the leader, it lists one other member with this URL.
 fn vault(other: Option<&str>, is_sealed: bool) -> Pages {
-    let member = |id: &str| json!({"id": id, "address": format!("{id}.invalid:8201"), "healthy": true});
+    let member =
+        |id: &str| json!({"id": id, "address": format!("{id}.invalid:8201"), "healthy": true});
     let leader = json!({"is_self": other.is_some(), "leader_address": "x", "leader_cluster_address": "https://n1.invalid:8201"});
-    let nodes = json!({"nodes": [{"api_address": other, "cluster_address": "https://n2.invalid:8201"}]});
+    let nodes =
+        json!({"nodes": [{"api_address": other, "cluster_address": "https://n2.invalid:8201"}]});
     let state = json!({"data": {"servers": {"n1": member("n1"), "n2": member("n2")}}});
     vec![
-        ("/v1/sys/seal-status", 200, json!({"sealed": is_sealed}).to_string()),
-        ("/v1/sys/health", 429, json!({"sealed": is_sealed}).to_string()),
+        (
+            "/v1/sys/seal-status",
+            200,
+            json!({"sealed": is_sealed}).to_string(),
+        ),
+        (
+            "/v1/sys/health",
+            429,
+            json!({"sealed": is_sealed}).to_string(),
+        ),
         ("/v1/sys/leader", 200, leader.to_string()),
         ("/v1/sys/metrics?", 307, other.unwrap_or("/").into()),
         ("/v1/sys/ha-status", 200, nodes.to_string()),
-        ("/v1/sys/storage/raft/autopilot/state", 200, state.to_string()),
+        (
+            "/v1/sys/storage/raft/autopilot/state",
+            200,
+            state.to_string(),
+        ),
     ]
 }
 
 #[test]
 fn healthy_needs_the_health_check_the_alarms_and_every_member() {
-    let with =
-        |peer, is_connected, changes| diagnose(&Server::start(None, etcd(peer, is_connected, changes)));
+    let with = |peer, is_connected, changes| {
+        diagnose(&Server::start(None, etcd(peer, is_connected, changes)))
+    };
     assert_eq!(with(Some("n2"), true, vec![]).health, Health::Healthy);
     assert_first(&with(Some("n2"), false, vec![]), "server-down", &["n2"]);
     assert_first(&with(None, false, vec![]), "stale-voters", &["b2"]);
-    let alarm =
-        ("/v3/maintenance/status", 200, json!({"errors": ["memberID:161 alarm:NOSPACE "]}).to_string());
-    assert_eq!(with(Some("n2"), true, vec![alarm]).causes[0].cause.name, "quota-exceeded");
+    let alarm = (
+        "/v3/maintenance/status",
+        200,
+        json!({"errors": ["memberID:161 alarm:NOSPACE "]}).to_string(),
+    );
+    assert_eq!(
+        with(Some("n2"), true, vec![alarm]).causes[0].cause.name,
+        "quota-exceeded"
+    );
     let failing = ("/health", 503, json!({"health": "false"}).to_string());
-    assert_eq!(with(Some("n2"), true, vec![failing]).health, Health::Undecided);
-    let hidden = with(Some("n2"), true, vec![("/v3/cluster/member/list", 404, String::new())]);
-    assert!(hidden.health != Health::Healthy && hidden.unconfirmed[0].contains("HTTP 404"), "{hidden}");
+    assert_eq!(
+        with(Some("n2"), true, vec![failing]).health,
+        Health::Undecided
+    );
+    let hidden = with(
+        Some("n2"),
+        true,
+        vec![("/v3/cluster/member/list", 404, String::new())],
+    );
+    assert!(
+        hidden.health != Health::Healthy && hidden.unconfirmed[0].contains("HTTP 404"),
+        "{hidden}"
+    );
 }
 
 #[test]
 fn a_server_that_reports_its_own_failure_is_not_healthy() {
-    for path in ["/health", "/v3/maintenance/status", "/v3/cluster/member/list"] {
+    for path in [
+        "/health",
+        "/v3/maintenance/status",
+        "/v3/cluster/member/list",
+    ] {
         for body in ["{}", "out of widgets"] {
-            let diagnosis =
-                diagnose(&Server::start(None, etcd(Some("n2"), true, vec![(path, 500, body.into())])));
-            assert!(diagnosis.impact.iter().any(|line| line.contains("HTTP 500")), "{path}: {diagnosis}");
+            let diagnosis = diagnose(&Server::start(
+                None,
+                etcd(Some("n2"), true, vec![(path, 500, body.into())]),
+            ));
+            assert!(
+                diagnosis
+                    .impact
+                    .iter()
+                    .any(|line| line.contains("HTTP 500")),
+                "{path}: {diagnosis}"
+            );
             assert_ne!(diagnosis.health.exit_code(), exit::OK);
         }
     }
 
-    for path in ["/v1/agent/metrics?", "/v1/agent/self", "/v1/operator/autopilot/health"] {
+    for path in [
+        "/v1/agent/metrics?",
+        "/v1/agent/self",
+        "/v1/operator/autopilot/health",
+    ] {
         let pages = [vec![(path, 500, "out of widgets".to_string())], consul(3)].concat();
         let diagnosis = diagnose(&Server::start(None, pages));
-        assert!(diagnosis.impact.iter().any(|line| line.contains("HTTP 500")), "{path}: {diagnosis}");
+        assert!(
+            diagnosis
+                .impact
+                .iter()
+                .any(|line| line.contains("HTTP 500")),
+            "{path}: {diagnosis}"
+        );
         assert_ne!(diagnosis.health.exit_code(), exit::OK);
     }
 }
@@ -196,11 +296,20 @@ fn a_server_that_reports_its_own_failure_is_not_healthy() {
 #[test]
 fn a_quiet_log_does_not_hide_a_server_that_is_down_or_fails() {
     let log = super::fresh("quiet-and-down").join("n1.log");
-    std::fs::write(&log, "2026-01-10 10:00:00.000000 I | mvcc: finished compaction\n").unwrap();
+    std::fs::write(
+        &log,
+        "2026-01-10 10:00:00.000000 I | mvcc: finished compaction\n",
+    )
+    .unwrap();
     let failing = Server::start(None, vec![("/metrics", 500, "out of widgets".into())]);
 
     for address in ["127.0.0.1:1", &failing.address] {
-        let diagnosis = run(&[address, log.to_str().unwrap()], Credentials::default(), &[]).unwrap();
+        let diagnosis = run(
+            &[address, log.to_str().unwrap()],
+            Credentials::default(),
+            &[],
+        )
+        .unwrap();
         assert_eq!(diagnosis.health, Health::Undecided, "{diagnosis}");
     }
 }
@@ -213,23 +322,38 @@ fn passed_checks_excuse_only_old_errors() {
     for (hours_ago, expected) in [(0, Health::Undecided), (2, Health::Healthy)] {
         let time = jiff::Timestamp::now() - jiff::SignedDuration::from_hours(hours_ago);
         std::fs::write(&log, format!("{time} E | mvcc: widget 17 is upside down\n")).unwrap();
-        let diagnosis = run(&[&server.address, log.to_str().unwrap()], Credentials::default(), &[]).unwrap();
+        let diagnosis = run(
+            &[&server.address, log.to_str().unwrap()],
+            Credentials::default(),
+            &[],
+        )
+        .unwrap();
         assert_eq!(diagnosis.health, expected, "{diagnosis}");
     }
 }
 
 #[test]
 fn a_nearly_full_quota_is_a_warning() {
-    for (used, health, warnings) in
-        [(50, Health::Healthy, 0), (93, Health::Healthy, 1), (100, Health::Explained, 0)]
-    {
+    for (used, health, warnings) in [
+        (50, Health::Healthy, 0),
+        (93, Health::Healthy, 1),
+        (100, Health::Explained, 0),
+    ] {
         let mut pages = etcd(Some("n2"), true, vec![]);
         pages[0].2 += "etcd_server_quota_backend_bytes 100\netcd_mvcc_db_total_size_in_bytes ";
         pages[0].2 += &(used.to_string() + "\n");
 
         let diagnosis = diagnose(&Server::start(None, pages));
-        assert_eq!((diagnosis.health, diagnosis.warnings.len()), (health, warnings), "{diagnosis}");
-        assert_eq!(diagnosis.conclusion.contains("93 % of its quota"), warnings == 1, "{diagnosis}");
+        assert_eq!(
+            (diagnosis.health, diagnosis.warnings.len()),
+            (health, warnings),
+            "{diagnosis}"
+        );
+        assert_eq!(
+            diagnosis.conclusion.contains("93 % of its quota"),
+            warnings == 1,
+            "{diagnosis}"
+        );
     }
 }
 
@@ -238,25 +362,53 @@ fn a_certificate_that_expires_soon_is_a_warning() {
     for (certificate, warnings) in [("server.pem", 0), (EXPIRING, 1)] {
         let server = Server::start(Some(certificate), etcd(Some("n2"), true, vec![]));
         let diagnosis = run(&[&server.address], certificates("ca.pem"), &[]).unwrap();
-        assert_eq!((diagnosis.health, diagnosis.warnings.len()), (Health::Healthy, warnings), "{diagnosis}");
-        assert_eq!(diagnosis.conclusion.contains("the certificate expires on"), warnings == 1, "{diagnosis}");
+        assert_eq!(
+            (diagnosis.health, diagnosis.warnings.len()),
+            (Health::Healthy, warnings),
+            "{diagnosis}"
+        );
+        assert_eq!(
+            diagnosis.conclusion.contains("the certificate expires on"),
+            warnings == 1,
+            "{diagnosis}"
+        );
 
         // No date is cut out, or ends up with another warning.
         let mut diagnosis = diagnosis;
-        diagnosis.warnings =
-            ["a", "b", "c"].map(|name| format!("{} expires on {name}", "word ".repeat(20))).into();
-        let summary = diagnosis.summary(Page { width: 80, fit: str::to_string });
-        assert!(diagnosis.warnings.iter().all(|warning| summary.contains(warning)), "{summary}");
+        diagnosis.warnings = ["a", "b", "c"]
+            .map(|name| format!("{} expires on {name}", "word ".repeat(20)))
+            .into();
+        let summary = diagnosis.summary(Page {
+            width: 80,
+            fit: str::to_string,
+        });
+        assert!(
+            diagnosis
+                .warnings
+                .iter()
+                .all(|warning| summary.contains(warning)),
+            "{summary}"
+        );
     }
 }
 
 #[test]
 fn without_the_list_of_members_a_cluster_is_not_healthy() {
     let mut pages = vault(Some("http://127.0.0.1:1"), false);
-    pages.insert(0, ("/v1/sys/storage/raft/autopilot/state", 403, "permission denied".into()));
+    pages.insert(
+        0,
+        (
+            "/v1/sys/storage/raft/autopilot/state",
+            403,
+            "permission denied".into(),
+        ),
+    );
     let diagnosis = diagnose(&Server::start(None, pages));
     assert_eq!(diagnosis.health, Health::NoFault, "{diagnosis}");
-    assert!(diagnosis.unconfirmed[0].contains("VAULT_TOKEN"), "{diagnosis}");
+    assert!(
+        diagnosis.unconfirmed[0].contains("VAULT_TOKEN"),
+        "{diagnosis}"
+    );
 }
 
 #[test]
@@ -265,8 +417,10 @@ fn a_member_that_was_found_must_answer_its_health_check() {
         let mut pages = vault(None, false);
         pages.insert(0, ("/v1/sys/health", status, "{}".into()));
         let found = Server::start(None, pages);
-        let diagnosis =
-            diagnose(&Server::start(None, vault(Some(&format!("http://{}", found.address)), false)));
+        let diagnosis = diagnose(&Server::start(
+            None,
+            vault(Some(&format!("http://{}", found.address)), false),
+        ));
         assert_eq!(diagnosis.health, expected, "{diagnosis}");
     }
 }
@@ -274,16 +428,34 @@ fn a_member_that_was_found_must_answer_its_health_check() {
 #[test]
 fn tls_is_verified_and_says_what_is_missing() {
     let server = Server::start(Some("server.pem"), etcd(Some("n2"), true, vec![]));
-    assert_eq!(run(&[&server.address], certificates("ca.pem"), &[]).unwrap().health, Health::Healthy);
-    let misnamed = Credentials { server_name: Some("other.invalid".into()), ..certificates("ca.pem") };
+    assert_eq!(
+        run(&[&server.address], certificates("ca.pem"), &[])
+            .unwrap()
+            .health,
+        Health::Healthy
+    );
+    let misnamed = Credentials {
+        server_name: Some("other.invalid".into()),
+        ..certificates("ca.pem")
+    };
     for (credentials, advice) in [
         (Credentials::default(), "--cacert"),
         (certificates("other-ca.pem"), "--cacert"),
-        (Credentials { cert: None, key: None, ..certificates("ca.pem") }, "--cert and --key"),
+        (
+            Credentials {
+                cert: None,
+                key: None,
+                ..certificates("ca.pem")
+            },
+            "--cert and --key",
+        ),
         (misnamed, "--tls-server-name"),
     ] {
         let failure = run(&[&server.address], credentials, &[]).expect_err(advice);
-        assert!(failure.exit == exit::UNREACHABLE && failure.message.contains(advice), "{failure}");
+        assert!(
+            failure.exit == exit::UNREACHABLE && failure.message.contains(advice),
+            "{failure}"
+        );
     }
     let expired = Server::start(Some("expired.pem"), Vec::new());
     let diagnosis = run(&[&expired.address], certificates("ca.pem"), &[]).unwrap();
@@ -293,8 +465,8 @@ fn tls_is_verified_and_says_what_is_missing() {
 #[test]
 fn the_variables_of_etcdctl_are_enough() {
     let server = Server::start(Some("server.pem"), etcd(Some("n2"), true, vec![]));
-    let [ca, cert, key] =
-        ["ca.pem", "server.pem", "server.key"].map(|name| fixture("tls").join(name).display().to_string());
+    let [ca, cert, key] = ["ca.pem", "server.pem", "server.key"]
+        .map(|name| fixture("tls").join(name).display().to_string());
     let variables = [
         ("ETCDCTL_ENDPOINTS", &*format!("https://{}", server.address)),
         ("ETCDCTL_CACERT", &ca),
@@ -302,20 +474,34 @@ fn the_variables_of_etcdctl_are_enough() {
         ("ETCDCTL_KEY", &key),
         ("VAULT_TOKEN", "for-vault-only"),
     ];
-    assert_eq!(run(&[], Credentials::default(), &variables).unwrap().health, Health::Healthy);
+    assert_eq!(
+        run(&[], Credentials::default(), &variables).unwrap().health,
+        Health::Healthy
+    );
     assert!(!server.has_seen("for-vault-only"));
 }
 
 #[test]
 fn a_member_that_was_found_gets_the_token_only_over_verified_tls() {
-    for (certificate, scheme, gets_token) in [(None, "http", false), (Some("server.pem"), "https", true)] {
+    for (certificate, scheme, gets_token) in
+        [(None, "http", false), (Some("server.pem"), "https", true)]
+    {
         let found = Server::start(certificate, vault(None, true));
-        let named =
-            Server::start(Some("server.pem"), vault(Some(&format!("{scheme}://{}", found.address)), false));
-        let diagnosis =
-            run(&[&named.address], certificates("ca.pem"), &[("VAULT_TOKEN", "the-token")]).unwrap();
+        let named = Server::start(
+            Some("server.pem"),
+            vault(Some(&format!("{scheme}://{}", found.address)), false),
+        );
+        let diagnosis = run(
+            &[&named.address],
+            certificates("ca.pem"),
+            &[("VAULT_TOKEN", "the-token")],
+        )
+        .unwrap();
         assert_first(&diagnosis, "sealed", &[&found.address]);
-        assert_eq!((named.has_seen("the-token"), found.has_seen("the-token")), (true, gets_token));
+        assert_eq!(
+            (named.has_seen("the-token"), found.has_seen("the-token")),
+            (true, gets_token)
+        );
     }
 }
 
@@ -325,20 +511,37 @@ fn no_token_is_sent_in_the_clear_if_tls_was_expected() {
     let variables = [("VAULT_TOKEN", "the-token")];
     run(&[&server.address], certificates("ca.pem"), &variables).unwrap();
     assert!(!server.has_seen("the-token"));
-    run(&[&format!("http://{}", server.address)], certificates("ca.pem"), &variables).unwrap();
+    run(
+        &[&format!("http://{}", server.address)],
+        certificates("ca.pem"),
+        &variables,
+    )
+    .unwrap();
     assert!(server.has_seen("the-token"));
 }
 
 /// Returns the pages of a single Consul server with default settings, whose writes take this long.
 fn consul(write_ms: u32) -> Pages {
-    let stats = json!({"raft": {"state": "Leader", "term": "2"}, "consul": {"leader_addr": "n1:8300"}});
+    let stats =
+        json!({"raft": {"state": "Leader", "term": "2"}, "consul": {"leader_addr": "n1:8300"}});
     let timer = json!({"Name": "consul.raft.boltdb.storeLogs", "Count": 9, "Mean": write_ms});
-    let servers =
-        json!({"Servers": [{"ID": "a", "Node": "n1", "Address": "n1.invalid:8300", "Healthy": true}]});
+    let servers = json!({"Servers": [{"ID": "a", "Node": "n1", "Address": "n1.invalid:8300", "Healthy": true}]});
     vec![
-        ("/v1/agent/metrics?", 415, "Prometheus is not enabled".into()),
-        ("/v1/agent/metrics", 200, json!({"Gauges": [], "Samples": [timer]}).to_string()),
-        ("/v1/agent/self", 200, json!({"Stats": stats, "Member": {"Tags": {"id": "a"}}}).to_string()),
+        (
+            "/v1/agent/metrics?",
+            415,
+            "Prometheus is not enabled".into(),
+        ),
+        (
+            "/v1/agent/metrics",
+            200,
+            json!({"Gauges": [], "Samples": [timer]}).to_string(),
+        ),
+        (
+            "/v1/agent/self",
+            200,
+            json!({"Stats": stats, "Member": {"Tags": {"id": "a"}}}).to_string(),
+        ),
         ("/v1/status/leader?", 200, "\"n1:8300\"".into()),
         ("/v1/operator/raft/configuration?", 200, servers.to_string()),
         ("/v1/operator/autopilot/health", 200, servers.to_string()),
@@ -347,7 +550,10 @@ fn consul(write_ms: u32) -> Pages {
 
 #[test]
 fn metrics_in_json_are_the_fallback() {
-    assert_eq!(diagnose(&Server::start(None, consul(3))).health, Health::Healthy);
+    assert_eq!(
+        diagnose(&Server::start(None, consul(3))).health,
+        Health::Healthy
+    );
     let slow = Server::start(None, consul(400));
     assert_first(&diagnose(&slow), "slow-disk", &[&slow.address]);
 }
@@ -359,8 +565,12 @@ fn a_refusal_is_reported_with_its_setting_and_without_the_token() {
         _ => (path, 403, "ACL not found: the-token".into()),
     };
     let server = Server::start(None, consul(3).into_iter().map(denied).collect());
-    let failure =
-        run(&[&server.address], Credentials::default(), &[("CONSUL_HTTP_TOKEN", "the-token")]).unwrap_err();
+    let failure = run(
+        &[&server.address],
+        Credentials::default(),
+        &[("CONSUL_HTTP_TOKEN", "the-token")],
+    )
+    .unwrap_err();
     assert!(
         ["HTTP 403", "ACL not found: ***", "CONSUL_HTTP_TOKEN"]
             .iter()
@@ -373,7 +583,12 @@ fn a_refusal_is_reported_with_its_setting_and_without_the_token() {
 fn a_running_prometheus_server() {
     let range = include_str!("fixtures/etcd/slow-disk/metrics.json").to_string();
     let one = json!({"status": "success"}).to_string();
-    let server =
-        Server::start(None, vec![("/api/v1/query?", 200, one), ("/api/v1/query_range?", 200, range)]);
+    let server = Server::start(
+        None,
+        vec![
+            ("/api/v1/query?", 200, one),
+            ("/api/v1/query_range?", 200, range),
+        ],
+    );
     assert_first(&diagnose(&server), "slow-disk", &["n3"]);
 }

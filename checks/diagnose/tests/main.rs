@@ -20,19 +20,26 @@ use raftlab_units::Failure;
 
 /// Creates an empty directory.
 fn fresh(name: &str) -> PathBuf {
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("diagnose").join(name);
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR"))
+        .join("diagnose")
+        .join(name);
     let _ = fs::remove_dir_all(&dir);
     fs::create_dir_all(&dir).expect("a directory");
     dir
 }
 
 fn fixture(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("tests/fixtures")
+        .join(name)
 }
 
 /// Reads files, directories or servers.
 fn gather(sources: &[&Path]) -> Result<Input, Failure> {
-    let sources: Vec<String> = sources.iter().map(|source| source.display().to_string()).collect();
+    let sources: Vec<String> = sources
+        .iter()
+        .map(|source| source.display().to_string())
+        .collect();
     Input::gather(&sources, &Options::default(), |_| ())
 }
 
@@ -42,7 +49,10 @@ fn diagnose(sources: &[&Path]) -> Diagnosis {
 
 /// Returns the named causes.
 fn named(diagnosis: &Diagnosis) -> Vec<&'static str> {
-    diagnosis.named().map(|named| named.cause.name.as_str()).collect()
+    diagnosis
+        .named()
+        .map(|named| named.cause.name.as_str())
+        .collect()
 }
 
 /// Checks the first named cause, and its servers.
@@ -59,5 +69,9 @@ fn assert_golden(diagnosis: &Diagnosis, name: &str) {
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
         fs::write(&path, diagnosis.to_string()).expect("the file can be written");
     }
-    assert_eq!(diagnosis.to_string(), fs::read_to_string(&path).expect("a golden file"), "{name}");
+    assert_eq!(
+        diagnosis.to_string(),
+        fs::read_to_string(&path).expect("a golden file"),
+        "{name}"
+    );
 }

@@ -23,7 +23,10 @@ fn diagnosed(run: &str) -> Diagnosis {
 /// Returns whether a cause is not named, and there is evidence against it.
 fn is_ruled_out(diagnosis: &Diagnosis, cause: &str) -> bool {
     !diagnosis.named().any(|item| item.cause.name == cause)
-        && diagnosis.causes.iter().any(|item| item.cause.name == cause && !item.evidence.contra.is_empty())
+        && diagnosis
+            .causes
+            .iter()
+            .any(|item| item.cause.name == cause && !item.evidence.contra.is_empty())
 }
 
 #[test]
@@ -36,8 +39,17 @@ fn a_stalled_disk_of_etcd() {
 fn an_isolated_leader_with_briefly_slow_disks() {
     let diagnosis = diagnosed("isolate");
     assert_golden(&diagnosis, "isolated-leader");
-    assert_eq!(first(&diagnosis), ("leader-cut-off", &["n1".to_string()][..]));
-    for other in ["slow-shared-storage", "slow-disk", "stalled-disk", "leader-died", "leader-paused"] {
+    assert_eq!(
+        first(&diagnosis),
+        ("leader-cut-off", &["n1".to_string()][..])
+    );
+    for other in [
+        "slow-shared-storage",
+        "slow-disk",
+        "stalled-disk",
+        "leader-died",
+        "leader-paused",
+    ] {
         assert!(is_ruled_out(&diagnosis, other), "{other}\n{diagnosis}");
     }
 }
@@ -45,7 +57,10 @@ fn an_isolated_leader_with_briefly_slow_disks() {
 #[test]
 fn a_paused_core_is_not_a_stalled_disk() {
     let diagnosis = diagnosed("pause");
-    assert_eq!(first(&diagnosis), ("leader-paused", &["n1".to_string()][..]));
+    assert_eq!(
+        first(&diagnosis),
+        ("leader-paused", &["n1".to_string()][..])
+    );
     for other in ["stalled-disk", "leader-cut-off", "leader-died"] {
         assert!(is_ruled_out(&diagnosis, other), "{other}\n{diagnosis}");
     }
@@ -55,7 +70,12 @@ fn a_paused_core_is_not_a_stalled_disk() {
 fn one_slow_disk_is_neither_shared_nor_stalled() {
     let diagnosis = diagnosed("slow");
     assert_eq!(first(&diagnosis), ("slow-disk", &["n1".to_string()][..]));
-    for other in ["slow-shared-storage", "stalled-disk", "leader-cut-off", "leader-paused"] {
+    for other in [
+        "slow-shared-storage",
+        "stalled-disk",
+        "leader-cut-off",
+        "leader-paused",
+    ] {
         assert!(is_ruled_out(&diagnosis, other), "{other}\n{diagnosis}");
     }
 }
@@ -64,7 +84,12 @@ fn one_slow_disk_is_neither_shared_nor_stalled() {
 fn lossy_links_do_not_isolate_a_server() {
     let diagnosis = diagnosed("loss");
     assert_eq!(first(&diagnosis).0, "bad-links", "{diagnosis}");
-    for other in ["leader-cut-off", "server-cut-off", "majority-lost", "stalled-disk"] {
+    for other in [
+        "leader-cut-off",
+        "server-cut-off",
+        "majority-lost",
+        "stalled-disk",
+    ] {
         assert!(is_ruled_out(&diagnosis, other), "{other}\n{diagnosis}");
     }
 }
@@ -85,25 +110,41 @@ fn monitoring(run: &str) -> Monitoring {
 fn a_diagnosis_does_not_use_the_injected_faults() {
     let (dir, mut monitoring) = (fresh("faults"), monitoring("pause"));
     let mut fault = monitoring.events[0].clone();
-    fault.event.kind = EventKind::Fault { request: raftlab_node::chaos::ChaosRequest::Heal };
+    fault.event.kind = EventKind::Fault {
+        request: raftlab_node::chaos::ChaosRequest::Heal,
+    };
     monitoring.events.push(fault);
-    fs::write(dir.join(MONITORING), serde_json::to_string(&monitoring).unwrap()).unwrap();
+    fs::write(
+        dir.join(MONITORING),
+        serde_json::to_string(&monitoring).unwrap(),
+    )
+    .unwrap();
     for name in ["record.jsonl", "report.json", "index.html"] {
         fs::write(dir.join(name), "no JSON: {").unwrap();
     }
     let (with, without) = (diagnose(&[&dir]), diagnosed("pause"));
-    assert_eq!(serde_json::to_value(with).unwrap(), serde_json::to_value(without).unwrap());
+    assert_eq!(
+        serde_json::to_value(with).unwrap(),
+        serde_json::to_value(without).unwrap()
+    );
 }
 
 #[test]
 fn a_panic_in_the_log_is_evidence_that_a_leader_died() {
     // The leader of this run does not answer again.
     let (dir, mut monitoring) = (fresh("panic"), monitoring("isolate"));
-    let successor = monitoring.samples.iter().find(|sample| sample.is_leader() && sample.server != "n1");
+    let successor = monitoring
+        .samples
+        .iter()
+        .find(|sample| sample.is_leader() && sample.server != "n1");
     let end_us = successor.expect("a second leader").at_us - 1_000_000;
-    monitoring.events.retain(|line| line.event.server != "n1" || line.at_us < end_us);
-    for sample in
-        monitoring.samples.iter_mut().filter(|sample| sample.server == "n1" && sample.at_us > end_us)
+    monitoring
+        .events
+        .retain(|line| line.event.server != "n1" || line.at_us < end_us);
+    for sample in monitoring
+        .samples
+        .iter_mut()
+        .filter(|sample| sample.server == "n1" && sample.at_us > end_us)
     {
         *sample = raftlab_observe::Sample::silent(sample.at_us, "n1".into());
     }
@@ -114,7 +155,13 @@ fn a_panic_in_the_log_is_evidence_that_a_leader_died() {
     };
     let without = score();
     let EventLine { mut event, .. } = monitoring.events[0].clone();
-    event.kind = EventKind::Panicked { message: "overflow".into() };
-    fs::write(dir.join("n1.log"), format!("any wording event={}\n", event.json())).unwrap();
+    event.kind = EventKind::Panicked {
+        message: "overflow".into(),
+    };
+    fs::write(
+        dir.join("n1.log"),
+        format!("any wording event={}\n", event.json()),
+    )
+    .unwrap();
     assert_eq!(score(), without + raftlab_diagnose::evidence::STRONG);
 }

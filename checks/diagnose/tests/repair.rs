@@ -22,9 +22,17 @@ pub struct Data {
     has_alarm: bool,
 }
 
-pub const SAME_DATA: Data =
-    Data { hash: 1, revision: 9, compact_revision: -1, applied_index: 20, has_alarm: false };
-const OTHER_DATA: Data = Data { hash: 2, ..SAME_DATA };
+pub const SAME_DATA: Data = Data {
+    hash: 1,
+    revision: 9,
+    compact_revision: -1,
+    applied_index: 20,
+    has_alarm: false,
+};
+const OTHER_DATA: Data = Data {
+    hash: 2,
+    ..SAME_DATA
+};
 
 /// Returns the pages of a member of etcd, without its peers.
 pub fn etcd_member(id: u64, leads: bool, data: Data) -> Pages {
@@ -34,10 +42,8 @@ pub fn etcd_member(id: u64, leads: bool, data: Data) -> Pages {
     );
     let header = json!({"member_id": id.to_string(), "revision": data.revision.to_string()});
     let errors = data.has_alarm.then_some(["alarm:CORRUPT "]);
-    let status =
-        json!({"header": header, "raftAppliedIndex": data.applied_index.to_string(), "errors": errors});
-    let hash =
-        json!({"header": header, "hash": data.hash, "compact_revision": data.compact_revision.to_string()});
+    let status = json!({"header": header, "raftAppliedIndex": data.applied_index.to_string(), "errors": errors});
+    let hash = json!({"header": header, "hash": data.hash, "compact_revision": data.compact_revision.to_string()});
     vec![
         ("/metrics", 200, metrics),
         ("/health", 200, json!({"health": "true"}).to_string()),
@@ -53,28 +59,47 @@ fn cluster(leader: Data, followers: &[Option<Data>]) -> Server {
 
 /// Starts a cluster whose leader has these pages, and in which all that run have this data directory.
 fn cluster_of(mut pages: Pages, followers: &[Option<Data>], data_dir: &str) -> Server {
-    let command_line = ("/debug/vars", 200, json!({"cmdline": ["etcd", "--data-dir", data_dir]}).to_string());
+    let command_line = (
+        "/debug/vars",
+        200,
+        json!({"cmdline": ["etcd", "--data-dir", data_dir]}).to_string(),
+    );
     let entry = |id: u64| json!({"ID": id.to_string(), "name": format!("n{id}"), "peerURLs": [format!("http://n{id}.invalid:2380")]});
     let mut members = vec![entry(1)];
     for (id, data) in (2..).zip(followers) {
         let mut member = entry(id);
         if let Some(data) = data {
-            let server =
-                Server::start(None, [etcd_member(id, false, *data), vec![command_line.clone()]].concat());
+            let server = Server::start(
+                None,
+                [etcd_member(id, false, *data), vec![command_line.clone()]].concat(),
+            );
             member["clientURLs"] = json!([format!("http://{}", server.address)]);
         }
         members.push(member);
         let is_active = u8::from(data.is_some());
-        pages[0].2.extend([format!("etcd_network_active_peers{{Remote=\"{id}\"}} {is_active}\n")]);
+        pages[0].2.extend([format!(
+            "etcd_network_active_peers{{Remote=\"{id}\"}} {is_active}\n"
+        )]);
     }
-    pages.push(("/v3/cluster/member/list", 200, json!({"members": members}).to_string()));
+    pages.push((
+        "/v3/cluster/member/list",
+        200,
+        json!({"members": members}).to_string(),
+    ));
     pages.push(command_line);
     Server::start(None, pages)
 }
 
 fn options() -> Options {
-    let site = Site { unit: Some("etcd".into()), data_dir: None };
-    Options { watch: Duration::from_millis(10), site, ..Options::default() }
+    let site = Site {
+        unit: Some("etcd".into()),
+        data_dir: None,
+    };
+    Options {
+        watch: Duration::from_millis(10),
+        site,
+        ..Options::default()
+    }
 }
 
 fn run(sources: &[&str], options: &Options) -> Diagnosis {
@@ -95,22 +120,44 @@ fn log(dir: &str, name: &str, text: &str) -> String {
 
 /// Returns the commands that change something, by their names and as they are printed.
 fn commands(diagnosis: &Diagnosis) -> (Vec<&str>, String) {
-    let steps = diagnosis.causes[0].plan.next.iter().filter(|step| step.kind != StepKind::Check);
-    let names = steps.clone().filter_map(|step| step.command_name.as_deref()).collect();
-    (names, steps.filter_map(|step| step.command.clone()).collect::<Vec<_>>().join("\n"))
+    let steps = diagnosis.causes[0]
+        .plan
+        .next
+        .iter()
+        .filter(|step| step.kind != StepKind::Check);
+    let names = steps
+        .clone()
+        .filter_map(|step| step.command_name.as_deref())
+        .collect();
+    (
+        names,
+        steps
+            .filter_map(|step| step.command.clone())
+            .collect::<Vec<_>>()
+            .join("\n"),
+    )
 }
 
 #[track_caller]
 fn assert_no_repair(diagnosis: &Diagnosis, reason: &str) {
     let plan = &diagnosis.causes[0].plan;
-    assert!(matches!(&plan.safety, Some(Safety::Unsafe(why)) if why.contains(reason)), "{diagnosis}");
-    assert!(plan.next.iter().all(|step| step.kind != StepKind::Repair), "{diagnosis}");
+    assert!(
+        matches!(&plan.safety, Some(Safety::Unsafe(why)) if why.contains(reason)),
+        "{diagnosis}"
+    );
+    assert!(
+        plan.next.iter().all(|step| step.kind != StepKind::Repair),
+        "{diagnosis}"
+    );
     assert!(commands(diagnosis).0.is_empty(), "{diagnosis}");
 }
 
 #[test]
 fn a_damaged_leader_hands_over_before_it_is_replaced() {
-    let alarmed = Data { has_alarm: true, ..SAME_DATA };
+    let alarmed = Data {
+        has_alarm: true,
+        ..SAME_DATA
+    };
     let leader = cluster(Data { hash: 2, ..alarmed }, &[Some(alarmed); 2]);
     let diagnosis = run(&[&leader.address], &options());
     assert_first(&diagnosis, "data-differs", &[&leader.address]);
@@ -119,34 +166,61 @@ fn a_damaged_leader_hands_over_before_it_is_replaced() {
     let expected = "etcd.backup etcd.transfer systemd.stop etcd.remove etcd.move-data etcd.add \
                     systemd.set-initial-cluster systemd.resume etcd.disarm";
     assert_eq!(names.join(" "), expected);
-    assert!(text.contains("member remove 1\nmv '/var/lib/my etcd'/member "), "{text}");
+    assert!(
+        text.contains("member remove 1\nmv '/var/lib/my etcd'/member "),
+        "{text}"
+    );
 
     // The damaged member gets no other request, and above all not that for the backup.
-    let sent_to_it: Vec<&str> =
-        text.lines().filter(|line| line.contains(&format!("{} ", leader.address))).collect();
-    assert_eq!(sent_to_it, [format!("etcdctl --endpoints=http://{} move-leader 2", leader.address)]);
+    let sent_to_it: Vec<&str> = text
+        .lines()
+        .filter(|line| line.contains(&format!("{} ", leader.address)))
+        .collect();
+    assert_eq!(
+        sent_to_it,
+        [format!(
+            "etcdctl --endpoints=http://{} move-leader 2",
+            leader.address
+        )]
+    );
 }
 
 #[test]
 fn data_is_compared_without_an_alarm() {
-    assert_eq!(of_cluster(SAME_DATA, &[Some(SAME_DATA); 2]).health, Health::Healthy);
+    assert_eq!(
+        of_cluster(SAME_DATA, &[Some(SAME_DATA); 2]).health,
+        Health::Healthy
+    );
 
     // A member that has lost the last write has the right hash up to its own revision.
-    let behind = Data { revision: 8, ..SAME_DATA };
+    let behind = Data {
+        revision: 8,
+        ..SAME_DATA
+    };
     for odd in [OTHER_DATA, behind] {
         let diagnosis = of_cluster(SAME_DATA, &[Some(SAME_DATA), Some(odd)]);
-        let good: Vec<_> = diagnosis.members.iter().map(|member| member.has_good_data).collect();
+        let good: Vec<_> = diagnosis
+            .members
+            .iter()
+            .map(|member| member.has_good_data)
+            .collect();
         assert_eq!(good, [Some(true), Some(true), Some(false)], "{diagnosis}");
 
         let (names, _) = commands(&diagnosis);
         assert!(names.contains(&"etcd.remove"), "{diagnosis}");
-        assert!(!names.contains(&"etcd.transfer") && !names.contains(&"etcd.disarm"), "{diagnosis}");
+        assert!(
+            !names.contains(&"etcd.transfer") && !names.contains(&"etcd.disarm"),
+            "{diagnosis}"
+        );
     }
 }
 
 #[test]
 fn without_a_majority_of_equal_hashes_nobody_is_blamed() {
-    let third = Data { hash: 3, ..SAME_DATA };
+    let third = Data {
+        hash: 3,
+        ..SAME_DATA
+    };
     for followers in [
         &[Some(OTHER_DATA), Some(third)][..],
         &[Some(OTHER_DATA), None],
@@ -160,72 +234,154 @@ fn without_a_majority_of_equal_hashes_nobody_is_blamed() {
 
 #[test]
 fn hashes_from_different_compact_revisions_are_not_compared() {
-    let compacted = Data { compact_revision: 5, ..OTHER_DATA };
+    let compacted = Data {
+        compact_revision: 5,
+        ..OTHER_DATA
+    };
     let diagnosis = of_cluster(SAME_DATA, &[Some(SAME_DATA), Some(compacted)]);
     assert_eq!(diagnosis.health, Health::Undecided, "{diagnosis}");
     assert!(diagnosis.named().next().is_none(), "{diagnosis}");
-    assert!(diagnosis.unconfirmed[0].starts_with("the data of n3 was not compared: its compact revision"));
+    assert!(
+        diagnosis.unconfirmed[0]
+            .starts_with("the data of n3 was not compared: its compact revision")
+    );
 }
 
 #[test]
 fn a_member_that_is_ahead_of_the_majority_is_not_replaced() {
     for odd in [SAME_DATA, OTHER_DATA] {
-        let diagnosis = of_cluster(Data { revision: 11, ..odd }, &[Some(SAME_DATA); 2]);
+        let diagnosis = of_cluster(
+            Data {
+                revision: 11,
+                ..odd
+            },
+            &[Some(SAME_DATA); 2],
+        );
         assert_first(&diagnosis, "data-differs", &[]);
         assert_no_repair(&diagnosis, "the majority is behind n1");
-        assert!(diagnosis.to_string().contains("n1 is at revision 11, and n2, n3 at 9"), "{diagnosis}");
+        assert!(
+            diagnosis
+                .to_string()
+                .contains("n1 is at revision 11, and n2, n3 at 9"),
+            "{diagnosis}"
+        );
     }
 }
 
 #[test]
 fn a_member_that_may_be_ahead_is_not_replaced() {
-    let diagnosis = of_cluster(SAME_DATA, &[Some(SAME_DATA), Some(Data { applied_index: 21, ..OTHER_DATA })]);
+    let diagnosis = of_cluster(
+        SAME_DATA,
+        &[
+            Some(SAME_DATA),
+            Some(Data {
+                applied_index: 21,
+                ..OTHER_DATA
+            }),
+        ],
+    );
     assert_no_repair(&diagnosis, "Pause the clients");
 }
 
 #[test]
 fn nothing_is_safe_without_a_comparison() {
     let leader = cluster(OTHER_DATA, &[Some(SAME_DATA), None]);
-    let options = Options { skips_hashes: true, ..options() };
-    assert_no_repair(&run(&[&leader.address, &log("uncompared", "n3.log", WIPED)], &options), "--no-hashes");
+    let options = Options {
+        skips_hashes: true,
+        ..options()
+    };
+    assert_no_repair(
+        &run(
+            &[&leader.address, &log("uncompared", "n3.log", WIPED)],
+            &options,
+        ),
+        "--no-hashes",
+    );
 
     let only_down = run(&[&leader.address], &options);
-    assert!(matches!(only_down.causes[0].plan.safety, Some(Safety::Unknown(_))), "{only_down}");
+    assert!(
+        matches!(only_down.causes[0].plan.safety, Some(Safety::Unknown(_))),
+        "{only_down}"
+    );
 }
 
 #[test]
 fn a_server_error_at_the_hash_is_a_fault() {
     let mut pages = etcd_member(1, true, SAME_DATA);
     pages[3] = ("/v3/maintenance/hashkv", 500, "internal error".into());
-    let diagnosis = run(&[&cluster_of(pages, &[Some(SAME_DATA); 2], "/data").address], &options());
-    assert!(diagnosis.impact.iter().any(|line| line.contains("HTTP 500")), "{diagnosis}");
+    let diagnosis = run(
+        &[&cluster_of(pages, &[Some(SAME_DATA); 2], "/data").address],
+        &options(),
+    );
+    assert!(
+        diagnosis
+            .impact
+            .iter()
+            .any(|line| line.contains("HTTP 500")),
+        "{diagnosis}"
+    );
 }
 
 #[test]
 fn a_repair_goes_on_after_the_damaged_member_was_stopped() {
-    let alarmed = Data { has_alarm: true, ..SAME_DATA };
-    let site = Site { data_dir: Some("/data".into()), ..options().site };
-    let diagnosis = run(&[&cluster(alarmed, &[Some(alarmed), None]).address], &Options { site, ..options() });
+    let alarmed = Data {
+        has_alarm: true,
+        ..SAME_DATA
+    };
+    let site = Site {
+        data_dir: Some("/data".into()),
+        ..options().site
+    };
+    let diagnosis = run(
+        &[&cluster(alarmed, &[Some(alarmed), None]).address],
+        &Options { site, ..options() },
+    );
 
-    assert_eq!(diagnosis.causes[0].cause.name, "data-differs", "{diagnosis}");
-    assert!(commands(&diagnosis).1.contains("member remove 3"), "{diagnosis}");
-    assert!(diagnosis.named().all(|cause| cause.follows_from.is_empty()), "{diagnosis}");
+    assert_eq!(
+        diagnosis.causes[0].cause.name, "data-differs",
+        "{diagnosis}"
+    );
+    assert!(
+        commands(&diagnosis).1.contains("member remove 3"),
+        "{diagnosis}"
+    );
+    assert!(
+        diagnosis.named().all(|cause| cause.follows_from.is_empty()),
+        "{diagnosis}"
+    );
 }
 
 #[test]
 fn a_member_is_not_removed_unless_its_data_can_be_moved() {
-    let leader = cluster_of(etcd_member(1, true, OTHER_DATA), &[Some(SAME_DATA); 2], "relative");
+    let leader = cluster_of(
+        etcd_member(1, true, OTHER_DATA),
+        &[Some(SAME_DATA); 2],
+        "relative",
+    );
     let diagnosis = run(&[&leader.address], &options());
     assert_eq!(commands(&diagnosis).0, ["etcd.backup"]);
-    assert!(diagnosis.causes[0].plan.hints[0].contains("--data-dir"), "{diagnosis}");
+    assert!(
+        diagnosis.causes[0].plan.hints[0].contains("--data-dir"),
+        "{diagnosis}"
+    );
 }
 
 #[test]
 fn a_start_after_an_unknown_fatal_error_is_not_called_safe() {
-    let path = log("unknown-end", "n3.log", "2026-01-10 10:00:00.0 C | etcdmain: widget 17 has exploded\n");
-    let diagnosis = run(&[&cluster(SAME_DATA, &[Some(SAME_DATA), None]).address, &path], &options());
+    let path = log(
+        "unknown-end",
+        "n3.log",
+        "2026-01-10 10:00:00.0 C | etcdmain: widget 17 has exploded\n",
+    );
+    let diagnosis = run(
+        &[&cluster(SAME_DATA, &[Some(SAME_DATA), None]).address, &path],
+        &options(),
+    );
     let safety = &diagnosis.causes[0].plan.safety;
-    assert!(matches!(safety, Some(Safety::Unknown(why)) if why.contains("n3.log:1")), "{diagnosis}");
+    assert!(
+        matches!(safety, Some(Safety::Unknown(why)) if why.contains("n3.log:1")),
+        "{diagnosis}"
+    );
 }
 
 #[test]
@@ -237,14 +393,35 @@ fn the_last_resort_is_printed_once() {
              error=\"dial tcp 192.0.2.{peer}:8300: connect: connection refused\"\n"
         )
     };
-    let diagnosis = run(&[&log("resort", "n1.log", &(missed(2) + &missed(3)).repeat(5))], &options());
-    assert_first(&diagnosis, "majority-lost", &["192.0.2.2:8300", "192.0.2.3:8300"]);
-    assert_eq!(diagnosis.to_string().matches("Copy the data directory").count(), 1, "{diagnosis}");
+    let diagnosis = run(
+        &[&log(
+            "resort",
+            "n1.log",
+            &(missed(2) + &missed(3)).repeat(5),
+        )],
+        &options(),
+    );
+    assert_first(
+        &diagnosis,
+        "majority-lost",
+        &["192.0.2.2:8300", "192.0.2.3:8300"],
+    );
+    assert_eq!(
+        diagnosis
+            .to_string()
+            .matches("Copy the data directory")
+            .count(),
+        1,
+        "{diagnosis}"
+    );
 }
 
 #[test]
 fn the_alarm_is_disarmed_only_if_all_members_agree() {
-    let alarmed = Data { has_alarm: true, ..SAME_DATA };
+    let alarmed = Data {
+        has_alarm: true,
+        ..SAME_DATA
+    };
     let stale = of_cluster(alarmed, &[Some(alarmed); 2]);
     assert_first(&stale, "stale-alarm", &[]);
     assert_eq!(commands(&stale).0, ["etcd.backup", "etcd.disarm"]);
@@ -255,8 +432,16 @@ fn the_alarm_is_disarmed_only_if_all_members_agree() {
     let damaged = Some(Data { hash: 2, ..alarmed });
     let two_odd = of_cluster(alarmed, &[damaged, damaged, Some(alarmed), Some(alarmed)]);
     let (names, _) = commands(&two_odd);
-    assert!(names.contains(&"etcd.remove") && !names.contains(&"etcd.disarm"), "{two_odd}");
-    assert!(two_odd.to_string().contains("Diagnose again for the next repair"), "{two_odd}");
+    assert!(
+        names.contains(&"etcd.remove") && !names.contains(&"etcd.disarm"),
+        "{two_odd}"
+    );
+    assert!(
+        two_odd
+            .to_string()
+            .contains("Diagnose again for the next repair"),
+        "{two_odd}"
+    );
 }
 
 #[test]
@@ -269,37 +454,71 @@ fn the_line_of_the_alarm_does_not_blame_its_writer() {
 #[test]
 fn the_cost_of_the_hashes_is_announced_first_and_can_be_avoided() {
     let leader = cluster(SAME_DATA, &[Some(SAME_DATA), Some(OTHER_DATA)]);
-    let skipped = run(&[&leader.address], &Options { skips_hashes: true, ..options() });
-    assert!(skipped.health == Health::NoFault && skipped.unconfirmed[0].contains("--no-hashes"), "{skipped}");
+    let skipped = run(
+        &[&leader.address],
+        &Options {
+            skips_hashes: true,
+            ..options()
+        },
+    );
+    assert!(
+        skipped.health == Health::NoFault && skipped.unconfirmed[0].contains("--no-hashes"),
+        "{skipped}"
+    );
 
     let warnings = RefCell::new(Vec::new());
-    let note =
-        |text: &str| warnings.borrow_mut().push((text.contains("whole database"), leader.has_seen("hashkv")));
+    let note = |text: &str| {
+        warnings
+            .borrow_mut()
+            .push((text.contains("whole database"), leader.has_seen("hashkv")))
+    };
     Input::gather(std::slice::from_ref(&leader.address), &options(), note).unwrap();
     assert!(warnings.borrow().contains(&(true, false)) && leader.has_seen("hashkv"));
 }
 
-const WIPED: &str = "2026-01-10 10:00:00.0 C | etcdserver: tocommit(500) is out of range [lastIndex(0)]\n";
+const WIPED: &str =
+    "2026-01-10 10:00:00.0 C | etcdserver: tocommit(500) is out of range [lastIndex(0)]\n";
 
 #[test]
 fn data_is_discarded_only_if_the_running_cluster_can_spare_it() {
     let path = log("spare", "n3.log", WIPED);
-    let with_dir = Options { site: Site { data_dir: Some("/data".into()), ..options().site }, ..options() };
-    let with = |followers: &[Option<Data>]| run(&[&cluster(SAME_DATA, followers).address, &path], &with_dir);
+    let with_dir = Options {
+        site: Site {
+            data_dir: Some("/data".into()),
+            ..options().site
+        },
+        ..options()
+    };
+    let with = |followers: &[Option<Data>]| {
+        run(&[&cluster(SAME_DATA, followers).address, &path], &with_dir)
+    };
     let up = Some(SAME_DATA);
     assert!(commands(&with(&[up, None])).1.contains("member remove 3"));
     assert_no_repair(&with(&[None, None]), "last copy");
-    assert_no_repair(&with(&[up, None, up, None]), "Bring back or remove n5 first");
+    assert_no_repair(
+        &with(&[up, None, up, None]),
+        "Bring back or remove n5 first",
+    );
 
     let log_alone = run(&[&path], &options());
-    assert!(matches!(log_alone.causes[0].plan.safety, Some(Safety::Unknown(_))), "{log_alone}");
+    assert!(
+        matches!(log_alone.causes[0].plan.safety, Some(Safety::Unknown(_))),
+        "{log_alone}"
+    );
     assert!(commands(&log_alone).0.is_empty(), "{log_alone}");
 }
 
 #[test]
 fn a_server_that_the_majority_needs_is_not_restarted() {
-    let path = log("needed", "n1.log", "panic: open /var/lib/etcd/member/wal: too many open files\n");
-    let diagnosis = run(&[&cluster(SAME_DATA, &[Some(SAME_DATA), None]).address, &path], &options());
+    let path = log(
+        "needed",
+        "n1.log",
+        "panic: open /var/lib/etcd/member/wal: too many open files\n",
+    );
+    let diagnosis = run(
+        &[&cluster(SAME_DATA, &[Some(SAME_DATA), None]).address, &path],
+        &options(),
+    );
     assert_no_repair(&diagnosis, "without n1, no majority is left");
 }
 
@@ -327,7 +546,10 @@ fn the_supervisor_is_recognized_in_a_log() {
 #[test]
 fn a_log_cannot_smuggle_a_command_into_a_repair() {
     for (dir, expected) in [
-        ("/a; reboot", Some("df -h '/a; reboot' && df -i '/a; reboot'")),
+        (
+            "/a; reboot",
+            Some("df -h '/a; reboot' && df -i '/a; reboot'"),
+        ),
         ("/a'; reboot; '", None),
         ("a", None),
     ] {
@@ -335,7 +557,11 @@ fn a_log_cannot_smuggle_a_command_into_a_repair() {
             "2026-01-10 10:00:00.0 I | embed: data dir = {dir}\npanic: wal: no space left on device\n"
         );
         let diagnosis = run(&[&log("smuggle", "n1.log", &text)], &options());
-        assert_eq!(diagnosis.causes[0].plan.next[0].command.as_deref(), expected, "{diagnosis}");
+        assert_eq!(
+            diagnosis.causes[0].plan.next[0].command.as_deref(),
+            expected,
+            "{diagnosis}"
+        );
     }
 }
 
@@ -343,7 +569,16 @@ fn a_log_cannot_smuggle_a_command_into_a_repair() {
 fn the_short_report_of_a_large_cluster_has_the_odd_member_and_a_command() {
     let mut followers = [Some(SAME_DATA); 8];
     followers[7] = Some(OTHER_DATA);
-    let summary = of_cluster(SAME_DATA, &followers).summary(Page { width: 80, fit: str::to_string });
-    let rows: usize = summary.lines().map(|line| line.chars().count().div_ceil(80)).sum();
-    assert!(rows <= 20 && summary.contains("DIFFERS") && summary.contains("$ etcdctl"), "{summary}");
+    let summary = of_cluster(SAME_DATA, &followers).summary(Page {
+        width: 80,
+        fit: str::to_string,
+    });
+    let rows: usize = summary
+        .lines()
+        .map(|line| line.chars().count().div_ceil(80))
+        .sum();
+    assert!(
+        rows <= 20 && summary.contains("DIFFERS") && summary.contains("$ etcdctl"),
+        "{summary}"
+    );
 }

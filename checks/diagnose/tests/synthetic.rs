@@ -30,7 +30,8 @@ fn with_load(load: &[Value], change: impl Fn(u64, &str, &mut Value)) -> Diagnosi
             samples.push(sample);
         }
     }
-    let monitoring = serde_json::from_value(json!({"samples": samples, "events": [], "load": load})).unwrap();
+    let monitoring =
+        serde_json::from_value(json!({"samples": samples, "events": [], "load": load})).unwrap();
     Diagnosis::of(Input::recorded(monitoring).unwrap())
 }
 
@@ -56,7 +57,11 @@ fn healthy(ms: u64, server: &str) -> Value {
 /// Makes n2 the leader of `term` in a sample of `server`.
 fn n2_leads(server: &str, term: u64, sample: &mut Value) {
     sample["role"] = json!(if server == "n2" { "leader" } else { "follower" });
-    sample["quorum_age_s"] = if server == "n2" { json!(0.05) } else { Value::Null };
+    sample["quorum_age_s"] = if server == "n2" {
+        json!(0.05)
+    } else {
+        Value::Null
+    };
     sample["leader"] = json!("n2");
     sample["term"] = json!(term);
 }
@@ -90,7 +95,9 @@ fn a_change_of_leader_without_a_visible_reason() {
 fn lossy_links() {
     let diagnosis = cluster(|ms, server, sample| {
         if server == "n2" {
-            each_peer(sample, |peer, link| link["missing"] = json!(if peer == "n1" { ms / 5 } else { 0 }));
+            each_peer(sample, |peer, link| {
+                link["missing"] = json!(if peer == "n1" { ms / 5 } else { 0 })
+            });
         }
         if ms >= 6000 {
             n2_leads(server, 2, sample);
@@ -103,7 +110,9 @@ fn lossy_links() {
 #[test]
 fn slow_links() {
     let diagnosis = cluster(|ms, server, sample| {
-        each_peer(sample, |_, link| link["round_trip_us"] = json!(if ms > 3000 { 1_200_000 } else { 500 }));
+        each_peer(sample, |_, link| {
+            link["round_trip_us"] = json!(if ms > 3000 { 1_200_000 } else { 500 })
+        });
         if ms >= 6000 {
             n2_leads(server, 2, sample);
         }
@@ -155,7 +164,11 @@ fn a_lost_majority() {
             sample["reachable"] = json!(false);
         }
     });
-    assert_eq!(named(&diagnosis).first(), Some(&"majority-lost"), "{diagnosis}");
+    assert_eq!(
+        named(&diagnosis).first(),
+        Some(&"majority-lost"),
+        "{diagnosis}"
+    );
     assert_eq!(diagnosis.causes[0].evidence.servers, ["n2", "n3"]);
 }
 
@@ -219,7 +232,8 @@ fn stuck_leaders(sync_ms: u64, follower_ms: u64) -> Diagnosis {
         if server == "n3" && follower_ms > 0 {
             let quick = if ms < 1800 { ms.min(400) } else { ms - 1300 } / 10;
             let slow_us = if ms < 1800 { 0 } else { follower_ms * 1000 };
-            (sample["fsyncs"], sample["fsync_sum_us"]) = (json!(quick), json!(quick * 400 + slow_us));
+            (sample["fsyncs"], sample["fsync_sum_us"]) =
+                (json!(quick), json!(quick * 400 + slow_us));
         }
         if ms >= 3400 {
             n2_leads(server, 2, sample);
@@ -237,7 +251,11 @@ fn stuck_leaders(sync_ms: u64, follower_ms: u64) -> Diagnosis {
         let is_stuck = (from..from + 2600).contains(&ms);
         // 100 fsyncs of 0.4 ms per second, and none while the leader is stuck.
         let has_continued = ms >= from + 2600;
-        let quick = if has_continued { (ms - 2500) / 10 } else { ms.min(from) / 10 };
+        let quick = if has_continued {
+            (ms - 2500) / 10
+        } else {
+            ms.min(from) / 10
+        };
         let slow_us = if has_continued { sync_ms * 1000 } else { 0 };
         (sample["fsyncs"], sample["fsync_sum_us"]) = (json!(quick), json!(quick * 400 + slow_us));
         if is_stuck {
@@ -259,8 +277,15 @@ fn one_long_fsync_among_many_fast_ones_is_a_slow_disk() {
 #[test]
 fn a_slow_disk_of_a_follower_rules_out_slow_disks_of_leaders_only() {
     let diagnosis = stuck_leaders(2500, 1500);
-    assert!(!named(&diagnosis).contains(&"slow-disk-of-leader"), "{diagnosis}");
-    assert!(diagnosis.to_string().contains("disks of n1, n2, n3 were slow, not only those of leaders"));
+    assert!(
+        !named(&diagnosis).contains(&"slow-disk-of-leader"),
+        "{diagnosis}"
+    );
+    assert!(
+        diagnosis
+            .to_string()
+            .contains("disks of n1, n2, n3 were slow, not only those of leaders")
+    );
 }
 
 /// Leader n1 does not answer for 1.4 s, and n2 is elected. The servers in `slow` report slow fsyncs, but not their
@@ -294,8 +319,7 @@ fn a_disk_that_slows_every_write_without_an_election() {
             sample["fsync_p50_us"] = json!(80_000);
         }
     };
-    let second =
-        |at: u64| json!({"at_us": at * 1_000_000, "done": 9, "failed": 0, "unknown": 0, "p50_us": 200_000});
+    let second = |at: u64| json!({"at_us": at * 1_000_000, "done": 9, "failed": 0, "unknown": 0, "p50_us": 200_000});
     let diagnosis = with_load(&(1..=10).map(second).collect::<Vec<_>>(), slow);
     assert_eq!(named(&diagnosis), ["slow-disk"], "{diagnosis}");
 }
@@ -317,7 +341,8 @@ fn a_pause_during_an_fsync_is_not_a_slow_disk() {
         }
         if ms >= 6000 && server == "n1" {
             let quick = (ms - 2800) / 10;
-            (sample["fsyncs"], sample["fsync_sum_us"]) = (json!(quick), json!(quick * 400 + 3_000_000));
+            (sample["fsyncs"], sample["fsync_sum_us"]) =
+                (json!(quick), json!(quick * 400 + 3_000_000));
         }
     });
     assert_eq!(named(&diagnosis), ["leader-paused"], "{diagnosis}");
@@ -327,17 +352,20 @@ fn a_pause_during_an_fsync_is_not_a_slow_disk() {
 /// second.
 fn removed(done: u64) -> Diagnosis {
     let second = |at: u64| json!({"at_us": at * 1_000_000, "done": if at == 4 { done } else { 100 }, "failed": 0, "unknown": 0});
-    with_load(&(1..=10).map(second).collect::<Vec<_>>(), |ms, server, sample| {
-        if ms < 3000 {
-            return;
-        }
-        sample["voters"] = json!(["n2", "n3"]);
-        (sample["config_index"], sample["role"]) = (json!(300), json!("follower"));
-        sample["quorum_age_s"] = Value::Null;
-        if ms >= 4400 {
-            n2_leads(server, 2, sample);
-        }
-    })
+    with_load(
+        &(1..=10).map(second).collect::<Vec<_>>(),
+        |ms, server, sample| {
+            if ms < 3000 {
+                return;
+            }
+            sample["voters"] = json!(["n2", "n3"]);
+            (sample["config_index"], sample["role"]) = (json!(300), json!("follower"));
+            sample["quorum_age_s"] = Value::Null;
+            if ms >= 4400 {
+                n2_leads(server, 2, sample);
+            }
+        },
+    )
 }
 
 #[test]
@@ -387,7 +415,9 @@ fn a_clock_at_half_speed() {
     });
     assert_eq!(named(&diagnosis), ["wrong-clock"], "{diagnosis}");
     assert!(
-        diagnosis.to_string().contains("n2: the clock ran at 50 % of its correct speed"),
+        diagnosis
+            .to_string()
+            .contains("n2: the clock ran at 50 % of its correct speed"),
         "{}",
         diagnosis.to_string()
     );
@@ -413,7 +443,11 @@ fn different_voters_at_the_same_index() {
             sample["voters"] = json!(["n1", "n2", "n3", "n4", "n5"]);
         }
     });
-    assert_eq!(named(&diagnosis).first(), Some(&"membership-bypassed"), "{diagnosis}");
+    assert_eq!(
+        named(&diagnosis).first(),
+        Some(&"membership-bypassed"),
+        "{diagnosis}"
+    );
     // An uncommitted configuration may differ.
     let diagnosis = cluster(|ms, server, sample| {
         sample["config_index"] = json!(ms / 10 + 1);
@@ -427,10 +461,19 @@ fn different_voters_at_the_same_index() {
 #[test]
 fn servers_that_start_as_followers_and_never_have_a_leader() {
     let diagnosis = cluster(|ms, _, sample| {
-        sample["role"] = json!(if ms < 1500 { "follower" } else { "pre-candidate" });
+        sample["role"] = json!(if ms < 1500 {
+            "follower"
+        } else {
+            "pre-candidate"
+        });
         (sample["leader"], sample["leader_changes"]) = (Value::Null, json!(0));
     });
-    assert!(diagnosis.to_string().contains("no leader in all of the observed time"), "{diagnosis}");
+    assert!(
+        diagnosis
+            .to_string()
+            .contains("no leader in all of the observed time"),
+        "{diagnosis}"
+    );
 }
 
 #[test]
@@ -450,5 +493,8 @@ fn candidates_are_not_isolated_while_their_leader_is_paused() {
         }
     });
     assert_eq!(named(&diagnosis), ["leader-paused"], "{diagnosis}");
-    assert!(!diagnosis.to_string().contains("was isolated"), "{diagnosis}");
+    assert!(
+        !diagnosis.to_string().contains("was isolated"),
+        "{diagnosis}"
+    );
 }

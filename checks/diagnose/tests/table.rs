@@ -19,14 +19,20 @@ const DESTRUCTIVE: [&str; 9] = [
 ];
 
 fn all_steps() -> impl Iterator<Item = (String, Vec<Step>)> {
-    let pairs = System::ALL.into_iter().flat_map(|system| causes().iter().map(move |cause| (system, cause)));
+    let pairs = System::ALL
+        .into_iter()
+        .flat_map(|system| causes().iter().map(move |cause| (system, cause)));
     pairs.map(|(system, cause)| (format!("{} on {system:?}", cause.name), cause.steps(system)))
 }
 
 #[test]
 fn advice_starts_with_a_check() {
     for (name, steps) in all_steps() {
-        assert_eq!(steps.first().map(|step| step.kind), Some(StepKind::Check), "{name}");
+        assert_eq!(
+            steps.first().map(|step| step.kind),
+            Some(StepKind::Check),
+            "{name}"
+        );
     }
 }
 
@@ -36,7 +42,11 @@ fn commands() -> BTreeMap<String, String> {
         toml::from_str(include_str!("../src/commands.toml")).unwrap();
     let mut commands = BTreeMap::new();
     for (group, members) in groups {
-        commands.extend(members.into_iter().map(|(name, command)| (format!("{group}.{name}"), command)));
+        commands.extend(
+            members
+                .into_iter()
+                .map(|(name, command)| (format!("{group}.{name}"), command)),
+        );
     }
     commands
 }
@@ -51,7 +61,9 @@ fn a_destructive_command_says_what_is_lost() {
 
         // A manifest of Kubernetes is moved there and back.
         let command = format!(" {}", command.replace("mv /etc/kubernetes/", ""));
-        let is_destructive = DESTRUCTIVE.iter().any(|part| command.contains(&format!(" {part}")));
+        let is_destructive = DESTRUCTIVE
+            .iter()
+            .any(|part| command.contains(&format!(" {part}")));
         let says_so = |step: &&str| step.lines().next().unwrap().contains("loses = ");
         assert!(!is_destructive || uses.iter().all(says_so), "{full_name}");
     }
@@ -61,9 +73,16 @@ fn a_destructive_command_says_what_is_lost() {
 fn a_step_that_loses_something_follows_a_backup() {
     for (name, steps) in all_steps() {
         let mut has_backup = false;
-        for Step { kind, text, loses, .. } in steps {
-            has_backup |= kind == StepKind::Backup || text.starts_with("Copy the data directory of every");
-            assert!(loses.is_none() || has_backup && kind != StepKind::Check, "{name}: {text}");
+        for Step {
+            kind, text, loses, ..
+        } in steps
+        {
+            has_backup |=
+                kind == StepKind::Backup || text.starts_with("Copy the data directory of every");
+            assert!(
+                loses.is_none() || has_backup && kind != StepKind::Check,
+                "{name}: {text}"
+            );
         }
     }
 }
@@ -80,7 +99,10 @@ fn no_command_hides_in_the_words_of_a_step() {
     let command = r"\b(etcdctl|systemctl|kubeadm certs|raftlab client|(consul|nomad|vault) [a-z]+)\b|\b(MEMBER_ID|DATA_DIR|HOST)\b";
     let command = regex::Regex::new(command).unwrap();
     for (name, steps) in all_steps() {
-        assert!(steps.iter().all(|step| !command.is_match(&step.text)), "{name}");
+        assert!(
+            steps.iter().all(|step| !command.is_match(&step.text)),
+            "{name}"
+        );
     }
 }
 
@@ -94,7 +116,8 @@ fn no_command_waits_forever() {
 
 #[test]
 fn no_two_causes_have_one_name() {
-    let names: std::collections::BTreeSet<&String> = causes().iter().map(|cause| &cause.name).collect();
+    let names: std::collections::BTreeSet<&String> =
+        causes().iter().map(|cause| &cause.name).collect();
     assert_eq!(names.len(), causes().len());
 }
 
@@ -104,7 +127,10 @@ fn no_cause_is_its_own_consequence() {
         let mut reached: Vec<&String> = cause.leads_to.iter().collect();
         let mut at = 0;
         while let Some(&name) = reached.get(at) {
-            let next = causes().iter().filter(|other| other.name == *name).flat_map(|other| &other.leads_to);
+            let next = causes()
+                .iter()
+                .filter(|other| other.name == *name)
+                .flat_map(|other| &other.leads_to);
             let new: Vec<&String> = next.filter(|name| !reached.contains(name)).collect();
             reached.extend(new);
             at += 1;
@@ -124,15 +150,31 @@ fn every_name_is_defined_and_every_message_has_its_source() {
     let uses = r#"(?:\.(?:is|lines|current|add_finding)\(|\b(?:is|all|servers|is_logged)\(|cause = |(?:\.name|topic) == |(?:leads_to|over) = \[)((?:"[a-z-]+"(?:, )?)+)|\(("[a-z-]+"), [a-z]+::"#;
     let (uses, mut pending) = (regex::Regex::new(uses).unwrap(), vec![dir]);
     while let Some(path) = pending.pop() {
-        pending.extend(std::fs::read_dir(&path).into_iter().flatten().map(|entry| entry.unwrap().path()));
-        for (_, [names]) in
-            uses.captures_iter(&std::fs::read_to_string(&path).unwrap_or_default()).map(|it| it.extract())
+        pending.extend(
+            std::fs::read_dir(&path)
+                .into_iter()
+                .flatten()
+                .map(|entry| entry.unwrap().path()),
+        );
+        for (_, [names]) in uses
+            .captures_iter(&std::fs::read_to_string(&path).unwrap_or_default())
+            .map(|it| it.extract())
         {
-            assert!(names.split('"').skip(1).step_by(2).all(is_defined), "{}: {names}", path.display());
+            assert!(
+                names.split('"').skip(1).step_by(2).all(is_defined),
+                "{}: {names}",
+                path.display()
+            );
         }
     }
-    for message in table.lines().filter(|line| !line.starts_with('#') && line.contains("has = [")) {
-        assert!(message.contains("from = \"") && !message.contains("from = \"\""), "{message}");
+    for message in table
+        .lines()
+        .filter(|line| !line.starts_with('#') && line.contains("has = ["))
+    {
+        assert!(
+            message.contains("from = \"") && !message.contains("from = \"\""),
+            "{message}"
+        );
     }
 }
 
@@ -140,13 +182,21 @@ fn every_name_is_defined_and_every_message_has_its_source() {
 #[test]
 fn the_phrases_are_frozen() {
     let table: toml::Table = include_str!("../src/causes.toml").parse().unwrap();
-    let of_causes = table["cause"].as_array().unwrap().iter().filter_map(|cause| cause.get("messages"));
+    let of_causes = table["cause"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter_map(|cause| cause.get("messages"));
     let of_events = table["events"].as_table().unwrap().values();
-    let messages = of_causes.chain(of_events).flat_map(|messages| messages.as_array().unwrap());
+    let messages = of_causes
+        .chain(of_events)
+        .flat_map(|messages| messages.as_array().unwrap());
 
     let parts = messages.flat_map(|message| message["has"].as_array().unwrap());
     let parts = parts.chain(table["lists"].as_table().unwrap().values());
-    let mut phrases: Vec<&str> = parts.flat_map(|part| part.as_str().unwrap().split('|')).collect();
+    let mut phrases: Vec<&str> = parts
+        .flat_map(|part| part.as_str().unwrap().split('|'))
+        .collect();
     phrases.sort_unstable();
 
     let mut checksum = flate2::Crc::new();

@@ -72,15 +72,20 @@ fn check(operation: &Operation) -> Result<(), String> {
         (action, Outcome::Swapped | Outcome::Unequal(_)) => matches!(action, Action::Cas { .. }),
     };
     if !fits {
-        return Err(format!("a {} cannot have the outcome {:?}", operation.action.name(), operation.outcome));
+        return Err(format!(
+            "a {} cannot have the outcome {:?}",
+            operation.action.name(),
+            operation.outcome
+        ));
     }
     match operation.end_us {
         None if operation.is_done() => {
             Err("a completed operation needs an `end_us`, the time of its response".into())
         }
-        Some(end) if end < operation.start_us => {
-            Err(format!("the operation ends at {end} µs, before its start at {} µs", operation.start_us))
-        }
+        Some(end) if end < operation.start_us => Err(format!(
+            "the operation ends at {end} µs, before its start at {} µs",
+            operation.start_us
+        )),
         _ => Ok(()),
     }
 }

@@ -57,7 +57,9 @@ use raftlab_node::kv::{SESSIONS_MAX, Store};
 use raftlab_node::peers::Peers;
 
 pub use self::brief::brief;
-pub use self::events::{Events, Outages, decode_commands, describe_command, is_generated, readable};
+pub use self::events::{
+    Events, Outages, decode_commands, describe_command, is_generated, readable,
+};
 pub use self::figures::{Commit, Figures, ServerFigures};
 pub use self::properties::{CheckedProperty, When, when};
 pub use self::read::{IncarnationId, Position};
@@ -122,8 +124,14 @@ impl Options {
     /// Returns the options for a run whose servers had a deliberate defect: a disabled Raft rule, or a host bug.
     pub fn weakened(weakening: Option<Weakening>) -> Options {
         match weakening {
-            Some(Weakening::Rule(rule)) => Options { without: Some(rule), ..Options::default() },
-            Some(Weakening::HostBug(_)) => Options { has_host_bugs: true, ..Options::default() },
+            Some(Weakening::Rule(rule)) => Options {
+                without: Some(rule),
+                ..Options::default()
+            },
+            Some(Weakening::HostBug(_)) => Options {
+                has_host_bugs: true,
+                ..Options::default()
+            },
             None => Options::default(),
         }
     }
@@ -152,7 +160,10 @@ pub fn last_servers(
     options: &Options,
     running: &[NodeId],
 ) -> Result<Vec<Server>, ReplayFinding> {
-    let mut run = Run::new(&Options { is_verdict_only: true, ..options.clone() });
+    let mut run = Run::new(&Options {
+        is_verdict_only: true,
+        ..options.clone()
+    });
     run.replay(journals)?;
     Ok(run.model_servers(running))
 }

@@ -104,7 +104,10 @@ pub enum Linearizability {
 
 impl Default for Limits {
     fn default() -> Limits {
-        Limits { time_max: None, states_max: 8_000_000 }
+        Limits {
+            time_max: None,
+            states_max: 8_000_000,
+        }
     }
 }
 
@@ -130,7 +133,9 @@ impl std::fmt::Display for Linearizability {
             Linearizability::NotLinearizable { key, .. } => {
                 write!(f, "the operations on key {key:?} are not linearizable")
             }
-            Linearizability::Undecided { key, why } => write!(f, "undecided for key {key:?}: {why}"),
+            Linearizability::Undecided { key, why } => {
+                write!(f, "undecided for key {key:?}: {why}")
+            }
         }
     }
 }
@@ -138,7 +143,9 @@ impl std::fmt::Display for Linearizability {
 /// Checks whether a history is linearizable, within the given limits.
 pub fn judge(history: &History, limits: Limits) -> Linearizability {
     // WebAssembly has no clock.
-    let time_max = limits.time_max.filter(|_| cfg!(not(target_family = "wasm")));
+    let time_max = limits
+        .time_max
+        .filter(|_| cfg!(not(target_family = "wasm")));
     let deadline = time_max.and_then(|time| Instant::now().checked_add(time));
     let mut open: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
     for operation in history.operations() {
@@ -150,16 +157,28 @@ pub fn judge(history: &History, limits: Limits) -> Linearizability {
         for (key, operations) in std::mem::take(&mut open) {
             let ops = register::ops(&operations);
             let states_max = limits.states_max.min(states_max.saturating_add(ops.len()));
-            let why = match decide(&ops, Budget { deadline, states_max }) {
+            let why = match decide(
+                &ops,
+                Budget {
+                    deadline,
+                    states_max,
+                },
+            ) {
                 Decision::Order(_) => continue,
                 Decision::None => {
                     let evidence = Evidence::find(&operations, &ops);
-                    return Linearizability::NotLinearizable { key: key.into(), evidence };
+                    return Linearizability::NotLinearizable {
+                        key: key.into(),
+                        evidence,
+                    };
                 }
                 Decision::OutOfTime => "the time limit was reached",
                 Decision::OutOfStates => "the limit for remembered states was reached",
             };
-            undecided.get_or_insert(Linearizability::Undecided { key: key.into(), why });
+            undecided.get_or_insert(Linearizability::Undecided {
+                key: key.into(),
+                why,
+            });
             open.insert(key, operations);
         }
     }

@@ -6,7 +6,10 @@ use raftlab_spec::one_server::{QUICK, SHIPPED};
 
 #[test]
 fn a_row_of_check_steps_has_the_default_settings_of_the_server() {
-    let row = QUICK.iter().find(|row| row.with == SHIPPED).expect("the default check has such a row");
+    let row = QUICK
+        .iter()
+        .find(|row| row.with == SHIPPED)
+        .expect("the default check has such a row");
     let shipped = Protocol::default();
 
     assert_eq!(row.config().features(), shipped.features());

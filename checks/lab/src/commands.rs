@@ -31,7 +31,12 @@ use crate::serve::{self, ServeArgs};
 
 /// Runs Raft clusters, breaks them, and explains what happened.
 #[derive(Debug, Parser)]
-#[command(name = "raftlab", version, max_term_width = 100, arg_required_else_help = true)]
+#[command(
+    name = "raftlab",
+    version,
+    max_term_width = 100,
+    arg_required_else_help = true
+)]
 #[command(mut_arg("out", |out| out.short(None).long("dir").help(DIR_HELP)))]
 struct Cli {
     #[command(subcommand)]
@@ -40,7 +45,8 @@ struct Cli {
     common: Common,
 }
 
-const DIR_HELP: &str = "Directory of the run [default: a new one in runs/, or that of the running cluster]";
+const DIR_HELP: &str =
+    "Directory of the run [default: a new one in runs/, or that of the running cluster]";
 
 #[derive(Debug, Subcommand)]
 enum Command {
@@ -102,16 +108,20 @@ enum Command {
 /// If the command fails before its verdict.
 pub fn main() -> Result<u8, Failure> {
     let matches = help::grouped(Cli::command()).get_matches();
-    let Cli { command, common } = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    let Cli { command, common } =
+        Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     console::log_to_stderr(&common);
     let (common, console) = (&common, &Console::new(&common));
     match command {
         Command::Serve(args) => serve::serve(&args, console),
         Command::Run(args) => run::run(&args, common, console),
-        Command::Demo(options) => Variant { on: BackendKind::Udp, set: Vec::new() }
-            .named("demo", common.seed)?
-            .with(&options)
-            .run(common, console),
+        Command::Demo(options) => Variant {
+            on: BackendKind::Udp,
+            set: Vec::new(),
+        }
+        .named("demo", common.seed)?
+        .with(&options)
+        .run(common, console),
         Command::Compare(args) => compare::compare(&args, common, console),
         Command::Assignment(args) => assignment::assignment(&args, common, console),
         Command::Up(args) => live::up(&args, common, console),
@@ -125,11 +135,16 @@ pub fn main() -> Result<u8, Failure> {
         Command::Report(args) => report::report(args, console),
         Command::Clean(args) => clean::clean(&args, console),
         // The program handles these before it parses anything, unless an option precedes them.
-        Command::Check | Command::Client => {
-            Err(Failure::usage("write `check` or `client` before all options"))
-        }
+        Command::Check | Command::Client => Err(Failure::usage(
+            "write `check` or `client` before all options",
+        )),
         Command::Completions { shell } => {
-            clap_complete::generate(shell, &mut Cli::command(), "raftlab", &mut std::io::stdout());
+            clap_complete::generate(
+                shell,
+                &mut Cli::command(),
+                "raftlab",
+                &mut std::io::stdout(),
+            );
             Ok(exit::OK)
         }
         Command::Page => {

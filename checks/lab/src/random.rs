@@ -110,11 +110,14 @@ struct Tally {
 /// If a rule is not known, or the scenario of a failure cannot be written.
 pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     if args.run.no_record || args.run.keep_data {
-        return Err(Failure::usage("simulated clusters have no files: add --on udp"));
+        return Err(Failure::usage(
+            "simulated clusters have no files: add --on udp",
+        ));
     }
     let flags: String = args.run.flags.iter().flat_map(|flag| [" ", flag]).collect();
     spec::settings(&spec::without(&args.run.flags)?.1)?;
-    Scenario::parse("flags", &format!("up 3{flags}")).map_err(|error| Failure::usage(error.to_string()))?;
+    Scenario::parse("flags", &format!("up 3{flags}"))
+        .map_err(|error| Failure::usage(error.to_string()))?;
     if let Some(rules) = &args.without {
         return table(rules, args, common, console);
     }
@@ -127,10 +130,18 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
     });
     let totals = tally.line(began);
     let (verdict, reason, seeds, seed) = match &failed {
-        None => (Verdict::Verified, ONLY_A_SAMPLE.to_string(), args.seeds, first),
-        Some((Plan { seed, .. }, problem)) => {
-            (problem.verdict, format!("{} (seed {seed})", problem.property), 1, *seed)
-        }
+        None => (
+            Verdict::Verified,
+            ONLY_A_SAMPLE.to_string(),
+            args.seeds,
+            first,
+        ),
+        Some((Plan { seed, .. }, problem)) => (
+            problem.verdict,
+            format!("{} (seed {seed})", problem.property),
+            1,
+            *seed,
+        ),
     };
     // After a failure, the counts would only push it off the screen.
     if let Some(failed) = failed {
@@ -141,7 +152,8 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
         }
         console.print(&format!("{totals}\n"));
     } else {
-        let [faults, requests, checked] = [&tally.faults, &tally.requests, &tally.properties].map(counts);
+        let [faults, requests, checked] =
+            [&tally.faults, &tally.requests, &tally.properties].map(counts);
         console.print(&format!("{totals}\nfaults  {faults}\nAPI     {requests}\n"));
         if !tally.procedures.is_empty() {
             console.print(&format!("ops     {}\n", counts(&tally.procedures)));
@@ -149,10 +161,22 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
         console.print(&format!("checked {checked}\n"));
     }
     let (exit, duration) = (verdict.exit(), Time(args.duration));
-    console.print(&fit(&format!("VERDICT {verdict}  {reason}   exit {exit}\n")));
-    let flags = if flags.is_empty() { flags } else { format!(" --{flags}") };
-    let flags = if args.procedures { format!(" --procedures{flags}") } else { flags };
-    console.print(&rerun(&format!("raftlab random --seeds {seeds} --for {duration} --seed {seed}{flags}")));
+    console.print(&fit(&format!(
+        "VERDICT {verdict}  {reason}   exit {exit}\n"
+    )));
+    let flags = if flags.is_empty() {
+        flags
+    } else {
+        format!(" --{flags}")
+    };
+    let flags = if args.procedures {
+        format!(" --procedures{flags}")
+    } else {
+        flags
+    };
+    console.print(&rerun(&format!(
+        "raftlab random --seeds {seeds} --for {duration} --seed {seed}{flags}"
+    )));
     Ok(exit)
 }
 
@@ -175,7 +199,10 @@ fn search(
             return vec![(Trial::of_store(mismatch), plans.remove(0), false)];
         }
         let is_repeated = without.is_none() && seed.is_multiple_of(REPEATED);
-        plans.into_iter().map(|plan| (Trial::of(&plan, is_repeated), plan, is_repeated)).collect()
+        plans
+            .into_iter()
+            .map(|plan| (Trial::of(&plan, is_repeated), plan, is_repeated))
+            .collect()
     };
     let mut tally = Tally::default();
     // A disabled rule often shows in the first seeds.
@@ -187,7 +214,8 @@ fn search(
             tally.seeds += 1;
             for (trial, plan, is_repeated) in runs {
                 // Only a violation detects a disabled rule.
-                let counts = |problem: &Problem| without.is_none() || problem.verdict == Verdict::Violated;
+                let counts =
+                    |problem: &Problem| without.is_none() || problem.verdict == Verdict::Violated;
                 if let Some(problem) = tally.add(trial, is_repeated).filter(counts) {
                     return (tally, Some((plan, problem)));
                 }
@@ -211,13 +239,17 @@ fn plans(args: &RandomArgs, seed: u64, without: Option<Planted>) -> Vec<Plan> {
     plans.extend(has_operated_run.then(|| Plan::with_procedures(seed, args.duration)));
 
     for plan in &mut plans {
-        plan.flags.extend(args.run.flags.iter().flat_map(|flag| [" ", flag]));
+        plan.flags
+            .extend(args.run.flags.iter().flat_map(|flag| [" ", flag]));
         if let Some(planted) = without {
             plan.flags.extend([" --without ", planted.name()]);
         }
         // A host with a bug of the model has no guard against lost data, so a loss would violate a property whatever the
         // bug is. Only one bug is about such a loss.
-        if let Some(Planted::OfModel(Counterexample { weakening: Weakening::HostBug(bug), .. })) = without
+        if let Some(Planted::OfModel(Counterexample {
+            weakening: Weakening::HostBug(bug),
+            ..
+        })) = without
             && *bug != HostBug::WipedServerReturns
         {
             plan.loss = None;
@@ -228,7 +260,10 @@ fn plans(args: &RandomArgs, seed: u64, without: Option<Planted>) -> Vec<Plan> {
 
 /// Prints how the store differs from its model. No scenario is involved, so only the seed repeats it.
 fn print_mismatch(seed: u64, problem: &Problem, console: &Console) {
-    console.print(&format!("✗ {}: {} (seed {seed})\n", problem.property, problem.message));
+    console.print(&format!(
+        "✗ {}: {} (seed {seed})\n",
+        problem.property, problem.message
+    ));
     console.print(&format!("repeat  raftlab random --seeds 1 --seed {seed}\n"));
     for line in problem.details.iter().flat_map(|details| details.lines()) {
         console.print(&format!("  {}\n", wrap_words(line, 4)));
@@ -242,12 +277,26 @@ fn save(
     common: &Common,
     console: &Console,
 ) -> Result<(), Failure> {
-    let (plan, Problem { property, message, details, .. }) =
-        if args.no_shrink { failed } else { shrink(failed.0, failed.1) };
+    let (
+        plan,
+        Problem {
+            property,
+            message,
+            details,
+            ..
+        },
+    ) = if args.no_shrink {
+        failed
+    } else {
+        shrink(failed.0, failed.1)
+    };
     let dir = RunDir::create(common.out.as_deref(), "random")?;
     let file = dir.write(&format!("seed-{}.scenario", plan.seed), &plan.text())?;
 
-    console.print(&format!("✗ {}\n", wrap_words(&format!("{property}: {message}"), 2)));
+    console.print(&format!(
+        "✗ {}\n",
+        wrap_words(&format!("{property}: {message}"), 2)
+    ));
     if let Some(details) = details {
         console.print(&format!("  {}\n", wrap_words(&details, 2)));
     }
@@ -257,21 +306,42 @@ fn save(
 
 /// Prints how many seeds it takes to detect each disabled rule or injected bug in `names`, or `all` of them. For a single
 /// one, also saves the scenario.
-fn table(names: &[String], args: &RandomArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+fn table(
+    names: &[String],
+    args: &RandomArgs,
+    common: &Common,
+    console: &Console,
+) -> Result<u8, Failure> {
     let rows: Vec<_> = if names == ["all"] {
         gallery::all()
             .filter(|counterexample| counterexample.name != "figure-8")
             .map(Planted::OfModel)
             .collect()
     } else if names == ["procedures"] {
-        ProcedureBug::ALL.iter().copied().map(Planted::OfProcedure).collect()
+        ProcedureBug::ALL
+            .iter()
+            .copied()
+            .map(Planted::OfProcedure)
+            .collect()
     } else {
-        names.iter().map(|name| Planted::named(name)).collect::<Result<_, _>>()?
+        names
+            .iter()
+            .map(|name| Planted::named(name))
+            .collect::<Result<_, _>>()?
     };
     let has_no_guard = |planted: &Planted| {
-        matches!(planted, Planted::OfModel(Counterexample { weakening: Weakening::HostBug(_), .. }))
+        matches!(
+            planted,
+            Planted::OfModel(Counterexample {
+                weakening: Weakening::HostBug(_),
+                ..
+            })
+        )
     };
-    if let Some(planted) = rows.iter().find(|planted| args.procedures && has_no_guard(planted)) {
+    if let Some(planted) = rows
+        .iter()
+        .find(|planted| args.procedures && has_no_guard(planted))
+    {
         let name = planted.name();
         return Err(Failure::usage(format!(
             "hosts without {name} also have no guard against lost data, which procedures need: leave out --procedures"
@@ -284,12 +354,14 @@ fn table(names: &[String], args: &RandomArgs, common: &Common, console: &Console
     let (mut found, mut tried) = (0, 0);
     for planted in &rows {
         let name = planted.name();
-        if matches!(planted, Planted::OfModel(counterexample) if simulated(counterexample).is_err()) {
+        if matches!(planted, Planted::OfModel(counterexample) if simulated(counterexample).is_err())
+        {
             print(name, "–", "not simulated");
             continue;
         }
         tried += 1;
-        let (tally, Some(failed)) = search(args, common.seed.unwrap_or(1), Some(*planted), |_| {}) else {
+        let (tally, Some(failed)) = search(args, common.seed.unwrap_or(1), Some(*planted), |_| {})
+        else {
             print(name, &format!(">{}", args.seeds), "not found");
             continue;
         };
@@ -303,7 +375,11 @@ fn table(names: &[String], args: &RandomArgs, common: &Common, console: &Console
     console.print(&format!(
         "{found} of {tried} weakenings were detected in the simulator, within {seeds} seeds\n"
     ));
-    Ok(if found == tried { exit::OK } else { exit::INCOMPLETE })
+    Ok(if found == tried {
+        exit::OK
+    } else {
+        exit::INCOMPLETE
+    })
 }
 
 impl Planted {
@@ -347,8 +423,13 @@ impl Tally {
     }
 
     fn line(&self, began: Instant) -> String {
-        let [runs, repeated, passed, operations] =
-            [self.runs, self.repeated, self.passed_us / 1_000_000, self.operations].map(grouped);
+        let [runs, repeated, passed, operations] = [
+            self.runs,
+            self.repeated,
+            self.passed_us / 1_000_000,
+            self.operations,
+        ]
+        .map(grouped);
         let took = began.elapsed().as_secs_f64();
         let twice = if self.repeated > 0 {
             format!(", {repeated} of them twice to compare the results")
@@ -365,7 +446,10 @@ impl Tally {
 
 /// Lists names with their counts, after a label of 8 columns.
 fn counts(counts: &BTreeMap<String, u64>) -> String {
-    let counts: Vec<_> = counts.iter().map(|(name, count)| format!("{name} {}", grouped(*count))).collect();
+    let counts: Vec<_> = counts
+        .iter()
+        .map(|(name, count)| format!("{name} {}", grouped(*count)))
+        .collect();
     wrap_list(&counts.join(" · "), 8)
 }
 
@@ -375,5 +459,7 @@ fn shard(text: &str) -> Result<(u64, u64), String> {
         Some((at.parse().ok()?, of.parse().ok()?))
     };
     let found = read().filter(|(at, of)| (1..=*of).contains(at));
-    found.ok_or_else(|| format!("`{text}` is not a part of the seeds: write 2/4 for the second of four"))
+    found.ok_or_else(|| {
+        format!("`{text}` is not a part of the seeds: write 2/4 for the second of four")
+    })
 }

@@ -22,10 +22,14 @@ pub mod library {
             return Ok(scenario);
         }
         match std::fs::read_to_string(name) {
-            Ok(text) => Scenario::parse(name, &text).map_err(|error| Failure::data(error.to_string())),
+            Ok(text) => {
+                Scenario::parse(name, &text).map_err(|error| Failure::data(error.to_string()))
+            }
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 let advice = unknown("scenario", name, SCENARIOS.iter().map(|(name, _)| *name));
-                Err(Failure::data(format!("there is no file {name}, and {advice}")))
+                Err(Failure::data(format!(
+                    "there is no file {name}, and {advice}"
+                )))
             }
             Err(error) if error.kind() == ErrorKind::InvalidData => {
                 Err(Failure::data(format!("{name}: not a text in UTF-8")))

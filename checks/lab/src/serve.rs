@@ -95,16 +95,29 @@ impl Drop for CancelOnDrop {
 ///
 /// If the address cannot be used, or the directory has no runs.
 pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
-    let dir = args.dir.canonicalize().or_else(|_| std::path::absolute(&args.dir))?;
+    let dir = args
+        .dir
+        .canonicalize()
+        .or_else(|_| std::path::absolute(&args.dir))?;
     if args.dir != Path::new(RUNS) && runs::list(&dir).is_empty() {
         let advice = "pass a directory with a record.jsonl, or its parent";
-        return Err(Failure::data(format!("{} has no run: {advice}", args.dir.display())));
+        return Err(Failure::data(format!(
+            "{} has no run: {advice}",
+            args.dir.display()
+        )));
     }
     let listener = TcpListener::bind(args.addr).map_err(|error| {
         let next = SocketAddr::new(args.addr.ip(), args.addr.port().wrapping_add(1));
-        Failure::io(format!("cannot listen on {}: {error}; try another port: --addr {next}", args.addr))
+        Failure::io(format!(
+            "cannot listen on {}: {error}; try another port: --addr {next}",
+            args.addr
+        ))
     })?;
-    let start = if is_run(&dir) { format!("/#run={}", runs::THIS) } else { String::new() };
+    let start = if is_run(&dir) {
+        format!("/#run={}", runs::THIS)
+    } else {
+        String::new()
+    };
     let url = format!("http://{}{start}", listener.local_addr()?);
     console.print(&format!("open    {url}\n"));
     console.note("Press Ctrl-C to stop");
@@ -113,7 +126,16 @@ pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
     }
     // stateright would take the files of a directory `ui` for the page of its Explorer.
     std::env::set_current_dir("/")?;
-    listen(listener, router(dir, Access { hosts: args.host_whitelist.clone(), ..Access::default() }))?;
+    listen(
+        listener,
+        router(
+            dir,
+            Access {
+                hosts: args.host_whitelist.clone(),
+                ..Access::default()
+            },
+        ),
+    )?;
     Ok(0)
 }
 
@@ -129,16 +151,25 @@ pub(crate) fn in_background(dir: &Path) -> std::io::Result<String> {
 fn listen(listener: TcpListener, router: axum::Router) -> std::io::Result<()> {
     listener.set_nonblocking(true)?;
     let runtime = tokio::runtime::Runtime::new()?;
-    runtime.block_on(async { axum::serve(tokio::net::TcpListener::from_std(listener)?, router).await })
+    runtime
+        .block_on(async { axum::serve(tokio::net::TcpListener::from_std(listener)?, router).await })
 }
 
 /// Parses an address, or a port of this machine.
 fn address(text: &str) -> Result<SocketAddr, AddrParseError> {
-    text.parse::<u16>().map_or_else(|_| text.parse(), |port| Ok((Ipv4Addr::LOCALHOST, port).into()))
+    text.parse::<u16>().map_or_else(
+        |_| text.parse(),
+        |port| Ok((Ipv4Addr::LOCALHOST, port).into()),
+    )
 }
 
 fn router(dir: PathBuf, access: Access) -> axum::Router {
-    let page = async || ([(X_FRAME_OPTIONS, "DENY")], text(("text/html", raftlab_web::page())));
+    let page = async || {
+        (
+            [(X_FRAME_OPTIONS, "DENY")],
+            text(("text/html", raftlab_web::page())),
+        )
+    };
     let run = async |State(dir): State<PathBuf>, Segment(name): Segment<String>| {
         compute(&SIMULATIONS, move |_| runs::open(&dir, &name)).await
     };
@@ -148,11 +179,20 @@ fn router(dir: PathBuf, access: Access) -> axum::Router {
             "/api/explorer",
             post(async |Json(asked)| compute(&SIMULATIONS, |cancel| explorer(asked, cancel)).await),
         )
-        .route("/api/runs", get(async |State(dir): State<PathBuf>| Json(runs::list(&dir))))
+        .route(
+            "/api/runs",
+            get(async |State(dir): State<PathBuf>| Json(runs::list(&dir))),
+        )
         .route("/api/runs/{name}", get(run))
-        .route("/api/progress", get(async || Json(STATES.load(Ordering::Relaxed))))
+        .route(
+            "/api/progress",
+            get(async || Json(STATES.load(Ordering::Relaxed))),
+        )
         .route("/", get(page))
-        .layer(middleware::from_fn_with_state(Arc::new(access), guard::check))
+        .layer(middleware::from_fn_with_state(
+            Arc::new(access),
+            guard::check,
+        ))
         .layer(middleware::map_request(admit_links))
         .layer(DefaultBodyLimit::max(QUESTION_BYTES_MAX))
         .with_state(dir)
@@ -168,14 +208,28 @@ async fn admit_links(mut request: Request) -> Request {
 
 /// Returns a response with this media type and this text.
 fn text((kind, body): (&str, impl IntoResponse)) -> Response {
-    ([(CONTENT_TYPE, &*format!("{kind}; charset=utf-8")), (CACHE_CONTROL, "no-cache")], body).into_response()
+    (
+        [
+            (CONTENT_TYPE, &*format!("{kind}; charset=utf-8")),
+            (CACHE_CONTROL, "no-cache"),
+        ],
+        body,
+    )
+        .into_response()
 }
 
 async fn call(Segment(call): Segment<Call>, Json(question): Json<Question>) -> Response {
-    let permits = if call == Call::Break { &SEARCHES } else { &SIMULATIONS };
+    let permits = if call == Call::Break {
+        &SEARCHES
+    } else {
+        &SIMULATIONS
+    };
     compute(permits, move |cancel| {
         let progress = |states| STATES.store(states, Ordering::Relaxed);
-        Ok(text(("application/json", raftlab_web::answer(call, &question, cancel, &progress)?)))
+        Ok(text((
+            "application/json",
+            raftlab_web::answer(call, &question, cancel, &progress)?,
+        )))
     })
     .await
 }
@@ -199,17 +253,27 @@ async fn compute(
 
 /// Responds with the port of the Explorer for a question. Starts one if there is none yet.
 fn explorer(question: Question, cancel: &Cancel) -> Result<Response, Refused> {
-    if let Some((_, port, _)) = EXPLORERS.lock().iter().find(|(known, ..)| *known == question) {
+    if let Some((_, port, _)) = EXPLORERS
+        .lock()
+        .iter()
+        .find(|(known, ..)| *known == question)
+    {
         return Ok(Json(port).into_response());
     }
     let model = search::model(&question.scenario, &question.rule, cancel)?;
-    let limits =
-        Limits { time: search::DURATION_MAX, bytes: search::bytes_max(model.setup()), absence: ABSENCE };
+    let limits = Limits {
+        time: search::DURATION_MAX,
+        bytes: search::bytes_max(model.setup()),
+        absence: ABSENCE,
+    };
     let (mut explorer, guard) = (Explorer::bind("127.0.0.1:0")?, CancelOnDrop::default());
     explorer.commands = Some(Commands {
         stream: |execution, violated| {
-            let mut stream =
-                Execution { describe: describe_command, ..execution.clone() }.stream("", violated);
+            let mut stream = Execution {
+                describe: describe_command,
+                ..execution.clone()
+            }
+            .stream("", violated);
             decode_commands(&mut stream);
             stream
         },

@@ -10,8 +10,13 @@ fn changes_in_an_assignment_are_found() {
     let home = Path::new(env!("CARGO_TARGET_TMPDIR")).join("assignment");
     let _ = fs::remove_dir_all(&home);
     let lab = |dir: &Path, arguments: &[&str]| {
-        let output =
-            crate::lab().env("COLUMNS", "200").arg("assignment").arg(dir).args(arguments).output().unwrap();
+        let output = crate::lab()
+            .env("COLUMNS", "200")
+            .arg("assignment")
+            .arg(dir)
+            .args(arguments)
+            .output()
+            .unwrap();
         let text = [output.stdout, output.stderr].concat();
         (output.status.code(), String::from_utf8(text).unwrap())
     };
@@ -21,10 +26,21 @@ fn changes_in_an_assignment_are_found() {
     assert_eq!(exit, Some(65));
     wording(&text);
     let page = fs::read_to_string(written.join("index.html")).unwrap();
-    assert!(page.contains("<td>A committed entry survives its leader</td><td>Leader Completeness</td>"));
-    assert_eq!(page.matches("<section>").count() - 1, page.matches("<pre").count(), "a part has no evidence");
-    let outside = page.split("<pre").filter_map(|part| part.rsplit("</pre>").next());
-    assert!(outside.flat_map(str::chars).all(|c| c != '`'), "code is marked with raw backquotes");
+    assert!(
+        page.contains("<td>A committed entry survives its leader</td><td>Leader Completeness</td>")
+    );
+    assert_eq!(
+        page.matches("<section>").count() - 1,
+        page.matches("<pre").count(),
+        "a part has no evidence"
+    );
+    let outside = page
+        .split("<pre")
+        .filter_map(|part| part.rsplit("</pre>").next());
+    assert!(
+        outside.flat_map(str::chars).all(|c| c != '`'),
+        "code is marked with raw backquotes"
+    );
 
     fs::rename(&written, &dir).unwrap();
     let change = |name: &str, before: &str, after: &str| {
@@ -46,9 +62,18 @@ fn changes_in_an_assignment_are_found() {
     assert_eq!(exit, Some(20), "{text}");
     assert!(text.contains("VERDICT UNEXPECTED"), "{text}");
     let changed: Vec<_> = text.lines().filter(|line| line.starts_with('✗')).collect();
-    let expected =
-        ["election/report.json", "survives/index.html", "minority/", "snapshot/journals/n1-1.journal"];
+    let expected = [
+        "election/report.json",
+        "survives/index.html",
+        "minority/",
+        "snapshot/journals/n1-1.journal",
+    ];
     assert_eq!(changed.len(), expected.len(), "{text}");
-    assert!(expected.iter().all(|file| changed.iter().any(|line| line.contains(file))), "{text}");
+    assert!(
+        expected
+            .iter()
+            .all(|file| changed.iter().any(|line| line.contains(file))),
+        "{text}"
+    );
     fs::remove_dir_all(&home).unwrap();
 }

@@ -7,8 +7,9 @@ use std::path::Path;
 /// Returns the names in a directory, in order.
 fn names(dir: &Path) -> Vec<String> {
     let entries = fs::read_dir(dir).unwrap();
-    let mut names: Vec<_> =
-        entries.map(|entry| entry.unwrap().file_name().to_string_lossy().into_owned()).collect();
+    let mut names: Vec<_> = entries
+        .map(|entry| entry.unwrap().file_name().to_string_lossy().into_owned())
+        .collect();
     names.sort();
     names
 }
@@ -28,13 +29,26 @@ fn only_old_runs_are_deleted() {
         ("../elsewhere", true),
     ] {
         fs::create_dir_all(runs.join(name)).unwrap();
-        fs::write(runs.join(name).join(if has_ended { "report.json" } else { "record.jsonl" }), "").unwrap();
+        fs::write(
+            runs.join(name).join(if has_ended {
+                "report.json"
+            } else {
+                "record.jsonl"
+            }),
+            "",
+        )
+        .unwrap();
     }
     fs::create_dir(runs.join("2026-notes-999999999")).unwrap();
     symlink("../elsewhere", runs.join("20260101T000000Z-link-1")).unwrap();
     symlink("20260104T000000Z-newest-1", runs.join("latest")).unwrap();
     let clean = |arguments: &[&str]| {
-        let output = crate::lab().current_dir(&home).arg("clean").args(arguments).output().unwrap();
+        let output = crate::lab()
+            .current_dir(&home)
+            .arg("clean")
+            .args(arguments)
+            .output()
+            .unwrap();
         assert!(output.status.success(), "{output:?}");
         String::from_utf8(output.stdout).unwrap()
     };

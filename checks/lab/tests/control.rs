@@ -7,14 +7,26 @@ use raftlab_live::control::{Connection, Reply, RunStatus, ServerStatus, listen};
 
 #[test]
 fn a_socket_works_in_a_directory_with_a_very_long_name() {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let dir = std::env::temp_dir().join(format!("raftlab-{}-{}", "long".repeat(40), std::process::id()));
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .unwrap();
+    let dir = std::env::temp_dir().join(format!(
+        "raftlab-{}-{}",
+        "long".repeat(40),
+        std::process::id()
+    ));
     fs::create_dir_all(&dir).unwrap();
     runtime.block_on(async {
         assert!(Connection::open(Some(&dir)).is_err());
         let listener = listen(&dir).unwrap();
         Connection::open(Some(&dir)).unwrap();
-        assert!(listen(&dir).unwrap_err().message.contains("already running here"));
+        assert!(
+            listen(&dir)
+                .unwrap_err()
+                .message
+                .contains("already running here")
+        );
         drop(listener);
         // A run that was killed leaves its socket behind.
         listen(&dir).unwrap();
@@ -32,8 +44,15 @@ fn the_status_fits_into_80_columns() {
         commit: Some(123_456),
         faults: Vec::new(),
     };
-    let status =
-        RunStatus { dir: "runs/latest".into(), servers: vec![server], done: 5, declared: Vec::new() };
+    let status = RunStatus {
+        dir: "runs/latest".into(),
+        servers: vec![server],
+        done: 5,
+        declared: Vec::new(),
+    };
     let text = live::text(&Reply::Status(Box::new(status)));
-    assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+    assert!(
+        text.lines().all(|line| line.chars().count() <= 80),
+        "{text}"
+    );
 }

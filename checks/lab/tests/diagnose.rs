@@ -13,7 +13,9 @@ use raftlab_lab::scenario::library::SCENARIOS;
 
 /// Creates an empty directory.
 fn fresh(name: &str) -> PathBuf {
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("diagnose").join(name);
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR"))
+        .join("diagnose")
+        .join(name);
     let _ = fs::remove_dir_all(&dir);
     fs::create_dir_all(&dir).expect("a directory");
     dir
@@ -21,7 +23,10 @@ fn fresh(name: &str) -> PathBuf {
 
 /// Runs `raftlab`.
 fn lab(args: &[&str]) -> Output {
-    crate::lab().args(args).output().expect("the command starts")
+    crate::lab()
+        .args(args)
+        .output()
+        .expect("the command starts")
 }
 
 /// Simulates a scenario, and returns its directory.
@@ -32,7 +37,10 @@ fn run(scenario: &str, seed: u64, set: &[&str]) -> PathBuf {
     let mut args = vec!["run", scenario, "--dir", path, "--seed", &seed, "-q"];
     args.extend(set.iter().flat_map(|set| ["--set", set]));
     lab(&args);
-    assert!(dir.join("record.jsonl").exists(), "{scenario} left no record");
+    assert!(
+        dir.join("record.jsonl").exists(),
+        "{scenario} left no record"
+    );
     dir
 }
 
@@ -43,7 +51,10 @@ fn diagnose(dir: &Path) -> Diagnosis {
 
 /// Returns the named causes.
 fn named(diagnosis: &Diagnosis) -> Vec<&'static str> {
-    diagnosis.named().map(|named| named.cause.name.as_str()).collect()
+    diagnosis
+        .named()
+        .map(|named| named.cause.name.as_str())
+        .collect()
 }
 
 /// Checks that `cause` is named first for a scenario, and that the causes in `not` are ruled out.
@@ -55,7 +66,11 @@ fn check(scenario: &str, cause: &str, server: Option<&str>, not: &[&str]) {
         }
         let diagnosis = diagnose(&run(scenario, seed, set));
         let text = diagnosis.to_string();
-        assert_eq!(named(&diagnosis).first(), Some(&cause), "seed {seed}:\n{text}");
+        assert_eq!(
+            named(&diagnosis).first(),
+            Some(&cause),
+            "seed {seed}:\n{text}"
+        );
         assert_eq!(diagnosis.health, Health::Explained);
         let first = &diagnosis.causes[0];
         assert!(!first.evidence.pro.is_empty() && !first.plan.next.is_empty());
@@ -64,8 +79,17 @@ fn check(scenario: &str, cause: &str, server: Option<&str>, not: &[&str]) {
         }
         for other in &diagnosis.causes {
             if not.contains(&other.cause.name.as_str()) {
-                assert_eq!(other.confidence, Confidence::RuledOut, "{}:\n{text}", other.cause.name);
-                assert!(!other.evidence.contra.is_empty(), "why not {}?\n{text}", other.cause.name);
+                assert_eq!(
+                    other.confidence,
+                    Confidence::RuledOut,
+                    "{}:\n{text}",
+                    other.cause.name
+                );
+                assert!(
+                    !other.evidence.contra.is_empty(),
+                    "why not {}?\n{text}",
+                    other.cause.name
+                );
             }
         }
     }
@@ -75,8 +99,16 @@ const DISKS: [&str; 3] = ["slow-disk", "stalled-disk", "slow-shared-storage"];
 
 #[test]
 fn an_isolated_leader() {
-    let not =
-        [&DISKS[..], &["leader-died", "leader-paused", "majority-lost", "rejoin-disruptive", "bad-links"]];
+    let not = [
+        &DISKS[..],
+        &[
+            "leader-died",
+            "leader-paused",
+            "majority-lost",
+            "rejoin-disruptive",
+            "bad-links",
+        ],
+    ];
     check("minority", "leader-cut-off", Some("n1"), &not.concat());
 }
 
@@ -95,8 +127,14 @@ fn one_slow_disk() {
 
 #[test]
 fn a_majority_of_slow_disks() {
-    let not =
-        ["stalled-disk", "slow-disk", "leader-died", "rejoin-disruptive", "membership-bypassed", "bad-links"];
+    let not = [
+        "stalled-disk",
+        "slow-disk",
+        "leader-died",
+        "rejoin-disruptive",
+        "membership-bypassed",
+        "bad-links",
+    ];
     check("flapping", "slow-shared-storage", None, &not);
 }
 
@@ -115,34 +153,74 @@ fn a_stalled_disk() {
 
 #[test]
 fn a_server_that_rejoins_with_a_higher_term() {
-    let not =
-        [&DISKS[..], &["leader-cut-off", "leader-died", "leader-paused", "server-cut-off", "bad-links"]];
-    check("rejoin-disruptive", "rejoin-disruptive", Some("n3"), &not.concat());
+    let not = [
+        &DISKS[..],
+        &[
+            "leader-cut-off",
+            "leader-died",
+            "leader-paused",
+            "server-cut-off",
+            "bad-links",
+        ],
+    ];
+    check(
+        "rejoin-disruptive",
+        "rejoin-disruptive",
+        Some("n3"),
+        &not.concat(),
+    );
 }
 
 #[test]
 fn a_bypassed_membership_change() {
-    let not = [&DISKS[..], &["leader-cut-off", "leader-died", "rejoin-disruptive"]];
+    let not = [
+        &DISKS[..],
+        &["leader-cut-off", "leader-died", "rejoin-disruptive"],
+    ];
     check("bypassed", "membership-bypassed", None, &not.concat());
 }
 
 #[test]
 fn a_crashed_leader() {
-    let not =
-        [&DISKS[..], &["leader-cut-off", "leader-paused", "majority-lost", "rejoin-disruptive", "bad-links"]];
+    let not = [
+        &DISKS[..],
+        &[
+            "leader-cut-off",
+            "leader-paused",
+            "majority-lost",
+            "rejoin-disruptive",
+            "bad-links",
+        ],
+    ];
     check("election", "leader-died", None, &not.concat());
 }
 
 #[test]
 fn a_paused_leader() {
-    let not = [&DISKS[..], &["leader-died", "rejoin-disruptive", "bad-links"]];
+    let not = [
+        &DISKS[..],
+        &["leader-died", "rejoin-disruptive", "bad-links"],
+    ];
     check("lease-pause", "leader-paused", Some("n1"), &not.concat());
 }
 
 #[test]
 fn a_slow_disk_that_follows_the_leader() {
-    let not = [&DISKS[..], &["leader-paused", "leader-cut-off", "leader-died", "bad-links"]];
-    check("flapping-follows", "slow-disk-of-leader", None, &not.concat());
+    let not = [
+        &DISKS[..],
+        &[
+            "leader-paused",
+            "leader-cut-off",
+            "leader-died",
+            "bad-links",
+        ],
+    ];
+    check(
+        "flapping-follows",
+        "slow-disk-of-leader",
+        None,
+        &not.concat(),
+    );
 }
 
 #[test]
@@ -150,12 +228,19 @@ fn a_removed_leader() {
     for seed in 1..5 {
         let diagnosis = diagnose(&run("membership", seed, &[]));
         // With some seeds the election takes so long that clients finish nothing for a second.
-        let expected = if diagnosis.impact.is_empty() { &[][..] } else { &["leader-removed"] };
+        let expected = if diagnosis.impact.is_empty() {
+            &[][..]
+        } else {
+            &["leader-removed"]
+        };
         assert_eq!(named(&diagnosis), expected, "seed {seed}:\n{diagnosis}");
         assert_ne!(diagnosis.health, Health::Undecided);
         // The disks were slow before, but too briefly to matter.
         let is_noted = |what: &str| diagnosis.notes.iter().any(|note| note.contains(what));
-        assert!(is_noted("were briefly slow") && is_noted("was removed"), "{diagnosis}");
+        assert!(
+            is_noted("were briefly slow") && is_noted("was removed"),
+            "{diagnosis}"
+        );
     }
 }
 
@@ -168,7 +253,11 @@ fn a_healthy_cluster() {
             assert_eq!(diagnosis.health, Health::Healthy, "{scenario}:\n{text}");
             assert!(named(&diagnosis).is_empty() && diagnosis.impact.is_empty());
             let is_noted = diagnosis.notes.iter().any(|note| note.starts_with("n3 "));
-            assert_eq!(is_noted, scenario != "replication", "a note about n3 in {scenario}:\n{text}");
+            assert_eq!(
+                is_noted,
+                scenario != "replication",
+                "a note about n3 in {scenario}:\n{text}"
+            );
         }
     }
 }
@@ -178,10 +267,17 @@ fn a_diagnosis_does_not_use_the_injected_faults() {
     for scenario in ["slow-disk", "bypassed", "election"] {
         let dir = run(scenario, 4, &[]);
         let mut monitoring = raftlab_live::directory::load(&dir).unwrap().monitoring;
-        monitoring
-            .events
-            .retain(|line| !matches!(line.event.kind, raftlab_node::event::EventKind::Fault { .. }));
-        let blind = Diagnosis::of(raftlab_diagnose::Input::recorded(monitoring).unwrap().with_logs(&dir));
+        monitoring.events.retain(|line| {
+            !matches!(
+                line.event.kind,
+                raftlab_node::event::EventKind::Fault { .. }
+            )
+        });
+        let blind = Diagnosis::of(
+            raftlab_diagnose::Input::recorded(monitoring)
+                .unwrap()
+                .with_logs(&dir),
+        );
         assert_eq!(diagnose(&dir).to_string(), blind.to_string());
     }
 }
@@ -190,7 +286,11 @@ fn a_diagnosis_does_not_use_the_injected_faults() {
 fn every_cause_has_an_existing_scenario() {
     for cause in causes() {
         if let Some(scenario) = &cause.scenario {
-            assert!(SCENARIOS.iter().any(|(name, _)| *name == scenario), "{}: {scenario}", cause.name);
+            assert!(
+                SCENARIOS.iter().any(|(name, _)| *name == scenario),
+                "{}: {scenario}",
+                cause.name
+            );
         }
     }
 }
@@ -200,34 +300,66 @@ fn the_diagnosis_is_available_as_json() {
     let dir = run("minority", 5, &[]);
     let path = dir.to_str().unwrap();
     let output = lab(&["diagnose", path, "-w", "json"]);
-    assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stderr));
+    assert_eq!(
+        output.status.code(),
+        Some(1),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     let document: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(document["health"], "explained");
     let first = &document["causes"][0];
-    assert_eq!((&first["name"], &first["scenario"]), (&"leader-cut-off".into(), &"minority".into()));
+    assert_eq!(
+        (&first["name"], &first["scenario"]),
+        (&"leader-cut-off".into(), &"minority".into())
+    );
     assert_eq!(first["servers"], serde_json::json!(["n1"]));
     assert!(first["pro"].as_array().is_some_and(|signs| signs.len() > 1));
     assert_eq!(document["causes"].as_array().unwrap().len(), causes().len());
     let simple = lab(&["diagnose", path, "-w", "simple"]);
-    assert_eq!(String::from_utf8_lossy(&simple.stdout), "leader-cut-off at n1 (almost certain)\n");
+    assert_eq!(
+        String::from_utf8_lossy(&simple.stdout),
+        "leader-cut-off at n1 (almost certain)\n"
+    );
 }
 
 #[test]
 fn the_report_fits_into_twenty_rows_and_the_rest_follows_with_v() {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../diagnose/tests/fixtures");
     let printed = |arguments: &[&str]| {
-        let output = crate::lab().arg("diagnose").args(arguments).env("COLUMNS", "80").output().unwrap();
+        let output = crate::lab()
+            .arg("diagnose")
+            .args(arguments)
+            .env("COLUMNS", "80")
+            .output()
+            .unwrap();
         String::from_utf8(output.stdout).unwrap()
     };
-    for name in
-        ["etcd/paused", "etcd/mismatch", "udp/majority", "incidents/wiped-disk", "incidents/lost-quorum"]
-    {
+    for name in [
+        "etcd/paused",
+        "etcd/mismatch",
+        "udp/majority",
+        "incidents/wiped-disk",
+        "incidents/lost-quorum",
+    ] {
         let path = fixtures.join(name);
         let short = printed(&[path.to_str().unwrap()]);
-        let rows: usize = short.lines().map(|line| line.chars().count().div_ceil(80)).sum();
-        assert!(rows <= 20 && short.starts_with("DIAGNOSIS") && short.contains("\n  check   "), "{short}");
-        assert!(name.starts_with("incidents") || short.contains("MEMBER"), "{short}");
-        assert!(printed(&[path.to_str().unwrap(), "-v"]).contains("\nobserved\n"), "{name}");
+        let rows: usize = short
+            .lines()
+            .map(|line| line.chars().count().div_ceil(80))
+            .sum();
+        assert!(
+            rows <= 20 && short.starts_with("DIAGNOSIS") && short.contains("\n  check   "),
+            "{short}"
+        );
+        assert!(
+            name.starts_with("incidents") || short.contains("MEMBER"),
+            "{short}"
+        );
+        assert!(
+            printed(&[path.to_str().unwrap(), "-v"]).contains("\nobserved\n"),
+            "{name}"
+        );
     }
 }
 
@@ -235,9 +367,14 @@ fn the_report_fits_into_twenty_rows_and_the_rest_follows_with_v() {
 fn a_log_on_standard_input() {
     let path = fresh("stdin").join("pasted");
     fs::write(&path, "etcdserver: mvcc: database space exceeded").unwrap();
-    let output =
-        crate::lab().args(["diagnose", "-w", "simple", "-"]).stdin(fs::File::open(path).unwrap()).output();
-    assert_eq!(String::from_utf8_lossy(&output.unwrap().stdout), "quota-exceeded at stdin (likely)\n");
+    let output = crate::lab()
+        .args(["diagnose", "-w", "simple", "-"])
+        .stdin(fs::File::open(path).unwrap())
+        .output();
+    assert_eq!(
+        String::from_utf8_lossy(&output.unwrap().stdout),
+        "quota-exceeded at stdin (likely)\n"
+    );
 }
 
 #[test]
@@ -248,14 +385,36 @@ fn the_exit_code_is_0_only_without_a_fault() {
         dir.join(name).display().to_string()
     };
     for (source, exit) in [
-        (&*log("quiet.log", "2026-01-10 10:00:00.000000 I | mvcc: finished compaction\n"), 0),
-        (&log("full.log", "etcdserver: mvcc: database space exceeded\n"), 1),
+        (
+            &*log(
+                "quiet.log",
+                "2026-01-10 10:00:00.000000 I | mvcc: finished compaction\n",
+            ),
+            0,
+        ),
+        (
+            &log("full.log", "etcdserver: mvcc: database space exceeded\n"),
+            1,
+        ),
         (&log("panic.log", "panic: for no known reason\n"), 3),
-        (&log("other.log", "2026-01-10 10:00:00 UTC [7] LOG:  checkpoint starting\n"), 65),
+        (
+            &log(
+                "other.log",
+                "2026-01-10 10:00:00 UTC [7] LOG:  checkpoint starting\n",
+            ),
+            65,
+        ),
         ("no/such/thing", 65),
         ("127.0.0.1:1", 69),
     ] {
-        assert_eq!(lab(&["diagnose", source, "--for", "1s"]).status.code(), Some(exit), "{source}");
+        assert_eq!(
+            lab(&["diagnose", source, "--for", "1s"]).status.code(),
+            Some(exit),
+            "{source}"
+        );
     }
-    assert_eq!(lab(&["diagnose", "--alerts", "etcd"]).stdout, raftlab_diagnose::alerts("etcd").as_bytes());
+    assert_eq!(
+        lab(&["diagnose", "--alerts", "etcd"]).stdout,
+        raftlab_diagnose::alerts("etcd").as_bytes()
+    );
 }

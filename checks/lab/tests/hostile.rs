@@ -21,7 +21,11 @@ fn home(name: &str) -> PathBuf {
 }
 
 fn lab(home: &Path, args: &[&str]) -> Output {
-    crate::lab().current_dir(home).args(args).output().expect("lab runs")
+    crate::lab()
+        .current_dir(home)
+        .args(args)
+        .output()
+        .expect("lab runs")
 }
 
 fn run(home: &Path, scenario: &str, args: &[&str]) -> Output {
@@ -48,7 +52,11 @@ fn only_the_command_line_names_a_program_or_a_path() {
         ("udp", "up 1\ntry move-log n1 started"),
     ] {
         let exit = run(&home, scenario, &["--on", on]).status.code();
-        assert_eq!((exit, home.join("started").exists()), (Some(65), false), "{scenario}");
+        assert_eq!(
+            (exit, home.join("started").exists()),
+            (Some(65), false),
+            "{scenario}"
+        );
     }
     run(&home, "up 1", &["--on", "etcd", "--set", "etcd=./x"]);
     assert!(home.join("started").exists(), "the command line may");
@@ -66,9 +74,17 @@ fn a_run_directory_names_no_program_and_no_file_outside() {
     run(&home, "up 1\nput x 1\nwait 1s", &["--dir", "run"]);
     let document = fs::read_to_string(home.join("run/record.jsonl")).expect("a run");
     fs::write(home.join("outside"), "mine").expect("a file");
-    for command in ["./x", "raftlab run $(./x)", "raftlab run `./x`", "raftlab run '$(./x)'"] {
-        fs::write(home.join("run/record.jsonl"), document.replace("raftlab run a.scenario", command))
-            .expect("a file");
+    for command in [
+        "./x",
+        "raftlab run $(./x)",
+        "raftlab run `./x`",
+        "raftlab run '$(./x)'",
+    ] {
+        fs::write(
+            home.join("run/record.jsonl"),
+            document.replace("raftlab run a.scenario", command),
+        )
+        .expect("a file");
         fs::remove_file(home.join("run/index.html")).expect("a page");
         symlink("../outside", home.join("run/index.html")).expect("a link");
         lab(&home, &["report", "run"]);
@@ -80,20 +96,36 @@ fn a_run_directory_names_no_program_and_no_file_outside() {
 #[test]
 fn control_characters_do_not_reach_the_terminal() {
     let home = home("escapes");
-    let scenario =
-        format!("# {ESCAPES}\nup 1\nput k{ESCAPES} {ESCAPES} as w\nexpect w done within 5s\nwait 1s");
+    let scenario = format!(
+        "# {ESCAPES}\nup 1\nput k{ESCAPES} {ESCAPES} as w\nexpect w done within 5s\nwait 1s"
+    );
     fs::write(home.join(format!("n1{ESCAPES}.log")), ESCAPES).expect("a file");
     let printed = |output: Output| [output.stdout, output.stderr].concat();
     for (what, text) in [
-        ("a mistake", printed(run(&home, &format!("up 1\n{ESCAPES}"), &[]))),
-        ("a flag", printed(run(&home, &format!("up 1 --read-mode {ESCAPES}"), &[]))),
+        (
+            "a mistake",
+            printed(run(&home, &format!("up 1\n{ESCAPES}"), &[])),
+        ),
+        (
+            "a flag",
+            printed(run(&home, &format!("up 1 --read-mode {ESCAPES}"), &[])),
+        ),
         ("a run", printed(run(&home, &scenario, &["--dir", "run"]))),
         ("JSON", printed(run(&home, &scenario, &["-w", "json"]))),
-        ("a log", printed(lab(&home, &["diagnose", &format!("n1{ESCAPES}.log")]))),
+        (
+            "a log",
+            printed(lab(&home, &["diagnose", &format!("n1{ESCAPES}.log")])),
+        ),
         ("a report", printed(lab(&home, &["report", "run"]))),
     ] {
         let text = String::from_utf8(text).expect("text");
-        assert!(text.contains("2J"), "{what} does not show the input: {text}");
-        assert!(!text.contains(|c: char| !c.is_ascii_graphic() && ESCAPES.contains(c)), "{what}: {text:?}");
+        assert!(
+            text.contains("2J"),
+            "{what} does not show the input: {text}"
+        );
+        assert!(
+            !text.contains(|c: char| !c.is_ascii_graphic() && ESCAPES.contains(c)),
+            "{what}: {text:?}"
+        );
     }
 }

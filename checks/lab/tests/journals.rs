@@ -18,7 +18,11 @@ use world::{put, scratch};
 
 fn lab(dir: &Path, args: &[&str]) -> (i32, String) {
     let run = crate::lab().arg("report").arg(dir).args(args).output();
-    let Output { status, stdout, stderr } = run.expect("lab runs");
+    let Output {
+        status,
+        stdout,
+        stderr,
+    } = run.expect("lab runs");
     let text = String::from_utf8(stdout).expect("text") + &String::from_utf8(stderr).expect("text");
     (status.code().expect("lab exits normally"), text)
 }
@@ -47,5 +51,9 @@ fn each_kind_of_error_has_its_exit_code() {
     cluster.messages.clear();
     cluster.request(1, put("a", 1));
     cluster.stop();
-    assert_eq!(lab(&dir, &[]).0, 12, "the servers do not do what the core does");
+    assert_eq!(
+        lab(&dir, &[]).0,
+        12,
+        "the servers do not do what the core does"
+    );
 }

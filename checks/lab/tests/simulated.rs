@@ -17,11 +17,19 @@ fn dir(name: &str) -> PathBuf {
 }
 
 fn lab(arguments: &[&str]) -> Output {
-    crate::lab().env("COLUMNS", "500").args(arguments).output().unwrap()
+    crate::lab()
+        .env("COLUMNS", "500")
+        .args(arguments)
+        .output()
+        .unwrap()
 }
 
 fn all_output(output: &Output) -> String {
-    format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
+    format!(
+        "{}{}",
+        String::from_utf8_lossy(&output.stdout),
+        String::from_utf8_lossy(&output.stderr)
+    )
 }
 
 /// Returns the report of a run.
@@ -32,10 +40,16 @@ fn json(run: &Path) -> serde_json::Value {
 /// Returns the links of a page. Asserts that each is relative and leads to a file.
 fn links(page: &Path) -> Vec<String> {
     let text = std::fs::read_to_string(page).unwrap();
-    let links = text.split("href=\"").skip(1).filter_map(|rest| rest.split('"').next());
+    let links = text
+        .split("href=\"")
+        .skip(1)
+        .filter_map(|rest| rest.split('"').next());
     let links: Vec<_> = links.map(str::to_string).collect();
     for link in &links {
-        assert!(!link.starts_with('/') && page.with_file_name(link).is_file(), "{link}");
+        assert!(
+            !link.starts_with('/') && page.with_file_name(link).is_file(),
+            "{link}"
+        );
     }
     links
 }
@@ -48,15 +62,38 @@ fn every_scenario_meets_its_expectations() {
     assert_eq!(output.status.code(), Some(0), "{text}");
     let passed = text.lines().filter(|line| line.starts_with('✔')).count();
     assert!(passed >= 20 && !text.contains('✗'), "{text}");
-    let summary = |name: &str| json(&dir.join(name))["summary"].as_str().unwrap().to_string();
-    let results = SCENARIOS.iter().map(|(name, _)| summary(name).replace(|c: char| c.is_ascii_digit(), ""));
+    let summary = |name: &str| {
+        json(&dir.join(name))["summary"]
+            .as_str()
+            .unwrap()
+            .to_string()
+    };
+    let results = SCENARIOS
+        .iter()
+        .map(|(name, _)| summary(name).replace(|c: char| c.is_ascii_digit(), ""));
     let results: BTreeSet<_> = results.collect();
-    assert_eq!(results.len(), passed, "two results differ only in numbers: {results:#?}");
+    assert_eq!(
+        results.len(),
+        passed,
+        "two results differ only in numbers: {results:#?}"
+    );
     let page = dir.join("index.html");
-    let violating = SCENARIOS.iter().filter(|(_, text)| text.contains("\nviolates ")).count();
-    let verified = std::fs::read_to_string(&page).unwrap().matches(">VERIFIED</b>").count();
+    let violating = SCENARIOS
+        .iter()
+        .filter(|(_, text)| text.contains("\nviolates "))
+        .count();
+    let verified = std::fs::read_to_string(&page)
+        .unwrap()
+        .matches(">VERIFIED</b>")
+        .count();
     assert_eq!(verified, passed - violating);
-    assert_eq!(links(&page).iter().filter(|link| link.ends_with("/index.html")).count(), passed);
+    assert_eq!(
+        links(&page)
+            .iter()
+            .filter(|link| link.ends_with("/index.html"))
+            .count(),
+        passed
+    );
     std::fs::remove_dir_all(&dir).unwrap();
 }
 
@@ -66,7 +103,9 @@ fn the_page_of_a_run_ends_where_its_journals_end() {
     let page = || std::fs::read_to_string(run.join("index.html")).unwrap();
     lab(&["run", "truncated", "--dir", run.to_str().unwrap()]);
     assert!(page().contains("client: write y = new") && page().contains("n1 leads term 2 after"));
-    let journals = std::fs::read_dir(run.join("journals")).unwrap().map(|file| file.unwrap());
+    let journals = std::fs::read_dir(run.join("journals"))
+        .unwrap()
+        .map(|file| file.unwrap());
     for file in journals.filter(|file| file.file_name().to_string_lossy().starts_with("n2")) {
         std::fs::remove_file(file.path()).unwrap();
     }
@@ -78,7 +117,15 @@ fn the_page_of_a_run_ends_where_its_journals_end() {
 fn two_runs_with_the_same_seed_write_identical_files() {
     let run = |name: &str| {
         let dir = dir(name);
-        let output = lab(&["run", "election", "--seed", "7", "--dir", dir.to_str().unwrap(), "-q"]);
+        let output = lab(&[
+            "run",
+            "election",
+            "--seed",
+            "7",
+            "--dir",
+            dir.to_str().unwrap(),
+            "-q",
+        ]);
         assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
         let read = |file: &str| std::fs::read(dir.join(file)).unwrap();
         let files = ["record.jsonl", "report.json", "index.html"].map(read);
@@ -90,7 +137,11 @@ fn two_runs_with_the_same_seed_write_identical_files() {
 
 /// Returns the number after `word`.
 fn count(line: &str, word: &str) -> u64 {
-    let number = line.split(word).nth(1).and_then(|rest| rest.split(' ').next()).unwrap_or_default();
+    let number = line
+        .split(word)
+        .nth(1)
+        .and_then(|rest| rest.split(' ').next())
+        .unwrap_or_default();
     number.replace(',', "").parse().unwrap_or(0)
 }
 
@@ -99,9 +150,16 @@ fn random_runs_violate_nothing() {
     let output = lab(&["random", "--seeds", "64", "--seed", "0", "--for", "5s"]);
     let text = all_output(&output);
     assert_eq!(output.status.code(), Some(0), "{text}");
-    assert!(text.starts_with("seed    0\n") && text.contains("80 runs, 8 of them twice"), "{text}");
+    assert!(
+        text.starts_with("seed    0\n") && text.contains("80 runs, 8 of them twice"),
+        "{text}"
+    );
     assert!(text.trim_end().ends_with("--seed 0"), "{text}");
-    assert_eq!(text.matches(" runs").count(), 1, "the result is printed once: {text}");
+    assert_eq!(
+        text.matches(" runs").count(),
+        1,
+        "the result is printed once: {text}"
+    );
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let (_, counts) = words.split_once(" faults ").unwrap();
     let (faults, recoveries) = counts.split_once(" checked ").unwrap();
@@ -123,7 +181,10 @@ fn random_runs_violate_nothing() {
         assert!(count(faults, &format!("{fault} ")) > 0, "{fault}: {faults}");
     }
     for procedure in ["save-backup", "restore", "new-cluster", "relocate", "boot"] {
-        assert!(count(faults, &format!("{procedure} ")) > 0, "{procedure}: {faults}");
+        assert!(
+            count(faults, &format!("{procedure} ")) > 0,
+            "{procedure}: {faults}"
+        );
     }
     for recovery in [
         "does not disrupt the leader ",
@@ -151,21 +212,49 @@ fn errors_suggest_the_correct_name() {
 #[test]
 fn compare_prints_two_runs_in_one_table() {
     let dir_of_both = dir("compared");
-    let arguments = ["compare", "rejoin", "--set", "pre-vote=off", "--vs", "pre-vote=on", "--dir"];
+    let arguments = [
+        "compare",
+        "rejoin",
+        "--set",
+        "pre-vote=off",
+        "--vs",
+        "pre-vote=on",
+        "--dir",
+    ];
     let output = lab(&[&arguments[..], &[dir_of_both.to_str().unwrap()]].concat());
     assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
     all_output(&output).lines().chain(["END"]).for_each(wording);
     std::fs::remove_dir_all(&dir_of_both).unwrap();
     let dir_of_both = dir("compared-two");
-    let output = lab(&["compare", "truncated", "survives", "--dir", dir_of_both.to_str().unwrap()]);
+    let output = lab(&[
+        "compare",
+        "truncated",
+        "survives",
+        "--dir",
+        dir_of_both.to_str().unwrap(),
+    ]);
     all_output(&output).lines().chain(["END"]).for_each(wording);
     let page = dir_of_both.join("index.html");
-    assert_eq!(std::fs::read_to_string(&page).unwrap().matches(">VERIFIED</b>").count(), 2);
+    assert_eq!(
+        std::fs::read_to_string(&page)
+            .unwrap()
+            .matches(">VERIFIED</b>")
+            .count(),
+        2
+    );
     assert_eq!(links(&page), ["a/index.html", "b/index.html"]);
     std::fs::remove_dir_all(&dir_of_both).unwrap();
-    for same in
-        [&["compare", "rejoin"][..], &["compare", "rejoin", "--set", "servers=3", "--vs", "servers=3"]]
-    {
+    for same in [
+        &["compare", "rejoin"][..],
+        &[
+            "compare",
+            "rejoin",
+            "--set",
+            "servers=3",
+            "--vs",
+            "servers=3",
+        ],
+    ] {
         let output = lab(same);
         assert_eq!(output.status.code(), Some(2), "{}", all_output(&output));
         wording(all_output(&output));
@@ -189,7 +278,13 @@ fn output_fits_80_columns() {
         &["drill", "1", "--seed", "5", "--dir", drilled, "--answer"],
         &["random", "--seeds", "2", "--seed", "1", "--for", "2s"],
     ] {
-        let text = all_output(&crate::lab().args(arguments).env("COLUMNS", "80").output().unwrap());
+        let text = all_output(
+            &crate::lab()
+                .args(arguments)
+                .env("COLUMNS", "80")
+                .output()
+                .unwrap(),
+        );
         for line in text.lines().filter(|line| !line.contains(" /")) {
             assert!(line.chars().count() <= 80, "{arguments:?}: {line}");
         }
@@ -202,15 +297,28 @@ fn output_fits_80_columns() {
 #[test]
 fn a_drill_does_not_reveal_the_fault() {
     let files = dir("drill");
-    let output = lab(&["drill", "1", "--seed", "5", "--dir", files.to_str().unwrap()]);
+    let output = lab(&[
+        "drill",
+        "1",
+        "--seed",
+        "5",
+        "--dir",
+        files.to_str().unwrap(),
+    ]);
     let text = all_output(&output);
     assert_eq!(output.status.code(), Some(0), "{text}");
     assert!(
-        text.contains("raftlab diagnose") && !text.contains("minority") && !text.contains("leader-cut-off"),
+        text.contains("raftlab diagnose")
+            && !text.contains("minority")
+            && !text.contains("leader-cut-off"),
         "{text}"
     );
     let diagnosed = lab(&["diagnose", files.to_str().unwrap()]);
-    assert!(all_output(&diagnosed).contains("leader-cut-off"), "{}", all_output(&diagnosed));
+    assert!(
+        all_output(&diagnosed).contains("leader-cut-off"),
+        "{}",
+        all_output(&diagnosed)
+    );
     std::fs::remove_dir_all(&files).unwrap();
     assert!(all_output(&lab(&["drill"])).lines().count() > 4);
     let output = lab(&["drill", "99"]);
@@ -220,17 +328,29 @@ fn a_drill_does_not_reveal_the_fault() {
 #[test]
 fn every_drill_is_diagnosed_from_metrics_and_logs_alone() {
     let list = all_output(&lab(&["drill"]));
-    let numbers = list.lines().filter_map(|line| line.split_once("  ")?.0.parse::<u64>().ok());
+    let numbers = list
+        .lines()
+        .filter_map(|line| line.split_once("  ")?.0.parse::<u64>().ok());
     let mut diagnosed = 0;
     for number in numbers {
         let (files, seed) = (dir(&format!("drill-{number}")), number + 2);
         let path = files.to_str().unwrap();
-        let arguments =
-            ["drill", &number.to_string(), "--seed", &seed.to_string(), "--dir", path, "--answer"];
+        let arguments = [
+            "drill",
+            &number.to_string(),
+            "--seed",
+            &seed.to_string(),
+            "--dir",
+            path,
+            "--answer",
+        ];
         let text = all_output(&lab(&arguments));
         let answer = |word: &str| {
             let line = text.lines().find_map(|line| line.strip_prefix(word));
-            line.unwrap_or_else(|| panic!("{word}: {text}")).split(' ').next().unwrap()
+            line.unwrap_or_else(|| panic!("{word}: {text}"))
+                .split(' ')
+                .next()
+                .unwrap()
         };
         let (cause, scenario) = (answer("cause   "), answer("was     raftlab run "));
         for entry in std::fs::read_dir(&files).unwrap() {
@@ -241,19 +361,37 @@ fn every_drill_is_diagnosed_from_metrics_and_logs_alone() {
                 "{name}: a production system does not have this file"
             );
             // A leader logs why it steps down, in production too.
-            let text = std::fs::read_to_string(&path).unwrap().replace(r#""reason":"stalled-disk""#, "");
-            for word in ["faults_fired", "disk_slow", "disk_stall", "link_cut", scenario] {
+            let text = std::fs::read_to_string(&path)
+                .unwrap()
+                .replace(r#""reason":"stalled-disk""#, "");
+            for word in [
+                "faults_fired",
+                "disk_slow",
+                "disk_stall",
+                "link_cut",
+                scenario,
+            ] {
                 assert!(!text.contains(word), "{scenario}: {word} in {name}");
             }
         }
-        let diagnosis = Diagnosis::of(Input::gather(&[path.into()], &Options::default(), |_| {}).unwrap());
+        let diagnosis =
+            Diagnosis::of(Input::gather(&[path.into()], &Options::default(), |_| {}).unwrap());
         std::fs::remove_dir_all(&files).unwrap();
-        let named: Vec<_> = diagnosis.named().map(|named| named.cause.name.as_str()).collect();
+        let named: Vec<_> = diagnosis
+            .named()
+            .map(|named| named.cause.name.as_str())
+            .collect();
         assert_eq!(named.first(), Some(&cause), "{scenario}: {diagnosis}");
         let argued = diagnosis.named().next().unwrap();
         assert!(!argued.evidence.pro.is_empty(), "no evidence for {cause}");
-        let against = diagnosis.causes.iter().filter(|cause| !cause.evidence.contra.is_empty());
-        assert!(against.count() > 2, "too few causes are ruled out: {diagnosis}");
+        let against = diagnosis
+            .causes
+            .iter()
+            .filter(|cause| !cause.evidence.contra.is_empty());
+        assert!(
+            against.count() > 2,
+            "too few causes are ruled out: {diagnosis}"
+        );
         diagnosed += 1;
     }
     assert_eq!(diagnosed, 7, "{list}");
@@ -264,12 +402,16 @@ fn every_drill_is_diagnosed_from_metrics_and_logs_alone() {
 #[track_caller]
 fn run_lines(name: &str, lines: &str) -> Option<i32> {
     let dir = dir(name);
-    let start =
-        "up 3\nmove-leader n1\nexpect leader n1 within 4s\nput x 1 as one\nexpect one done within 2s\n";
+    let start = "up 3\nmove-leader n1\nexpect leader n1 within 4s\nput x 1 as one\nexpect one done within 2s\n";
     std::fs::create_dir_all(&dir).unwrap();
     std::fs::write(dir.join("a.scenario"), format!("{start}{lines}\ndown\n")).unwrap();
     let lab = |arguments: &[&str]| {
-        crate::lab().current_dir(&dir).env("COLUMNS", "500").args(arguments).output().unwrap()
+        crate::lab()
+            .current_dir(&dir)
+            .env("COLUMNS", "500")
+            .args(arguments)
+            .output()
+            .unwrap()
     };
     let output = lab(&["run", "a.scenario", "--dir", "run"]);
     if dir.join("run/report.json").exists() {
@@ -281,7 +423,10 @@ fn run_lines(name: &str, lines: &str) -> Option<i32> {
     }
     std::fs::remove_dir_all(&dir).unwrap();
     let text = all_output(&output);
-    text.lines().skip_while(|line| !line.ends_with("expect one done within 2s")).skip(2).for_each(wording);
+    text.lines()
+        .skip_while(|line| !line.ends_with("expect one done within 2s"))
+        .skip(2)
+        .for_each(wording);
     // Otherwise lines could be missing at the end.
     wording("END");
     output.status.code()
@@ -305,7 +450,11 @@ fn failed_expectations_show_the_cluster_state() {
         "kill n1\nexpect same leader for 300ms",
     ];
     for (at, lines) in missed.iter().enumerate() {
-        assert_eq!(run_lines(&format!("missed-{at}"), lines), Some(20), "{lines}");
+        assert_eq!(
+            run_lines(&format!("missed-{at}"), lines),
+            Some(20),
+            "{lines}"
+        );
     }
     let lines = "get x as read\nexpect read reads 1 within 1s\nexpect x = 1 on all within 1s";
     assert_eq!(run_lines("reads", lines), Some(0));
@@ -313,9 +462,18 @@ fn failed_expectations_show_the_cluster_state() {
 
 #[test]
 fn impossible_commands_are_errors_and_stop_no_server() {
-    assert_eq!(run_lines("busy", "load 2 clients\nmeasure put: 16 clients for 100ms"), Some(70));
-    assert_eq!(run_lines("flags", "restart all --read-mode leese"), Some(70));
-    assert_eq!(run_lines("nobody", "stop n1\nstop n2\nstop n3\nrestart all"), Some(70));
+    assert_eq!(
+        run_lines("busy", "load 2 clients\nmeasure put: 16 clients for 100ms"),
+        Some(70)
+    );
+    assert_eq!(
+        run_lines("flags", "restart all --read-mode leese"),
+        Some(70)
+    );
+    assert_eq!(
+        run_lines("nobody", "stop n1\nstop n2\nstop n3\nrestart all"),
+        Some(70)
+    );
     let lines = "restart all --read-mode lease\nexpect x = 1 on all within 2s\nmeasure a: 2 clients for 100ms reads 3:1";
     assert_eq!(run_lines("alone", lines), Some(0));
 }
@@ -324,8 +482,7 @@ fn impossible_commands_are_errors_and_stop_no_server() {
 fn a_scenario_can_deliver_and_drop_messages_and_fire_election_timers() {
     let slow = "link n1 n2 delay 300ms one-way\nlink n1 n3 delay 300ms one-way\n";
     // The first message opens the client's session.
-    let write =
-        "put x 2 as two\nwait 5ms\ndeliver n1 n2\nwait 5ms\ndeliver n1 n2\nexpect two done within 100ms\n";
+    let write = "put x 2 as two\nwait 5ms\ndeliver n1 n2\nwait 5ms\ndeliver n1 n2\nexpect two done within 100ms\n";
     let lines = format!("{slow}{write}timeout n2\nwait 5ms\ndrop n1 n2\ndeliver n1 n2 9");
     assert_eq!(run_lines("by-hand", &lines), Some(70));
 }
@@ -333,14 +490,24 @@ fn a_scenario_can_deliver_and_drop_messages_and_fire_election_timers() {
 #[test]
 fn missing_and_unexpected_violations_fail_a_run() {
     for violation in ["safety", "linearizability"] {
-        assert_eq!(run_lines(violation, &format!("violates {violation}")), Some(20));
+        assert_eq!(
+            run_lines(violation, &format!("violates {violation}")),
+            Some(20)
+        );
     }
     let bypassed = include_str!("../../scenario/scenarios/bypassed.scenario");
     for (undeclared, exit) in [("violates safety", 12), ("violates linearizability", 12)] {
-        let file = std::env::temp_dir().join(format!("unsaid-{exit}-{}.scenario", std::process::id()));
+        let file =
+            std::env::temp_dir().join(format!("unsaid-{exit}-{}.scenario", std::process::id()));
         std::fs::write(&file, bypassed.replace(&format!("{undeclared}\n"), "")).unwrap();
         let dir = dir(&format!("unsaid-{exit}"));
-        let output = lab(&["run", file.to_str().unwrap(), "--dir", dir.to_str().unwrap(), "-q"]);
+        let output = lab(&[
+            "run",
+            file.to_str().unwrap(),
+            "--dir",
+            dir.to_str().unwrap(),
+            "-q",
+        ]);
         assert_eq!(output.status.code(), Some(exit), "{}", all_output(&output));
         std::fs::remove_dir_all(&dir).unwrap();
         std::fs::remove_file(&file).unwrap();
@@ -351,7 +518,10 @@ fn missing_and_unexpected_violations_fail_a_run() {
 fn a_server_with_a_corrupt_log_does_not_stop_the_others() {
     assert_eq!(run_lines("rot", "rot-disk n3"), Some(70));
     assert_eq!(
-        run_lines("rotted", "stop n3\nrot-disk n3\nput x 2 as two\nexpect two done within 2s"),
+        run_lines(
+            "rotted",
+            "stop n3\nrot-disk n3\nput x 2 as two\nexpect two done within 2s"
+        ),
         Some(0)
     );
 }
@@ -362,7 +532,9 @@ fn a_run_leaves_its_record_and_its_report() {
     let output = lab(&["run", "election", "--dir", dir.to_str().unwrap(), "-q"]);
     assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
     assert_eq!(json(&dir)["on"], "sim");
-    let files = std::fs::read_dir(&dir).unwrap().map(|file| file.unwrap().file_name().into_string().unwrap());
+    let files = std::fs::read_dir(&dir)
+        .unwrap()
+        .map(|file| file.unwrap().file_name().into_string().unwrap());
     let expected = [
         "index.html",
         "journals",
@@ -373,23 +545,37 @@ fn a_run_leaves_its_record_and_its_report() {
         "record.jsonl",
         "report.json",
     ];
-    assert_eq!(files.collect::<BTreeSet<_>>(), expected.map(String::from).into());
+    assert_eq!(
+        files.collect::<BTreeSet<_>>(),
+        expected.map(String::from).into()
+    );
     std::fs::remove_dir_all(&dir).unwrap();
 }
 
 #[test]
 fn a_fault_that_is_not_possible_is_skipped_after_try() {
     assert_eq!(
-        run_lines("try", "kill n2\ntry kill n2\ntry start all\nexpect all caught up within 4s"),
+        run_lines(
+            "try",
+            "kill n2\ntry kill n2\ntry start all\nexpect all caught up within 4s"
+        ),
         Some(0)
     );
-    assert_eq!(run_lines("power", "cut-power all\nstart all\nexpect x = 1 on all within 8s"), Some(0));
+    assert_eq!(
+        run_lines(
+            "power",
+            "cut-power all\nstart all\nexpect x = 1 on all within 8s"
+        ),
+        Some(0)
+    );
 }
 
 #[test]
 fn shards_share_all_seeds() {
     let parts = ["1/2", "2/2"].map(|part| {
-        let output = lab(&["random", "--seeds", "7", "--seed", "1", "--for", "1s", "--shard", part, "-q"]);
+        let output = lab(&[
+            "random", "--seeds", "7", "--seed", "1", "--for", "1s", "--shard", part, "-q",
+        ]);
         assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
         let runs = all_output(&output)
             .lines()

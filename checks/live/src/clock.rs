@@ -27,11 +27,23 @@ impl Moment {
     /// The clocks are read one after the other. If the thread is interrupted in between, they are read again: otherwise
     /// [`at`](Moment::at) would be wrong by that time.
     pub fn now() -> Moment {
-        let unix_us = || micros(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default());
-        let read = || Moment { at_us: monotonic_micros(), unix_us: unix_us() };
+        let unix_us = || {
+            micros(
+                SystemTime::now()
+                    .duration_since(UNIX_EPOCH)
+                    .unwrap_or_default(),
+            )
+        };
+        let read = || Moment {
+            at_us: monotonic_micros(),
+            unix_us: unix_us(),
+        };
         let is_uninterrupted =
             |moment: &Moment| monotonic_micros().saturating_sub(moment.at_us) <= TOGETHER_US;
-        iter::repeat_with(read).take(READINGS_MAX).find(is_uninterrupted).unwrap_or_else(read)
+        iter::repeat_with(read)
+            .take(READINGS_MAX)
+            .find(is_uninterrupted)
+            .unwrap_or_else(read)
     }
 
     /// Converts a wall-clock time to the monotonic clock. Wrong if the wall clock was set in between.

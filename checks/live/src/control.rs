@@ -86,9 +86,12 @@ impl Ended {
                 message: verdict.summary(),
                 report: dir.join(PAGE),
             },
-            Err(Failure { exit, message }) => {
-                Ended { exit: *exit, verdict: Verdict::Error, message: message.clone(), report: dir.into() }
-            }
+            Err(Failure { exit, message }) => Ended {
+                exit: *exit,
+                verdict: Verdict::Error,
+                message: message.clone(),
+                report: dir.into(),
+            },
         }
     }
 
@@ -145,7 +148,10 @@ impl Connection {
     pub fn open(dir: Option<&Path>) -> Result<Connection, Failure> {
         let connect = |dir: &Path| {
             let socket = BufReader::new(at_socket(dir, UnixStream::connect)?);
-            io::Result::Ok(Connection { dir: dir.into(), socket })
+            io::Result::Ok(Connection {
+                dir: dir.into(),
+                socket,
+            })
         };
         let Some(dir) = dir else {
             let runs = fs_err::read_dir("runs").into_iter().flatten().flatten();
@@ -153,7 +159,11 @@ impl Connection {
             // Names start with a timestamp, so this sorts by age. `latest` sorts last, but may not be running.
             runs.sort();
             let message = "no cluster is running in ./runs: start one with `raftlab up`, or give its directory with --dir";
-            return runs.iter().rev().find_map(|dir| connect(dir).ok()).ok_or_else(|| unreachable(message));
+            return runs
+                .iter()
+                .rev()
+                .find_map(|dir| connect(dir).ok())
+                .ok_or_else(|| unreachable(message));
         };
         connect(dir).map_err(|error| {
             let why = match error.kind() {
@@ -183,7 +193,11 @@ impl Connection {
     /// If the run has ended.
     pub fn receive(&mut self) -> Result<Reply, Failure> {
         let mut line = String::new();
-        let reply = self.socket.read_line(&mut line).ok().and_then(|_| serde_json::from_str(&line).ok());
+        let reply = self
+            .socket
+            .read_line(&mut line)
+            .ok()
+            .and_then(|_| serde_json::from_str(&line).ok());
         reply.ok_or_else(|| {
             unreachable("the run ended before it replied: the command may have been carried out")
         })
@@ -197,7 +211,10 @@ impl Connection {
 /// If another run listens there, or the socket cannot be created.
 pub fn listen(dir: &Path) -> Result<UnixListener, Failure> {
     if Connection::open(Some(dir)).is_ok() {
-        return Err(Failure::data(format!("{}: a cluster is already running here", dir.display())));
+        return Err(Failure::data(format!(
+            "{}: a cluster is already running here",
+            dir.display()
+        )));
     }
     // If an old socket stays, `bind` reports that.
     let _ = fs_err::remove_file(dir.join(SOCKET));
@@ -216,5 +233,8 @@ fn at_socket<T>(dir: &Path, open: impl FnOnce(PathBuf) -> io::Result<T>) -> io::
 }
 
 fn unreachable(message: impl Into<String>) -> Failure {
-    Failure { exit: exit::UNREACHABLE, message: message.into() }
+    Failure {
+        exit: exit::UNREACHABLE,
+        message: message.into(),
+    }
 }

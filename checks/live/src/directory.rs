@@ -57,7 +57,10 @@ impl RecordFile {
     ///
     /// If it cannot be created.
     pub fn create(dir: &Path) -> Result<RecordFile, Failure> {
-        Ok(RecordFile(Arc::new(Mutex::new((BufWriter::new(File::create(dir.join(RECORD))?), Ok(()))))))
+        Ok(RecordFile(Arc::new(Mutex::new((
+            BufWriter::new(File::create(dir.join(RECORD))?),
+            Ok(()),
+        )))))
     }
 
     /// Appends an entry. All but operations are written at once, so that a crash loses none. After the first error
@@ -78,7 +81,11 @@ impl RecordFile {
     ///
     /// The first error, with the name of the file.
     pub fn check(&self) -> Result<(), Failure> {
-        self.0.lock().1.as_ref().map_or_else(|error| Err(Failure::io(error.to_string())), |()| Ok(()))
+        self.0
+            .lock()
+            .1
+            .as_ref()
+            .map_or_else(|error| Err(Failure::io(error.to_string())), |()| Ok(()))
     }
 }
 
@@ -94,21 +101,36 @@ pub fn is_run(dir: &Path) -> bool {
 /// If the file is missing or damaged (exit 65). The message has the line.
 pub fn load(dir: &Path) -> Result<Record, Failure> {
     let path = dir.join(RECORD);
-    let no_run = |error| Failure::data(format!("{} is not the directory of a run: {error}", dir.display()));
+    let no_run = |error| {
+        Failure::data(format!(
+            "{} is not the directory of a run: {error}",
+            dir.display()
+        ))
+    };
     let mut file = BufReader::new(File::open(&path).map_err(no_run)?);
     let (mut record, mut line, mut count) = (None::<Record>, Vec::new(), 0);
     let damaged = |line, why: &str| Failure::data(format!("{}:{line}: {why}", path.display()));
     // A last line without a line break is still being written. The record has no end then.
     while file.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
         count += 1;
-        let entry =
-            Entry::from_json(&line).map_err(|error| damaged(count, &format!("not an entry: {error}")))?;
+        let entry = Entry::from_json(&line)
+            .map_err(|error| damaged(count, &format!("not an entry: {error}")))?;
         match (&mut record, entry) {
-            (None, Entry { at_us, fact: Fact::Start(setup) }) => record = Some(Record::new(*setup, at_us)),
+            (
+                None,
+                Entry {
+                    at_us,
+                    fact: Fact::Start(setup),
+                },
+            ) => record = Some(Record::new(*setup, at_us)),
             (None, _) => break,
-            (Some(record), Entry { fact: Fact::End { operations, .. }, .. })
-                if operations != record.history.len() =>
-            {
+            (
+                Some(record),
+                Entry {
+                    fact: Fact::End { operations, .. },
+                    ..
+                },
+            ) if operations != record.history.len() => {
                 return Err(damaged(
                     count,
                     &format!("the run had {operations} operations, but lines are missing"),
@@ -166,11 +188,22 @@ fn of_cluster(journals: &Path, index: usize) -> journals::Journals {
 /// Reads the writes of another system's servers: `n1.jsonl` and so on. Files of other kinds are skipped.
 pub(crate) fn disk_logs(dir: &Path) -> Result<Logs, Failure> {
     let mut all = Logs::new();
-    for path in fs::read_dir(dir).into_iter().flatten().flatten().map(|file| file.path()) {
-        let Some(server) = path.file_name().and_then(|name| name.to_str()?.strip_suffix(".jsonl")) else {
+    for path in fs::read_dir(dir)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|file| file.path())
+    {
+        let Some(server) = path
+            .file_name()
+            .and_then(|name| name.to_str()?.strip_suffix(".jsonl"))
+        else {
             continue;
         };
-        let writes = fs::read_to_string(&path)?.lines().map(serde_json::from_str).collect::<Result<_, _>>();
+        let writes = fs::read_to_string(&path)?
+            .lines()
+            .map(serde_json::from_str)
+            .collect::<Result<_, _>>();
         all.insert(
             server.into(),
             writes.map_err(|error| Failure::data(format!("{}: {error}", path.display())))?,
@@ -195,18 +228,35 @@ pub fn judge(dir: &Path) -> Result<Report, Failure> {
 /// # Errors
 ///
 /// If a file cannot be written.
-pub fn save(dir: &Path, Run { record, journals, metrics, .. }: &Run) -> Result<(), Failure> {
+pub fn save(
+    dir: &Path,
+    Run {
+        record,
+        journals,
+        metrics,
+        ..
+    }: &Run,
+) -> Result<(), Failure> {
     fs::write(dir.join("metrics.prom"), metrics::together(metrics))?;
     if record.setup.is_simulated() {
         for server in record.server_names() {
-            fs::write(dir.join(format!("{server}.log")), simulated_log(record, &server))?;
+            fs::write(
+                dir.join(format!("{server}.log")),
+                simulated_log(record, &server),
+            )?;
         }
         let without = replay::options(record).without;
         match journals {
-            Journals::Inputs(inputs) => inputs.save(&dir.join(JOURNALS), simulated::CLUSTER, without)?,
+            Journals::Inputs(inputs) => {
+                inputs.save(&dir.join(JOURNALS), simulated::CLUSTER, without)?
+            }
             Journals::Clusters(all) => {
                 for (index, inputs) in all.iter().enumerate() {
-                    inputs.save(&cluster_dir(&dir.join(JOURNALS), index), simulated::CLUSTER, without)?;
+                    inputs.save(
+                        &cluster_dir(&dir.join(JOURNALS), index),
+                        simulated::CLUSTER,
+                        without,
+                    )?;
                 }
             }
             Journals::None | Journals::Disks(_) => {}
@@ -218,7 +268,8 @@ pub fn save(dir: &Path, Run { record, journals, metrics, .. }: &Run) -> Result<(
 /// Returns the log of a simulated server, in the format of a real one.
 pub fn simulated_log(record: &Record, server: &str) -> String {
     let line = |event: &Event| {
-        let time = jiff::Timestamp::from_microsecond(event.unix_us.cast_signed()).unwrap_or_default();
+        let time =
+            jiff::Timestamp::from_microsecond(event.unix_us.cast_signed()).unwrap_or_default();
         format!("{time:.6}  INFO {event} event={}\n", event.json())
     };
     record
@@ -242,7 +293,10 @@ pub fn save_report(dir: &Path, report: &Report) -> Result<(), Failure> {
     for name in [REPORT, PAGE] {
         let _ = fs::remove_file(dir.join(name));
     }
-    fs::write(dir.join(PAGE), printable(&raftlab_viewer::page(&report.stream())))?;
+    fs::write(
+        dir.join(PAGE),
+        printable(&raftlab_viewer::page(&report.stream())),
+    )?;
     Ok(fs::write(dir.join(REPORT), printable(&report.json()))?)
 }
 
@@ -258,27 +312,52 @@ pub fn trim(dir: &Path, record: &Record) -> Result<(), Failure> {
         match entry.fact {
             Fact::Operation(_) => {}
             Fact::End { fired, .. } => {
-                file.append(&Entry { fact: Fact::End { fired, operations: 0 }, ..entry });
+                file.append(&Entry {
+                    fact: Fact::End {
+                        fired,
+                        operations: 0,
+                    },
+                    ..entry
+                });
             }
             _ => file.append(&entry),
         }
     }
-    file.append(&Entry { at_us: record.end_us, fact: Fact::Trimmed });
+    file.append(&Entry {
+        at_us: record.end_us,
+        fact: Fact::Trimmed,
+    });
     file.check()
 }
 
 /// Saves space in the directory of a finished run: compresses long journals, and deletes the servers' data directories,
 /// or if `keeps_data` frees the space that their logs have only reserved. After an error, files only take more space.
 pub fn tidy(dir: &Path, keeps_data: bool) {
-    let files = fs::read_dir(dir.join(JOURNALS)).into_iter().flatten().flatten();
-    let files = files.filter(|file| file.file_name().to_string_lossy().ends_with(journal::SUFFIX));
-    let files: Vec<_> = files.filter_map(|file| Some((file.path(), file.metadata().ok()?.len()))).collect();
+    let files = fs::read_dir(dir.join(JOURNALS))
+        .into_iter()
+        .flatten()
+        .flatten();
+    let files = files.filter(|file| {
+        file.file_name()
+            .to_string_lossy()
+            .ends_with(journal::SUFFIX)
+    });
+    let files: Vec<_> = files
+        .filter_map(|file| Some((file.path(), file.metadata().ok()?.len())))
+        .collect();
     if files.iter().map(|(_, bytes)| bytes).sum::<u64>() > JOURNAL_BYTES_MAX {
-        files.par_iter().for_each(|(path, _)| _ = journal::compress(path));
+        files
+            .par_iter()
+            .for_each(|(path, _)| _ = journal::compress(path));
     }
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
-    for server in entries.filter(|entry| server_name(&entry.file_name().to_string_lossy()).is_ok()) {
-        let _ = if keeps_data { free_zeros(&server.path()) } else { fs::remove_dir_all(server.path()) };
+    for server in entries.filter(|entry| server_name(&entry.file_name().to_string_lossy()).is_ok())
+    {
+        let _ = if keeps_data {
+            free_zeros(&server.path())
+        } else {
+            fs::remove_dir_all(server.path())
+        };
     }
 }
 
@@ -294,7 +373,9 @@ fn free_zeros(path: &Path) -> io::Result<()> {
     let bytes = fs::read(path)?;
     // etcd reserves 128 MB, which is too much to look at byte by byte.
     let zeros = [0; 4096];
-    let end = bytes.chunks(zeros.len()).rposition(|block| block != &zeros[..block.len()]);
+    let end = bytes
+        .chunks(zeros.len())
+        .rposition(|block| block != &zeros[..block.len()]);
     let end = end.map_or(0, |last| (last + 1) * zeros.len());
     let file = File::options().write(true).open(path)?;
     file.set_len(end as u64)?;

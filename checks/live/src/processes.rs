@@ -152,7 +152,9 @@ impl<S: System> Processes<S> {
     }
 
     fn process_of(&self, name: NodeId) -> Option<Arc<Incarnation>> {
-        self.servers().get(&name).and_then(|server| server.incarnation.clone())
+        self.servers()
+            .get(&name)
+            .and_then(|server| server.incarnation.clone())
     }
 
     fn connect(&self, name: NodeId) -> Result<Connection, Failure> {
@@ -163,7 +165,10 @@ impl<S: System> Processes<S> {
     fn endpoints(&self) -> Vec<SocketAddr> {
         let (members, (_, leader)) = (self.run.servers(), *self.leader.lock());
         let servers = self.servers();
-        let mut servers: Vec<_> = servers.iter().filter(|(name, _)| members.contains(name)).collect();
+        let mut servers: Vec<_> = servers
+            .iter()
+            .filter(|(name, _)| members.contains(name))
+            .collect();
         servers.sort_by_key(|(name, _)| Some(**name) != leader);
         servers.into_iter().map(|(_, server)| server.http).collect()
     }
@@ -227,7 +232,10 @@ impl<S: System> Launcher for Live<S> {
     }
 
     fn why_unsupported(&self, scenario: &Scenario, flags: &[String]) -> Option<String> {
-        scenario.first_procedure().map(only_simulated).or_else(|| S::why_unsupported(scenario, flags))
+        scenario
+            .first_procedure()
+            .map(only_simulated)
+            .or_else(|| S::why_unsupported(scenario, flags))
     }
 
     fn check_machine(&self, scenario: Option<&Scenario>, flags: &[String]) -> Result<(), Failure> {
@@ -237,7 +245,11 @@ impl<S: System> Launcher for Live<S> {
 
     fn launch(&self, dir: &Path, setup: Setup, listener: Listener) -> Result<Cluster, Failure> {
         let system = S::new(&setup.flags)?;
-        let setup = Setup { backend: S::NAME.into(), system: system.version(), ..setup };
+        let setup = Setup {
+            backend: S::NAME.into(),
+            system: system.version(),
+            ..setup
+        };
         let run = Arc::new(Recording::new(setup, Box::new(monotonic_micros), listener));
         let processes = Processes(Arc::new(Shared {
             run: Arc::clone(&run),
@@ -263,7 +275,9 @@ impl<S: System> Launcher for Live<S> {
 impl Server {
     /// Returns the directory of the log: where it was moved to, or else `default` inside the data directory.
     fn log_dir(&self, default: &str) -> PathBuf {
-        self.wal_dir.clone().unwrap_or_else(|| self.data_dir.join(default))
+        self.wal_dir
+            .clone()
+            .unwrap_or_else(|| self.data_dir.join(default))
     }
 }
 
@@ -278,9 +292,12 @@ impl<S: System> Backend for Processes<S> {
 
     fn explain_delay(&self, expected: &Expected) -> Option<String> {
         // The timeouts in scenarios fit raftlab's elections, and only a fault calls for an election.
-        let is_election = *expected == Expected::Leader(None) && self.run.last_change_us().is_some();
+        let is_election =
+            *expected == Expected::Leader(None) && self.run.last_change_us().is_some();
         let system = self.system.version().filter(|_| is_election)?;
-        Some(format!("{system} has random election timeouts, and votes can split (§5.2)"))
+        Some(format!(
+            "{system} has random election timeouts, and votes can split (§5.2)"
+        ))
     }
 
     fn adds_before_start(&self) -> bool {
@@ -293,9 +310,14 @@ impl<S: System> Backend for Processes<S> {
         let listens = if self.is_foreign() { take()? } else { peer };
         let (knows, is_initial_voter) = match join {
             JoinMode::InitialVoters(voters) => (voters, true),
-            JoinMode::Joining => {
-                (self.run.servers().into_iter().filter(|other| *other != server).collect(), false)
-            }
+            JoinMode::Joining => (
+                self.run
+                    .servers()
+                    .into_iter()
+                    .filter(|other| *other != server)
+                    .collect(),
+                false,
+            ),
         };
         let data_dir = self.dir.join(server.to_string());
         let new = Server {
@@ -335,25 +357,38 @@ impl<S: System> Backend for Processes<S> {
     }
 
     fn is_up(&self, server: NodeId) -> bool {
-        self.process_of(server).is_some_and(|process| process.exit_status().is_none())
+        self.process_of(server)
+            .is_some_and(|process| process.exit_status().is_none())
     }
 
     fn incarnation(&self, server: NodeId) -> Option<u64> {
         // Count journals if there are any: a process may have ended before it opened one.
-        let files = fs::read_dir(self.dir.join(JOURNALS)).into_iter().flatten().flatten();
+        let files = fs::read_dir(self.dir.join(JOURNALS))
+            .into_iter()
+            .flatten()
+            .flatten();
         let journals = files.filter_map(|file| journal::named(file.file_name().to_str()?));
-        let last = journals.filter(|(name, _)| *name == server).map(|(_, incarnation)| incarnation).max();
+        let last = journals
+            .filter(|(name, _)| *name == server)
+            .map(|(_, incarnation)| incarnation)
+            .max();
         last.or_else(|| Some(self.process_of(server)?.number()))
     }
 
     fn start(&self, name: NodeId) -> Result<(), Failure> {
         let server = self.server(name)?;
-        let number = server.incarnation.as_ref().map_or(1, |process| process.number() + 1);
+        let number = server
+            .incarnation
+            .as_ref()
+            .map_or(1, |process| process.number() + 1);
         let log = self.dir.join(format!("{name}.log"));
         let arguments = S::arguments(self, name, &server)?;
         let process = Incarnation::start(&self.program, &arguments, &log, number);
-        let process = Arc::new(process.map_err(|error| Failure::io(format!("starting {name}: {error}")))?);
-        self.update(name, |server| server.incarnation = Some(Arc::clone(&process)));
+        let process =
+            Arc::new(process.map_err(|error| Failure::io(format!("starting {name}: {error}")))?);
+        self.update(name, |server| {
+            server.incarnation = Some(Arc::clone(&process))
+        });
         tokio::spawn(follow::report_end(self.clone(), name, process));
         if number == 1 {
             follow::follow(self, name);
@@ -366,16 +401,29 @@ impl<S: System> Backend for Processes<S> {
             let deadline = Instant::now() + STARTS_WITHIN;
             let mut connection = self.connect(name)?;
             while self.observe(name, &mut connection).await.is_none() {
-                if let Some(status) = self.process_of(name).and_then(|process| process.exit_status()) {
+                if let Some(status) = self
+                    .process_of(name)
+                    .and_then(|process| process.exit_status())
+                {
                     let how = incarnation::describe(status);
-                    let message = format!("{name} ended during its start ({how}): {}", self.last_words(name));
-                    return Err(Failure { exit: incarnation::exit_code(status), message });
+                    let message = format!(
+                        "{name} ended during its start ({how}): {}",
+                        self.last_words(name)
+                    );
+                    return Err(Failure {
+                        exit: incarnation::exit_code(status),
+                        message,
+                    });
                 }
                 if Instant::now() >= deadline {
                     let seconds = STARTS_WITHIN.as_secs();
-                    let message =
-                        format!("{name} is running, but has not answered for {seconds} s: see {name}.log");
-                    return Err(Failure { exit: exit::UNREACHABLE, message });
+                    let message = format!(
+                        "{name} is running, but has not answered for {seconds} s: see {name}.log"
+                    );
+                    return Err(Failure {
+                        exit: exit::UNREACHABLE,
+                        message,
+                    });
                 }
                 tokio::time::sleep(LOOKS_EVERY).await;
             }
@@ -403,7 +451,12 @@ impl<S: System> Backend for Processes<S> {
 
     fn status(&self, server: NodeId, timeout: Duration) -> Pending<'_, Option<StatusDocument>> {
         Box::pin(async move {
-            tokio::time::timeout(timeout, self.observe(server, &mut self.connect(server).ok()?)).await.ok()?
+            tokio::time::timeout(
+                timeout,
+                self.observe(server, &mut self.connect(server).ok()?),
+            )
+            .await
+            .ok()?
         })
     }
 
@@ -417,20 +470,30 @@ impl<S: System> Backend for Processes<S> {
                     .get(&server.to_string())
                     .is_some_and(|page| repair.is_counted_in(page));
             }
-            let started_us = self.process_of(server).map_or(u64::MAX, |process| process.started_us);
+            let started_us = self
+                .process_of(server)
+                .map_or(u64::MAX, |process| process.started_us);
             let record = self.run.record();
-            let since = record.monitoring.events.iter().filter(|line| line.at_us >= started_us);
-            since.filter(|line| line.event.server == server.to_string()).any(|line| match line.event.kind {
-                EventKind::Truncated { .. } => repair == LogRepair::Truncated,
-                EventKind::Restored { .. } => repair == LogRepair::Installed,
-                _ => false,
-            })
+            let since = record
+                .monitoring
+                .events
+                .iter()
+                .filter(|line| line.at_us >= started_us);
+            since
+                .filter(|line| line.event.server == server.to_string())
+                .any(|line| match line.event.kind {
+                    EventKind::Truncated { .. } => repair == LogRepair::Truncated,
+                    EventKind::Restored { .. } => repair == LogRepair::Installed,
+                    _ => false,
+                })
         })
     }
 
     fn read_metrics(&self, server: NodeId) -> Pending<'_, ()> {
         Box::pin(async move {
-            let Ok(mut connection) = self.connect(server) else { return };
+            let Ok(mut connection) = self.connect(server) else {
+                return;
+            };
             if self.is_foreign() && self.run.is_ending() {
                 // Only samples show matchIndex, and a leader may have been elected since the last one.
                 follow::take_sample(self, server, &mut connection).await;
@@ -445,9 +508,16 @@ impl<S: System> Backend for Processes<S> {
 
     fn process(&self, server: NodeId) -> Pending<'_, Process> {
         Box::pin(async move {
-            let process = self.process_of(server).filter(|process| process.exit_status().is_none());
-            let Some(process) = process else { return Process::default() };
-            Process { pid: Some(process.pid()), faults: S::faults(self, server).await }
+            let process = self
+                .process_of(server)
+                .filter(|process| process.exit_status().is_none());
+            let Some(process) = process else {
+                return Process::default();
+            };
+            Process {
+                pid: Some(process.pid()),
+                faults: S::faults(self, server).await,
+            }
         })
     }
 
@@ -483,7 +553,9 @@ impl<S: System> Backend for Processes<S> {
 
     fn cannot_measure(&self) -> Option<String> {
         let (system, flags) = (self.system.version()?, self.flags.lock());
-        let (_, mode) = etcd::pairs(&flags).into_iter().rfind(|(flag, _)| *flag == "--read-mode")?;
+        let (_, mode) = etcd::pairs(&flags)
+            .into_iter()
+            .rfind(|(flag, _)| *flag == "--read-mode")?;
         (mode != "index")
             .then(|| format!("{system} has no --read-mode {mode}: its reads always ask a majority"))
     }
@@ -499,12 +571,20 @@ impl<S: System> Backend for Processes<S> {
     fn finish(&self) -> Result<Journals, Failure> {
         for server in self.servers().keys() {
             for (number, line) in (1..).zip(self.log(*server).lines()) {
-                if let Some(Event { kind: EventKind::Panicked { message }, .. }) = Event::from_log_line(line)
+                if let Some(Event {
+                    kind: EventKind::Panicked { message },
+                    ..
+                }) = Event::from_log_line(line)
                 {
-                    self.run.add(Fact::Panic(format!("{server}.log:{number}: {message}")));
+                    self.run
+                        .add(Fact::Panic(format!("{server}.log:{number}: {message}")));
                 }
             }
         }
-        if self.run.setup.is_recorded { S::journals(self) } else { Ok(Journals::None) }
+        if self.run.setup.is_recorded {
+            S::journals(self)
+        } else {
+            Ok(Journals::None)
+        }
     }
 }

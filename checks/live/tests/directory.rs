@@ -10,8 +10,12 @@ use raftlab_units::exit;
 use tempfile::TempDir;
 
 fn saved() -> (TempDir, Report) {
-    let script = "up 3\nput x 1 as one\nexpect one done within 2s\nkill n3\nstart n3\nget x\nwait 2s\n";
-    let (dir, setup) = (TempDir::new().unwrap(), Setup::new(Scenario::parse("saved", script).unwrap()));
+    let script =
+        "up 3\nput x 1 as one\nexpect one done within 2s\nkill n3\nstart n3\nget x\nwait 2s\n";
+    let (dir, setup) = (
+        TempDir::new().unwrap(),
+        Setup::new(Scenario::parse("saved", script).unwrap()),
+    );
     let report = supervise::simulate(dir.path(), setup, Box::new(|_| {})).unwrap();
     assert_eq!(report.verdict.verdict, Verdict::Verified);
     (dir, report)
@@ -22,36 +26,76 @@ fn judge_changed(change: impl Fn(&str) -> String) -> Result<Verdict, u8> {
     let dir = saved().0;
     let path = dir.path().join(RECORD);
     fs::write(&path, change(&fs::read_to_string(&path).unwrap())).unwrap();
-    directory::judge(dir.path()).map(|report| report.verdict.verdict).map_err(|failure| failure.exit)
+    directory::judge(dir.path())
+        .map(|report| report.verdict.verdict)
+        .map_err(|failure| failure.exit)
 }
 
 #[test]
 fn a_saved_run_has_the_same_report() {
     let (dir, report) = saved();
-    let mut names: Vec<_> = fs::read_dir(&dir).unwrap().map(|file| file.unwrap().file_name()).collect();
+    let mut names: Vec<_> = fs::read_dir(&dir)
+        .unwrap()
+        .map(|file| file.unwrap().file_name())
+        .collect();
     names.sort();
-    assert_eq!(names, [PAGE, "journals", "metrics.prom", "n1.log", "n2.log", "n3.log", RECORD, REPORT]);
+    assert_eq!(
+        names,
+        [
+            PAGE,
+            "journals",
+            "metrics.prom",
+            "n1.log",
+            "n2.log",
+            "n3.log",
+            RECORD,
+            REPORT
+        ]
+    );
     let again = directory::judge(dir.path()).unwrap();
     assert!(
-        again.record == report.record && again.json() == report.json() && again.stream() == report.stream()
+        again.record == report.record
+            && again.json() == report.json()
+            && again.stream() == report.stream()
     );
 }
 
 #[test]
 fn a_damaged_record_is_refused() {
-    let without =
-        |word: &str, text: &str| text.split_inclusive('\n').filter(|line| !line.contains(word)).collect();
+    let without = |word: &str, text: &str| {
+        text.split_inclusive('\n')
+            .filter(|line| !line.contains(word))
+            .collect()
+    };
     assert_eq!(judge_changed(|_| String::new()), Err(exit::DATA));
-    assert_eq!(judge_changed(|text| text.replacen("\"leader\"", "\"king\"", 1)), Err(exit::DATA));
-    assert_eq!(judge_changed(|text| without("{\"start\":", text)), Err(exit::DATA));
-    assert_eq!(judge_changed(|text| without("{\"operation\":", text)), Err(exit::DATA));
-    assert_eq!(directory::load("there/is/none".as_ref()).unwrap_err().exit, exit::DATA);
+    assert_eq!(
+        judge_changed(|text| text.replacen("\"leader\"", "\"king\"", 1)),
+        Err(exit::DATA)
+    );
+    assert_eq!(
+        judge_changed(|text| without("{\"start\":", text)),
+        Err(exit::DATA)
+    );
+    assert_eq!(
+        judge_changed(|text| without("{\"operation\":", text)),
+        Err(exit::DATA)
+    );
+    assert_eq!(
+        directory::load("there/is/none".as_ref()).unwrap_err().exit,
+        exit::DATA
+    );
 }
 
 #[test]
 fn a_record_that_is_cut_short_is_incomplete() {
-    assert_eq!(judge_changed(|text| text.trim_end().into()), Ok(Verdict::Incomplete));
-    assert_eq!(judge_changed(|text| text[..text.len() - 9].into()), Ok(Verdict::Incomplete));
+    assert_eq!(
+        judge_changed(|text| text.trim_end().into()),
+        Ok(Verdict::Incomplete)
+    );
+    assert_eq!(
+        judge_changed(|text| text[..text.len() - 9].into()),
+        Ok(Verdict::Incomplete)
+    );
 }
 
 #[test]
@@ -59,12 +103,23 @@ fn a_kill_excuses_no_other_journal_and_nothing_excuses_a_missing_one() {
     let dir = saved().0;
     let last = dir.path().join("journals/n3-2.journal");
     let journal = fs::File::options().write(true).open(&last).unwrap();
-    journal.set_len(journal.metadata().unwrap().len() - 1).unwrap();
-    assert_eq!(directory::judge(dir.path()).unwrap().verdict.verdict, Verdict::Error);
+    journal
+        .set_len(journal.metadata().unwrap().len() - 1)
+        .unwrap();
+    assert_eq!(
+        directory::judge(dir.path()).unwrap().verdict.verdict,
+        Verdict::Error
+    );
     fs::remove_file(last).unwrap();
-    assert_eq!(directory::judge(dir.path()).unwrap().verdict.verdict, Verdict::Error);
+    assert_eq!(
+        directory::judge(dir.path()).unwrap().verdict.verdict,
+        Verdict::Error
+    );
     fs::remove_dir_all(dir.path().join("journals")).unwrap();
-    assert_eq!(directory::judge(dir.path()).unwrap().verdict.verdict, Verdict::Error);
+    assert_eq!(
+        directory::judge(dir.path()).unwrap().verdict.verdict,
+        Verdict::Error
+    );
 }
 
 #[test]

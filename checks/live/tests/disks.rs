@@ -17,7 +17,9 @@ fn a_moved_log_leaves_its_lock_and_disk_faults_behind() {
     let to = move_log(&from, &dir, None).unwrap();
     assert_eq!(to, dir.join("log-2"));
     let names = |dir: &Path| {
-        let names = fs::read_dir(dir).unwrap().map(|file| file.unwrap().file_name().into_string().unwrap());
+        let names = fs::read_dir(dir)
+            .unwrap()
+            .map(|file| file.unwrap().file_name().into_string().unwrap());
         let mut names: Vec<_> = names.collect();
         names.sort();
         names

@@ -4,24 +4,50 @@ use raftlab_core::NodeId;
 use raftlab_live::processes::node::links::Links;
 use raftlab_node::chaos::{ChaosRequest, Direction, LinkFault};
 
-const CUT: LinkFault = LinkFault { cut: true, drop: 0.0, duplicate: 0.0, delay_ms: 0.0, jitter_ms: 0.0 };
-const SLOW: LinkFault = LinkFault { cut: false, delay_ms: 5.0, ..CUT };
+const CUT: LinkFault = LinkFault {
+    cut: true,
+    drop: 0.0,
+    duplicate: 0.0,
+    delay_ms: 0.0,
+    jitter_ms: 0.0,
+};
+const SLOW: LinkFault = LinkFault {
+    cut: false,
+    delay_ms: 5.0,
+    ..CUT
+};
 
 fn link(peer: &str, direction: Direction, link: LinkFault) -> ChaosRequest {
-    ChaosRequest::Link { peer: Some(peer.into()), direction, link }
+    ChaosRequest::Link {
+        peer: Some(peer.into()),
+        direction,
+        link,
+    }
 }
 
 #[test]
 fn both_ends_cut_a_link_and_only_the_sender_delays() {
     let (mut links, way) = (Links::default(), (NodeId(1), NodeId(2)));
     links.set(way, CUT);
-    assert_eq!(links.requests(NodeId(1), [way]), [link("n2", Direction::Out, CUT)]);
-    assert_eq!(links.requests(NodeId(2), [way]), [link("n1", Direction::In, CUT)]);
+    assert_eq!(
+        links.requests(NodeId(1), [way]),
+        [link("n2", Direction::Out, CUT)]
+    );
+    assert_eq!(
+        links.requests(NodeId(2), [way]),
+        [link("n1", Direction::In, CUT)]
+    );
     assert_eq!(links.requests(NodeId(3), [way]), []);
     links.set(way, SLOW);
-    assert_eq!(links.requests(NodeId(1), [way]), [link("n2", Direction::Out, SLOW)]);
+    assert_eq!(
+        links.requests(NodeId(1), [way]),
+        [link("n2", Direction::Out, SLOW)]
+    );
     // The receiver no longer cuts the link.
-    assert_eq!(links.requests(NodeId(2), [way]), [link("n1", Direction::In, LinkFault::default())]);
+    assert_eq!(
+        links.requests(NodeId(2), [way]),
+        [link("n1", Direction::In, LinkFault::default())]
+    );
 }
 
 #[test]
@@ -30,7 +56,10 @@ fn a_restarted_server_gets_the_current_link_faults() {
     links.set((NodeId(1), NodeId(2)), CUT);
     links.set((NodeId(3), NodeId(1)), CUT);
     links.set((NodeId(3), NodeId(1)), LinkFault::default());
-    assert_eq!(links.all_requests(NodeId(1)), [link("n2", Direction::Out, CUT)]);
+    assert_eq!(
+        links.all_requests(NodeId(1)),
+        [link("n2", Direction::Out, CUT)]
+    );
     links.heal();
     assert_eq!(links.all_requests(NodeId(1)), []);
 }

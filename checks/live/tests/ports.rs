@@ -10,7 +10,11 @@ fn a_port_is_free_and_is_assigned_once() {
     let mut ports = Ports::default();
     let taken: BTreeSet<_> = (0..50).map(|_| ports.take().unwrap()).collect();
     assert_eq!(taken.len(), 50);
-    assert!(taken.iter().all(|address| (10_000..32_000).contains(&address.port())));
+    assert!(
+        taken
+            .iter()
+            .all(|address| (10_000..32_000).contains(&address.port()))
+    );
     let address = ports.take().unwrap();
     let _holds = UdpSocket::bind(address).unwrap();
     assert!(!is_free(address));

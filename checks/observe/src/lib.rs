@@ -34,7 +34,8 @@ impl Monitoring {
     /// Removes the events in which servers report injected faults. A system in production has none.
     #[must_use]
     pub fn without_faults(mut self) -> Monitoring {
-        self.events.retain(|line| !matches!(line.event.kind, EventKind::Fault { .. }));
+        self.events
+            .retain(|line| !matches!(line.event.kind, EventKind::Fault { .. }));
         self
     }
 }
@@ -94,10 +95,22 @@ impl Second {
 
 impl fmt::Display for Second {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Second { done, failed, unknown, p50_us, p99_us, .. } = self;
+        let Second {
+            done,
+            failed,
+            unknown,
+            p50_us,
+            p99_us,
+            ..
+        } = self;
         write!(f, "{done} done · {failed} failed · {unknown} unknown")?;
         if *done > 0 && *p50_us > 0 {
-            write!(f, " · p50 {} · p99 {}", duration(*p50_us), duration(*p99_us))?;
+            write!(
+                f,
+                " · p50 {} · p99 {}",
+                duration(*p50_us),
+                duration(*p99_us)
+            )?;
         }
         Ok(())
     }

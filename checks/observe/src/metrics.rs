@@ -32,24 +32,35 @@ impl<'a> Line<'a> {
         let mut labels = Labels("");
         if let Some(inside) = rest.trim_start().strip_prefix('{') {
             // A label's value may contain braces, so only the last label shows where the list ends.
-            let after = Labels(inside).iter().last().map_or(inside, |(.., after)| after);
+            let after = Labels(inside)
+                .iter()
+                .last()
+                .map_or(inside, |(.., after)| after);
             rest = after.trim_start_matches([',', ' ']).strip_prefix('}')?;
             labels = Labels(&inside[..inside.len() - after.len()]);
         }
-        Some(Line { name, labels, value: rest.split_ascii_whitespace().next()?.parse().ok()? })
+        Some(Line {
+            name,
+            labels,
+            value: rest.split_ascii_whitespace().next()?.parse().ok()?,
+        })
     }
 }
 
 impl<'a> Labels<'a> {
     /// Returns the value of a label. Escapes such as `\"` stay as they are.
     pub fn get(self, label: &str) -> Option<&'a str> {
-        self.iter().find(|(name, ..)| *name == label).map(|(_, value, _)| value)
+        self.iter()
+            .find(|(name, ..)| *name == label)
+            .map(|(_, value, _)| value)
     }
 
     /// Returns each label's name, its value, and the text after it.
     fn iter(self) -> impl Iterator<Item = (&'a str, &'a str, &'a str)> {
         let first = |text: &'a str| {
-            let (name, rest) = text.split_once('=').filter(|(name, _)| !name.contains('}'))?;
+            let (name, rest) = text
+                .split_once('=')
+                .filter(|(name, _)| !name.contains('}'))?;
             let mut is_escaped = false;
             let (value, after) = rest.trim_start().strip_prefix('"')?.split_once(|letter| {
                 let is_end = letter == '"' && !is_escaped;
@@ -70,7 +81,16 @@ impl<'a> Page<'a> {
 
     /// Creates a page of values without labels.
     pub fn of(values: &'a [(String, f64)]) -> Page<'a> {
-        Page(values.iter().map(|(name, value)| Line { name, labels: Labels(""), value: *value }).collect())
+        Page(
+            values
+                .iter()
+                .map(|(name, value)| Line {
+                    name,
+                    labels: Labels(""),
+                    value: *value,
+                })
+                .collect(),
+        )
     }
 
     /// Returns the name of each value.
@@ -80,20 +100,34 @@ impl<'a> Page<'a> {
 
     /// Returns all values of a metric, with their labels.
     pub fn values(&self, name: &str) -> impl Iterator<Item = (Labels<'a>, f64)> {
-        self.0.iter().filter(move |line| line.name == name).map(|line| (line.labels, line.value))
+        self.0
+            .iter()
+            .filter(move |line| line.name == name)
+            .map(|line| (line.labels, line.value))
     }
 
     /// Returns the first value of a metric that has these labels. It may have others, too.
     pub fn value(&self, name: &str, with: &[(&str, &str)]) -> Option<f64> {
-        let has_all = |labels: Labels<'_>| with.iter().all(|(label, value)| labels.get(label) == Some(value));
-        self.values(name).find(|(labels, _)| has_all(*labels)).map(|(_, value)| value)
+        let has_all = |labels: Labels<'_>| {
+            with.iter()
+                .all(|(label, value)| labels.get(label) == Some(value))
+        };
+        self.values(name)
+            .find(|(labels, _)| has_all(*labels))
+            .map(|(_, value)| value)
     }
 
     /// Returns the upper bound of the bucket with this quantile of a histogram, which is given by its `_bucket` metric.
     /// `None` if it is empty, or the bucket has no upper bound.
     pub fn quantile(&self, buckets: &str, share: f64) -> Option<f64> {
-        let total = self.values(buckets).map(|(_, below)| below).reduce(f64::max).filter(|all| *all > 0.0)?;
-        let reached = self.values(buckets).filter(|(_, below)| *below >= total * share);
+        let total = self
+            .values(buckets)
+            .map(|(_, below)| below)
+            .reduce(f64::max)
+            .filter(|all| *all > 0.0)?;
+        let reached = self
+            .values(buckets)
+            .filter(|(_, below)| *below >= total * share);
         let bounds = reached.filter_map(|(labels, _)| labels.get("le")?.parse().ok());
         bounds.reduce(f64::min).filter(|bound| bound.is_finite())
     }
@@ -102,7 +136,10 @@ impl<'a> Page<'a> {
     #[must_use]
     pub fn without(mut self, prefixes: &[&str]) -> Page<'a> {
         for Line { name, .. } in &mut self.0 {
-            *name = prefixes.iter().find_map(|prefix| name.strip_prefix(prefix)).unwrap_or(name);
+            *name = prefixes
+                .iter()
+                .find_map(|prefix| name.strip_prefix(prefix))
+                .unwrap_or(name);
         }
         self
     }
@@ -111,7 +148,11 @@ impl<'a> Page<'a> {
     pub fn by_instance(self) -> BTreeMap<Option<&'a str>, Page<'a>> {
         let mut pages = BTreeMap::<_, Page<'a>>::new();
         for line in self.0 {
-            pages.entry(line.labels.get("instance")).or_default().0.push(line);
+            pages
+                .entry(line.labels.get("instance"))
+                .or_default()
+                .0
+                .push(line);
         }
         pages
     }
@@ -119,16 +160,26 @@ impl<'a> Page<'a> {
 
 /// Returns all values of one metric, without parsing the rest of the page.
 pub fn values<'a>(page: &'a str, name: &'a str) -> impl Iterator<Item = (Labels<'a>, f64)> + 'a {
-    let lines = page.lines().filter(move |line| line.starts_with(name)).filter_map(Line::parse);
-    lines.filter(move |line| line.name == name).map(|line| (line.labels, line.value))
+    let lines = page
+        .lines()
+        .filter(move |line| line.starts_with(name))
+        .filter_map(Line::parse);
+    lines
+        .filter(move |line| line.name == name)
+        .map(|line| (line.labels, line.value))
 }
 
 /// Returns how often each fault has fired.
 pub fn fired(page: &str) -> Vec<FaultCount> {
     let fault = |(labels, fired): (Labels<'_>, f64)| {
-        Some(FaultCount { fault: labels.get("fault")?.to_string(), fired: count(fired) })
+        Some(FaultCount {
+            fault: labels.get("fault")?.to_string(),
+            fired: count(fired),
+        })
     };
-    values(page, "raftlab_faults_fired_total").filter_map(fault).collect()
+    values(page, "raftlab_faults_fired_total")
+        .filter_map(fault)
+        .collect()
 }
 
 /// Combines the pages of several servers into one. Every value gets a label `instance`, as Prometheus itself adds it.
@@ -138,11 +189,17 @@ pub fn together(pages: &BTreeMap<String, String>) -> String {
     for (server, page) in pages {
         let mut at = 0;
         for line in page.lines().filter(|line| !["# EOF", ""].contains(line)) {
-            if let Some(name) = line.strip_prefix("# ").and_then(|comment| comment.split(' ').nth(1)) {
-                at = families.iter().position(|(known, ..)| *known == name).unwrap_or_else(|| {
-                    families.push((name, String::new(), String::new()));
-                    families.len() - 1
-                });
+            if let Some(name) = line
+                .strip_prefix("# ")
+                .and_then(|comment| comment.split(' ').nth(1))
+            {
+                at = families
+                    .iter()
+                    .position(|(known, ..)| *known == name)
+                    .unwrap_or_else(|| {
+                        families.push((name, String::new(), String::new()));
+                        families.len() - 1
+                    });
                 if !families[at].1.lines().any(|known| known == line) {
                     families[at].1.extend([line, "\n"]);
                 }
@@ -151,7 +208,11 @@ pub fn together(pages: &BTreeMap<String, String>) -> String {
             }
         }
     }
-    families.into_iter().map(|(_, comments, values)| comments + &values).collect::<String>() + "# EOF\n"
+    families
+        .into_iter()
+        .map(|(_, comments, values)| comments + &values)
+        .collect::<String>()
+        + "# EOF\n"
 }
 
 /// Adds the label `instance` to a line.
@@ -164,7 +225,11 @@ fn labelled(line: &str, server: &str) -> String {
 }
 
 /// Converts the value of a counter.
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a count that is at least 0")]
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "a count that is at least 0"
+)]
 pub fn count(value: f64) -> u64 {
     value.max(0.0).round() as u64
 }

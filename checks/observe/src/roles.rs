@@ -97,13 +97,29 @@ impl Observation<'_> {
 /// Returns all leaderships, ordered by start.
 pub fn leaderships(timelines: &[Timeline]) -> Vec<Leadership> {
     let mut all: Vec<Leadership> = Vec::new();
-    for Timeline { server, intervals, .. } in timelines {
+    for Timeline {
+        server, intervals, ..
+    } in timelines
+    {
         for RoleInterval { span, state } in intervals {
-            let State::Up { role: Role::Leader, term } = *state else { continue };
-            match all.last_mut().filter(|last| (&last.server, last.term) == (server, term)) {
+            let State::Up {
+                role: Role::Leader,
+                term,
+            } = *state
+            else {
+                continue;
+            };
+            match all
+                .last_mut()
+                .filter(|last| (&last.server, last.term) == (server, term))
+            {
                 // Same leader and term after a gap in the observations: extend that leadership.
                 Some(last) => last.span.until_us = span.until_us,
-                None => all.push(Leadership { server: server.clone(), term, span: *span }),
+                None => all.push(Leadership {
+                    server: server.clone(),
+                    term,
+                    span: *span,
+                }),
             }
         }
     }
@@ -113,17 +129,29 @@ pub fn leaderships(timelines: &[Timeline]) -> Vec<Leadership> {
 
 /// Returns the leader at a moment. If there are two, the one of the higher term.
 pub fn leader_at(leaderships: &[Leadership], at_us: u64) -> Option<&Leadership> {
-    leaderships.iter().filter(|led| led.span.covers(at_us)).max_by_key(|led| led.term)
+    leaderships
+        .iter()
+        .filter(|led| led.span.covers(at_us))
+        .max_by_key(|led| led.term)
 }
 
 /// Returns the intervals without a leader, from the first leader on.
 pub fn leaderless(leaderships: &[Leadership], end_us: u64) -> Vec<Span> {
     let mut gaps = Vec::new();
-    let Some(first) = leaderships.first() else { return gaps };
+    let Some(first) = leaderships.first() else {
+        return gaps;
+    };
     let mut led_until = first.span.until_us;
-    for span in leaderships[1..].iter().map(|led| led.span).chain([Span::new(end_us, end_us)]) {
+    for span in leaderships[1..]
+        .iter()
+        .map(|led| led.span)
+        .chain([Span::new(end_us, end_us)])
+    {
         if span.from_us > led_until {
-            gaps.push(Span { from_us: led_until, until_us: span.from_us });
+            gaps.push(Span {
+                from_us: led_until,
+                until_us: span.from_us,
+            });
         }
         led_until = led_until.max(span.until_us);
     }
@@ -135,9 +163,17 @@ impl Timeline {
     /// counts.
     pub fn new(server: &str, span: Span, mut observations: Vec<Observation<'_>>) -> Timeline {
         observations.sort_by_key(Observation::at_us);
-        let timeline = Timeline { server: server.to_string(), intervals: Vec::new(), starts: Vec::new() };
-        let mut builder =
-            Builder { timeline, state: State::Unheard, since_us: span.from_us, event_at_us: None };
+        let timeline = Timeline {
+            server: server.to_string(),
+            intervals: Vec::new(),
+            starts: Vec::new(),
+        };
+        let mut builder = Builder {
+            timeline,
+            state: State::Unheard,
+            since_us: span.from_us,
+            event_at_us: None,
+        };
         for observation in observations {
             builder.observe(observation);
         }
@@ -148,8 +184,10 @@ impl Timeline {
     /// Returns the interval in which each incarnation ran. Incarnations that never answered are left out.
     pub fn incarnations(&self) -> Vec<Span> {
         let mut all: Vec<(Span, bool)> = Vec::new();
-        for RoleInterval { span, state } in
-            self.intervals.iter().filter(|interval| interval.state != State::Down)
+        for RoleInterval { span, state } in self
+            .intervals
+            .iter()
+            .filter(|interval| interval.state != State::Down)
         {
             let is_heard = *state != State::Unheard;
             match all.last_mut() {
@@ -162,7 +200,10 @@ impl Timeline {
                 _ => all.push((*span, is_heard)),
             }
         }
-        all.into_iter().filter(|(_, is_heard)| *is_heard).map(|(span, _)| span).collect()
+        all.into_iter()
+            .filter(|(_, is_heard)| *is_heard)
+            .map(|(span, _)| span)
+            .collect()
     }
 }
 
@@ -197,8 +238,12 @@ impl Builder {
     }
 
     fn sample(&mut self, sample: &Sample) {
-        let (Some(role), Some(term)) = (sample.role, sample.term) else { return };
-        let is_recent_event = self.event_at_us.is_some_and(|event| sample.at_us <= event + LATE_US);
+        let (Some(role), Some(term)) = (sample.role, sample.term) else {
+            return;
+        };
+        let is_recent_event = self
+            .event_at_us
+            .is_some_and(|event| sample.at_us <= event + LATE_US);
         let is_newer = match self.state {
             State::Unheard => true,
             State::Down => sample.at_us > self.since_us + RESTARTED_US,
@@ -219,10 +264,22 @@ impl Builder {
 
     /// Adds the interval that ends now. An empty one counts only for a leader: it was elected, and then lost from view.
     fn close(&mut self, until_us: u64) {
-        let is_leader = matches!(self.state, State::Up { role: Role::Leader, .. });
+        let is_leader = matches!(
+            self.state,
+            State::Up {
+                role: Role::Leader,
+                ..
+            }
+        );
         if until_us > self.since_us || is_leader {
-            let span = Span { from_us: self.since_us, until_us };
-            self.timeline.intervals.push(RoleInterval { span, state: self.state });
+            let span = Span {
+                from_us: self.since_us,
+                until_us,
+            };
+            self.timeline.intervals.push(RoleInterval {
+                span,
+                state: self.state,
+            });
         }
     }
 }

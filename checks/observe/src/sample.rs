@@ -142,7 +142,11 @@ pub struct PeerSample {
 impl Sample {
     /// Creates the sample of a server that did not answer.
     pub fn silent(at_us: u64, server: String) -> Sample {
-        Sample { at_us, server, ..Sample::default() }
+        Sample {
+            at_us,
+            server,
+            ..Sample::default()
+        }
     }
 
     /// Creates a sample from a server's answers to `/status` and `/metrics`. The page may be empty.
@@ -151,10 +155,17 @@ impl Sample {
         let voters = status.members.voters().map(String::from).collect();
         let peer = |peer: PeerStatus| {
             let (server, heard_ms, lag) = (peer.server, peer.heard_ms_ago, Some(peer.lag));
-            PeerSample { server, heard_ms, lag, ..PeerSample::default() }
+            PeerSample {
+                server,
+                heard_ms,
+                lag,
+                ..PeerSample::default()
+            }
         };
         // The status has names where a page has only IDs.
-        let peers = page.peers.filter(|peers| !peers.is_empty() && page.member_id.is_none());
+        let peers = page
+            .peers
+            .filter(|peers| !peers.is_empty() && page.member_id.is_none());
         Sample {
             at_us,
             server: status.server,
@@ -183,10 +194,17 @@ impl Sample {
         let number = |name: &str| any(&[name]).map(count);
         let ms = |name: &str| any(&[name]).map(|seconds| count(seconds * 1e3));
         let labelled = |name: &str, labels: &[(&str, &str)]| page.value(name, labels).map(count);
-        let applied =
-            any(&["proposals_applied_total", "applied_index", "appliedIndex", "storage_stats_applied_index"]);
+        let applied = any(&[
+            "proposals_applied_total",
+            "applied_index",
+            "appliedIndex",
+            "storage_stats_applied_index",
+        ]);
         let contact_ms = page.value("leader_lastContact", &[("quantile", "0.99")]);
-        let received = page.values("messages_received_total").map(|(_, value)| value).reduce(|a, b| a + b);
+        let received = page
+            .values("messages_received_total")
+            .map(|(_, value)| value)
+            .reduce(|a, b| a + b);
         let started_ms = ms("process_start_time_seconds");
         let sample = Sample {
             at_us,
@@ -208,7 +226,8 @@ impl Sample {
             rss_bytes: number("process_resident_memory_bytes"),
             config_index: number("config_index"),
             voters: number("config_index").map(|_| voters(page)),
-            uptime_ms: ms("uptime_seconds").or(started_ms.map(|start| (at_us / 1000).saturating_sub(start))),
+            uptime_ms: ms("uptime_seconds")
+                .or(started_ms.map(|start| (at_us / 1000).saturating_sub(start))),
             timers_ms: ms("timers_clock_seconds"),
             heartbeat_ms: ms("heartbeat_interval_seconds"),
             election_ms: ms("election_timeout_seconds"),
@@ -217,7 +236,10 @@ impl Sample {
             leader_changes: number("leader_changes_seen_total"),
             slow_applies: number("slow_apply_total"),
             late_heartbeats: number("heartbeat_send_failures_total"),
-            member_id: page.values("id").find_map(|(labels, _)| labels.get("server_id")).map(str::to_string),
+            member_id: page
+                .values("id")
+                .find_map(|(labels, _)| labels.get("server_id"))
+                .map(str::to_string),
             votes_asked: labelled("messages_sent_total", &[("type", "request_vote")])
                 .or(number("state_candidate")),
             votes_granted: labelled("votes_total", &[("kind", "vote"), ("result", "granted")]),
@@ -249,18 +271,27 @@ impl Sample {
 
     /// Returns the state of another server, as far as this one knows.
     pub fn peer(&self, server: &str) -> Option<&PeerSample> {
-        self.peers.iter().flatten().find(|peer| peer.server == server)
+        self.peers
+            .iter()
+            .flatten()
+            .find(|peer| peer.server == server)
     }
 }
 
 /// Reads the role. The metrics of hashicorp/raft show at most whether a server leads.
 fn role(page: &Page<'_>) -> Option<Role> {
     let is_set = |name: &str| page.value(name, &[]).map(|value| value > 0.0);
-    let is_leader = ["is_leader", "consul_server_isLeader", "vault_core_active"].into_iter().find_map(is_set);
+    let is_leader = ["is_leader", "consul_server_isLeader", "vault_core_active"]
+        .into_iter()
+        .find_map(is_set);
     match (is_leader, is_set("has_leader")) {
-        _ if is_set("role").is_some() => {
-            page.values("role").find(|(_, on)| *on > 0.0)?.0.get("role")?.parse().ok()
-        }
+        _ if is_set("role").is_some() => page
+            .values("role")
+            .find(|(_, on)| *on > 0.0)?
+            .0
+            .get("role")?
+            .parse()
+            .ok(),
         (Some(true), _) => Some(Role::Leader),
         (Some(false), Some(true)) => Some(Role::Follower),
         // etcd's metrics show no candidates. A server without a leader is about to start an election, or in one.
@@ -275,24 +306,37 @@ fn disk(page: &Page<'_>) -> Sample {
     // hashicorp/raft measures in milliseconds. Its older versions measure separately for each role.
     let store = |part: &str| {
         let of = |name: &str| page.value(&format!("{name}_{part}"), &[]);
-        let by_role = ["leader_dispatchLog", "rpc_appendEntries_storeLogs"].into_iter().filter_map(of);
+        let by_role = ["leader_dispatchLog", "rpc_appendEntries_storeLogs"]
+            .into_iter()
+            .filter_map(of);
         of("boltdb_storeLogs").or(by_role.reduce(|a, b| a + b))
     };
     let buckets = "wal_fsync_duration_seconds_bucket";
     let fast = page.value(buckets, &[("le", "0.128")]);
     Sample {
         fsyncs: wal("count").or_else(|| store("count")).map(count),
-        fsync_sum_us: wal("sum").map(|s| s * 1e6).or_else(|| Some(store("sum")? * 1e3)).map(count),
-        fsync_p50_us: page.quantile(buckets, 0.5).map(|seconds| count(seconds * 1e6)),
-        fsync_p99_us: page.quantile(buckets, 0.99).map(|seconds| count(seconds * 1e6)),
+        fsync_sum_us: wal("sum")
+            .map(|s| s * 1e6)
+            .or_else(|| Some(store("sum")? * 1e3))
+            .map(count),
+        fsync_p50_us: page
+            .quantile(buckets, 0.5)
+            .map(|seconds| count(seconds * 1e6)),
+        fsync_p99_us: page
+            .quantile(buckets, 0.99)
+            .map(|seconds| count(seconds * 1e6)),
         slow_fsyncs: wal("count").zip(fast).map(|(all, fast)| count(all - fast)),
         ..Sample::default()
     }
 }
 
 fn voters(page: &Page<'_>) -> Vec<String> {
-    let voters = page.values("member").filter(|(labels, _)| labels.get("standing") == Some("voter"));
-    voters.filter_map(|(labels, _)| labels.get("server").map(str::to_string)).collect()
+    let voters = page
+        .values("member")
+        .filter(|(labels, _)| labels.get("standing") == Some("voter"));
+    voters
+        .filter_map(|(labels, _)| labels.get("server").map(str::to_string))
+        .collect()
 }
 
 /// Reads the metrics about each peer.
@@ -305,17 +349,35 @@ fn peers(page: &Page<'_>) -> Vec<PeerSample> {
             }
         }
     };
-    take("peer_heard_age_seconds", |peer, age| peer.heard_ms = Some(count(age * 1000.0)));
-    take("peer_round_trip_time_seconds", |peer, time| peer.round_trip_us = Some(count(time * 1e6)));
+    take("peer_heard_age_seconds", |peer, age| {
+        peer.heard_ms = Some(count(age * 1000.0))
+    });
+    take("peer_round_trip_time_seconds", |peer, time| {
+        peer.round_trip_us = Some(count(time * 1e6))
+    });
     take("peer_match_lag", |peer, lag| peer.lag = Some(count(lag)));
-    take("peer_datagrams_missing_total", |peer, missing| peer.missing = count(missing));
-    take("peer_restarts_seen_total", |peer, restarts| peer.restarts = count(restarts));
-    take("active_peers", |peer, active| peer.is_connected = Some(active > 0.0));
-    let sent = page.values("peer_sent_bytes_total").chain(page.values("peer_sent_failures_total"));
+    take("peer_datagrams_missing_total", |peer, missing| {
+        peer.missing = count(missing)
+    });
+    take("peer_restarts_seen_total", |peer, restarts| {
+        peer.restarts = count(restarts)
+    });
+    take("active_peers", |peer, active| {
+        peer.is_connected = Some(active > 0.0)
+    });
+    let sent = page
+        .values("peer_sent_bytes_total")
+        .chain(page.values("peer_sent_failures_total"));
     for (labels, more) in sent {
         if let Some(peer) = labels.get("To").and_then(|peer| peers.get_mut(peer)) {
             peer.attempts = Some(peer.attempts.unwrap_or(0).saturating_add(count(more)));
         }
     }
-    peers.into_iter().map(|(server, peer)| PeerSample { server: server.to_string(), ..peer }).collect()
+    peers
+        .into_iter()
+        .map(|(server, peer)| PeerSample {
+            server: server.to_string(),
+            ..peer
+        })
+        .collect()
 }

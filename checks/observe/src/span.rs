@@ -32,7 +32,10 @@ impl Span {
     /// Returns the common part of two intervals. Its length is 0 if there is none.
     #[must_use]
     pub fn overlap(self, other: Span) -> Span {
-        Span::new(self.from_us.max(other.from_us), self.until_us.min(other.until_us))
+        Span::new(
+            self.from_us.max(other.from_us),
+            self.until_us.min(other.until_us),
+        )
     }
 
     /// Returns the moment in the middle.

@@ -69,8 +69,11 @@ const CONSUL: Profile = Profile {
     ..ETCD
 };
 
-const VAULT: Profile =
-    Profile { prefixes: &["vault_raft_"], metrics_path: "/v1/sys/metrics?format=prometheus", ..CONSUL };
+const VAULT: Profile = Profile {
+    prefixes: &["vault_raft_"],
+    metrics_path: "/v1/sys/metrics?format=prometheus",
+    ..CONSUL
+};
 
 const NOMAD: Profile = Profile {
     prefixes: &["nomad_raft_"],
@@ -81,8 +84,13 @@ const NOMAD: Profile = Profile {
 
 impl System {
     /// All systems.
-    pub const ALL: [System; 5] =
-        [System::Raftlab, System::Etcd, System::Consul, System::Vault, System::Nomad];
+    pub const ALL: [System; 5] = [
+        System::Raftlab,
+        System::Etcd,
+        System::Consul,
+        System::Vault,
+        System::Nomad,
+    ];
 
     /// Returns the system's row of the table.
     pub fn profile(self) -> &'static Profile {
@@ -98,13 +106,21 @@ impl System {
     /// Finds the system that a page is from, and removes its prefixes. `None` if the page has no metrics about Raft.
     pub fn recognize(page: Page<'_>) -> Option<(System, Page<'_>)> {
         let is_there = |system: &System| {
-            page.names().any(|name| system.profile().prefixes.iter().any(|prefix| name.starts_with(prefix)))
+            page.names().any(|name| {
+                system
+                    .profile()
+                    .prefixes
+                    .iter()
+                    .any(|prefix| name.starts_with(prefix))
+            })
         };
         if let Some(system) = System::ALL.into_iter().find(is_there) {
             return Some((system, page.without(system.profile().prefixes)));
         }
         // The metrics of hashicorp/raft start with the name of the program that embeds it.
-        let programs = page.names().filter_map(|name| Some(name.split_once("_raft_")?.0));
+        let programs = page
+            .names()
+            .filter_map(|name| Some(name.split_once("_raft_")?.0));
         let prefix = format!("{}_raft_", programs.min_by_key(|program| program.len())?);
         Some((System::Consul, page.without(&[&prefix])))
     }

@@ -183,7 +183,10 @@ pub trait Backend: fmt::Debug + Send + Sync {
     fn pending_work(&self, _: NodeId, status: &StatusDocument) -> Vec<PendingWork> {
         let all = [
             ("waiting clients", status.waiting),
-            ("unapplied entries", status.last.saturating_sub(status.applied)),
+            (
+                "unapplied entries",
+                status.last.saturating_sub(status.applied),
+            ),
         ];
         all.into_iter().filter(|(_, amount)| *amount > 0).collect()
     }

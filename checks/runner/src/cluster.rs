@@ -50,7 +50,11 @@ impl Cluster {
     /// If there is no free address for a server.
     pub fn new(run: Arc<Recording>, backend: Box<dyn Backend>) -> Result<Cluster, Failure> {
         let initial_voters: Vec<_> = (1..=run.setup.initial_voters).map(NodeId).collect();
-        let cluster = Cluster { flags: Mutex::new(run.setup.flags.clone()), backend, run };
+        let cluster = Cluster {
+            flags: Mutex::new(run.setup.flags.clone()),
+            backend,
+            run,
+        };
         for server in &initial_voters {
             cluster.register(*server, JoinMode::InitialVoters(initial_voters.clone()))?;
         }
@@ -58,7 +62,8 @@ impl Cluster {
     }
 
     fn register(&self, server: NodeId, join: JoinMode) -> Result<(), Failure> {
-        self.run.add(Fact::Server(server, self.backend.add(server, join)?));
+        self.run
+            .add(Fact::Server(server, self.backend.add(server, join)?));
         Ok(())
     }
 
@@ -85,8 +90,9 @@ impl Cluster {
     pub fn add(&self, name: NodeId) -> Result<(), Failure> {
         if self.is_known(name) {
             let next = self.run.next_name();
-            let message =
-                format!("{name} is or was in this cluster, and a name is never used again: take {next}");
+            let message = format!(
+                "{name} is or was in this cluster, and a name is never used again: take {next}"
+            );
             return Err(Failure::data(message));
         }
         self.register(name, JoinMode::Joining)
@@ -105,13 +111,18 @@ impl Cluster {
                 self.register(*server, JoinMode::Joining)?;
             }
         }
-        self.backend.set_initial_voters(name, initial_voters.to_vec());
+        self.backend
+            .set_initial_voters(name, initial_voters.to_vec());
         Ok(())
     }
 
     /// Returns the servers that are running.
     pub fn running(&self) -> BTreeSet<NodeId> {
-        self.run.servers().into_iter().filter(|server| self.backend.is_up(*server)).collect()
+        self.run
+            .servers()
+            .into_iter()
+            .filter(|server| self.backend.is_up(*server))
+            .collect()
     }
 
     /// Returns the status of all running servers.
@@ -122,7 +133,12 @@ impl Cluster {
     /// Returns the status of all running servers. Those that have not answered in time count as silent.
     pub async fn look_within(&self, timeout: Duration) -> View {
         let running = self.running();
-        let statuses = join_all(running.iter().map(|server| self.backend.status(*server, timeout))).await;
+        let statuses = join_all(
+            running
+                .iter()
+                .map(|server| self.backend.status(*server, timeout)),
+        )
+        .await;
         View(running.into_iter().zip(statuses).collect())
     }
 
@@ -142,7 +158,10 @@ impl Cluster {
                     0 => "there is no leader".into(),
                     seconds => format!("there is no leader, after waiting for {seconds} s"),
                 };
-                return Err(Failure { exit: exit::UNREACHABLE, message });
+                return Err(Failure {
+                    exit: exit::UNREACHABLE,
+                    message,
+                });
             }
             self.backend.sleep(LOOKS_EVERY).await;
         }
@@ -156,17 +175,27 @@ impl Cluster {
     pub fn begin(&self, name: NodeId) -> Result<(), Failure> {
         self.run.server(name)?;
         if self.run.is_ending() {
-            return Err(Failure::data("the run is ending: no server can start any more"));
+            return Err(Failure::data(
+                "the run is ending: no server can start any more",
+            ));
         }
         if self.backend.is_up(name) {
             return Err(Failure::data(format!("{name} is already running")));
         }
-        self.backend.start(name).inspect_err(|failure| self.add_failed_start(name, failure))
+        self.backend
+            .start(name)
+            .inspect_err(|failure| self.add_failed_start(name, failure))
     }
 
     /// Records that a server did not start. The run may continue, after `try` or by hand, so the verdict must know.
     fn add_failed_start(&self, name: NodeId, failure: &Failure) {
-        self.run.add_failure(self.run.now(), name, ServerFailure::NoStart, failure.message.clone(), None);
+        self.run.add_failure(
+            self.run.now(),
+            name,
+            ServerFailure::NoStart,
+            failure.message.clone(),
+            None,
+        );
     }
 
     /// Waits until a started server answers.
@@ -175,7 +204,10 @@ impl Cluster {
     ///
     /// If its process ends, or does not answer in time.
     pub async fn await_start(&self, name: NodeId) -> Result<(), Failure> {
-        self.backend.await_start(name).await.inspect_err(|failure| self.add_failed_start(name, failure))
+        self.backend
+            .await_start(name)
+            .await
+            .inspect_err(|failure| self.add_failed_start(name, failure))
     }
 
     /// Starts a stopped server, records that as a change of this kind, and waits until the server answers.
@@ -199,7 +231,11 @@ impl Cluster {
         self.is_running(name)?;
         let at_us = self.run.now();
         if self.end(name).await {
-            self.run.add_change(at_us, name, ChangeKind::Injected(Fault::Stop(Target::Server(name)), None));
+            self.run.add_change(
+                at_us,
+                name,
+                ChangeKind::Injected(Fault::Stop(Target::Server(name)), None),
+            );
         }
         Ok(())
     }
@@ -211,8 +247,15 @@ impl Cluster {
         let at_us = self.run.now();
         let is_orderly = self.backend.stop(name).await;
         if !is_orderly {
-            let text = format!("{name} did not stop in time, or stopped with an error: see {name}.log");
-            self.run.add_failure(at_us, name, ServerFailure::NoStop, text, self.backend.incarnation(name));
+            let text =
+                format!("{name} did not stop in time, or stopped with an error: see {name}.log");
+            self.run.add_failure(
+                at_us,
+                name,
+                ServerFailure::NoStop,
+                text,
+                self.backend.incarnation(name),
+            );
         }
         is_orderly
     }
@@ -241,14 +284,23 @@ impl Cluster {
         let metrics = std::mem::take(&mut *self.run.pages());
         let fired = self.run.fault_counts().totals();
         let operations = self.backend.operations();
-        Ok(Run { record: self.run.finish(), journals: journals?, metrics, fired, operations })
+        Ok(Run {
+            record: self.run.finish(),
+            journals: journals?,
+            metrics,
+            fired,
+            operations,
+        })
     }
 
     /// Returns an error if a server is not running.
     fn is_running(&self, name: NodeId) -> Result<(), Failure> {
         self.run.server(name)?;
         let not_running = || Failure::data(format!("{name} is not running: `start {name}` first"));
-        self.backend.is_up(name).then_some(()).ok_or_else(not_running)
+        self.backend
+            .is_up(name)
+            .then_some(())
+            .ok_or_else(not_running)
     }
 
     /// Changes the flags of servers that start from now on. Each flag in `new` replaces the old one with the same name,
@@ -271,7 +323,10 @@ pub fn replace_flags(old: &[String], new: &[String]) -> Vec<String> {
     fn name(flag: &str) -> &str {
         flag.split('=').next().unwrap_or(flag)
     }
-    let is_named = |flag: &str| new.iter().any(|new| new.starts_with("--") && name(new) == name(flag));
+    let is_named = |flag: &str| {
+        new.iter()
+            .any(|new| new.starts_with("--") && name(new) == name(flag))
+    };
     let mut is_replaced = false;
     let kept = old.iter().filter(|word| {
         if word.starts_with("--") {

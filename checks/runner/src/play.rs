@@ -15,7 +15,9 @@ use crate::record::Fact;
 /// for another situation. The record says how far it came.
 pub async fn play(cluster: &Cluster) {
     let run = &cluster.run;
-    let Some(scenario) = &run.setup.scenario else { return };
+    let Some(scenario) = &run.setup.scenario else {
+        return;
+    };
     run.add(Fact::StepDone);
     for (index, step) in scenario.steps.iter().enumerate().skip(1) {
         run.add(Fact::Step(index));
@@ -32,7 +34,8 @@ pub async fn play(cluster: &Cluster) {
             Command::Violates(_) | Command::Seed(_) => {}
             command => {
                 if let Err(Failure { exit, message }) = act::carry_out(cluster, command).await {
-                    let message = format!("{}:{}: `{command}`: {message}", scenario.name, step.line);
+                    let message =
+                        format!("{}:{}: `{command}`: {message}", scenario.name, step.line);
                     return run.add(Fact::Stopped(Failure { exit, message }));
                 }
             }

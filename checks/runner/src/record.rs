@@ -213,7 +213,13 @@ impl Setup {
         let (initial_voters, flags) = scenario.founding();
         let command = format!("raftlab run {}", scenario.name);
         let seed = scenario.seed().unwrap_or(1);
-        Setup { command, seed, flags, scenario: Some(scenario), ..Setup::by_hand(initial_voters) }
+        Setup {
+            command,
+            seed,
+            flags,
+            scenario: Some(scenario),
+            ..Setup::by_hand(initial_voters)
+        }
     }
 
     /// Returns the settings for a cluster that follows no scenario.
@@ -238,13 +244,22 @@ impl Setup {
 
     /// Returns the commands of the scenario, in order. Empty without a scenario.
     pub fn commands(&self) -> impl DoubleEndedIterator<Item = &Command> + Clone {
-        self.scenario.iter().flat_map(|scenario| &scenario.steps).map(|step| &step.command)
+        self.scenario
+            .iter()
+            .flat_map(|scenario| &scenario.steps)
+            .map(|step| &step.command)
     }
 
     /// Returns the single requests of the scenario that belong to the history, in order.
     pub fn requests(&self) -> impl Iterator<Item = &Operate> {
         self.commands()
-            .filter_map(|command| if let Command::Operate(request) = command { Some(request) } else { None })
+            .filter_map(|command| {
+                if let Command::Operate(request) = command {
+                    Some(request)
+                } else {
+                    None
+                }
+            })
             .filter(|request| request.consistency != Consistency::Stale)
     }
 
@@ -259,7 +274,10 @@ impl Setup {
 
 impl Entry {
     /// Returns the entry as one line of JSON, without a line break.
-    #[expect(clippy::missing_panics_doc, reason = "plain data can always be serialized")]
+    #[expect(
+        clippy::missing_panics_doc,
+        reason = "plain data can always be serialized"
+    )]
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("plain data is JSON")
     }
@@ -319,7 +337,10 @@ impl Record {
             Fact::Server(server, http) => _ = self.servers.insert(server, http),
             Fact::Step(_) => self.step_us = at_us,
             Fact::Checked(checked) => self.expectations.push(checked),
-            Fact::StepDone => self.steps.push(Span { from_us: self.step_us, until_us: at_us }),
+            Fact::StepDone => self.steps.push(Span {
+                from_us: self.step_us,
+                until_us: at_us,
+            }),
             Fact::Stopped(failure) => _ = self.stopped.get_or_insert(failure),
             Fact::Change(change) => self.changes.push(change),
             Fact::Event(event) => self.monitoring.events.push(event),
@@ -337,15 +358,26 @@ impl Record {
         let entry = |at_us, fact| Entry { at_us, fact };
         let start = entry(self.start_us, Fact::Start(Box::new(self.setup.clone())));
         let samples = self.monitoring.samples.iter();
-        let samples = samples.map(move |sample| entry(sample.at_us, Fact::Sample(Box::new(sample.clone()))));
-        let history =
-            self.history.iter().map(move |done| entry(done.start_us, Fact::Operation(done.clone())));
-        [start].into_iter().chain(samples).chain(history).chain(self.log.iter().cloned())
+        let samples =
+            samples.map(move |sample| entry(sample.at_us, Fact::Sample(Box::new(sample.clone()))));
+        let history = self
+            .history
+            .iter()
+            .map(move |done| entry(done.start_us, Fact::Operation(done.clone())));
+        [start]
+            .into_iter()
+            .chain(samples)
+            .chain(history)
+            .chain(self.log.iter().cloned())
     }
 
     /// Sorts all lists by time: on real processes, several tasks record at once.
     pub fn sort(&mut self) {
-        let Monitoring { samples, events, load } = &mut self.monitoring;
+        let Monitoring {
+            samples,
+            events,
+            load,
+        } = &mut self.monitoring;
         // Keep the events of each server in their order. Their times come from the wall clock, and are not exact.
         let mut last: BTreeMap<String, (u64, u64)> = BTreeMap::new();
         for line in events.iter_mut() {
@@ -369,7 +401,9 @@ impl Record {
 
     /// Returns whether the journals and the history were deleted after the check.
     pub fn is_trimmed(&self) -> bool {
-        self.log.last().is_some_and(|entry| entry.fact == Fact::Trimmed)
+        self.log
+            .last()
+            .is_some_and(|entry| entry.fact == Fact::Trimmed)
     }
 
     /// Returns the names of all servers, in the order of their numbers.
@@ -380,7 +414,10 @@ impl Record {
     /// Returns the single requests that have ended, in the order in which they were sent, each with its name.
     pub fn requests(&self) -> Vec<(String, Operation)> {
         let named = |operation: &Operation| {
-            Some((self.request_names.get(&operation.client)?.clone(), operation.clone()))
+            Some((
+                self.request_names.get(&operation.client)?.clone(),
+                operation.clone(),
+            ))
         };
         let mut requests: Vec<_> = self.history.iter().filter_map(named).collect();
         requests.sort_by_key(|(_, operation)| operation.client);
@@ -389,8 +426,10 @@ impl Record {
 
     /// Returns false only if the run follows a scenario that sends no client requests, and no person sent any.
     pub fn has_clients(&self) -> bool {
-        let has_load =
-            self.setup.commands().any(|command| matches!(command, Command::Load(_) | Command::Measure(_)));
+        let has_load = self
+            .setup
+            .commands()
+            .any(|command| matches!(command, Command::Load(_) | Command::Measure(_)));
         let has_requests = self.setup.requests().next().is_some();
         !self.history.is_empty() || self.setup.scenario.is_none() || has_load || has_requests
     }

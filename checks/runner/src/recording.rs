@@ -51,7 +51,11 @@ impl Recording {
     /// Records a fact, unless the record has one of this kind. The first violation is the cause of the later ones.
     pub fn add_first(&self, fact: Fact) {
         let kind = std::mem::discriminant(&fact);
-        let is_first = self.record().log.iter().all(|entry| std::mem::discriminant(&entry.fact) != kind);
+        let is_first = self
+            .record()
+            .log
+            .iter()
+            .all(|entry| std::mem::discriminant(&entry.fact) != kind);
         if is_first {
             self.add(fact);
         }
@@ -60,7 +64,10 @@ impl Recording {
     /// Starts a run now.
     pub fn new(setup: Setup, clock: Clock, mut listener: Listener) -> Recording {
         let at_us = clock();
-        listener(&Entry { at_us, fact: Fact::Start(Box::new(setup.clone())) });
+        listener(&Entry {
+            at_us,
+            fact: Fact::Start(Box::new(setup.clone())),
+        });
         let state = State {
             record: Record::new(setup.clone(), at_us),
             listener,
@@ -69,7 +76,12 @@ impl Recording {
             fault_counts: FaultCounts::default(),
             pages: BTreeMap::new(),
         };
-        Recording { setup, clock, state: Mutex::new(state), clients: Mutex::default() }
+        Recording {
+            setup,
+            clock,
+            state: Mutex::new(state),
+            clients: Mutex::default(),
+        }
     }
 
     /// Returns the current time of the run in microseconds: real, or simulated.
@@ -90,7 +102,10 @@ impl Recording {
             Fact::Stopping => state.is_ending = true,
             _ => {}
         }
-        let entry = Entry { at_us: self.now(), fact };
+        let entry = Entry {
+            at_us: self.now(),
+            fact,
+        };
         (state.listener)(&entry);
         state.record.add(entry);
     }
@@ -117,7 +132,13 @@ impl Recording {
 
     /// Returns the next unused name.
     pub fn next_name(&self) -> NodeId {
-        NodeId(self.record().servers.keys().last().map_or(1, |last| last.0 + 1))
+        NodeId(
+            self.record()
+                .servers
+                .keys()
+                .last()
+                .map_or(1, |last| last.0 + 1),
+        )
     }
 
     /// Returns the server if it belongs to the cluster.
@@ -132,7 +153,11 @@ impl Recording {
         }
         let names: Vec<_> = servers.iter().map(ToString::to_string).collect();
         let names = names.iter().map(String::as_str);
-        Err(Failure::data(unknown("server of this cluster", &name.to_string(), names)))
+        Err(Failure::data(unknown(
+            "server of this cluster",
+            &name.to_string(),
+            names,
+        )))
     }
 
     /// Records a change of one server that began at this time, in microseconds.
@@ -202,6 +227,8 @@ impl Recording {
 
 impl fmt::Debug for Recording {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Recording").field("setup", &self.setup).finish_non_exhaustive()
+        f.debug_struct("Recording")
+            .field("setup", &self.setup)
+            .finish_non_exhaustive()
     }
 }

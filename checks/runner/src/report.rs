@@ -71,12 +71,26 @@ impl Report {
     pub fn of(record: Record, replay: Option<Replay>, history: Option<HistoryReport>) -> Report {
         let analysis = Analysis::of(&record);
         let verdict = RunVerdict::of(&record, &analysis, replay.as_ref(), history.as_ref());
-        Report { record, analysis, replay, history, verdict }
+        Report {
+            record,
+            analysis,
+            replay,
+            history,
+            verdict,
+        }
     }
 
     /// Returns the report for programs: the text of `report.json`. Times are microseconds on the clock of the run.
     pub fn json(&self) -> String {
-        let (Report { record, analysis, verdict, .. }, setup) = (self, &self.record.setup);
+        let (
+            Report {
+                record,
+                analysis,
+                verdict,
+                ..
+            },
+            setup,
+        ) = (self, &self.record.setup);
         let document = json!({
             "schema": SCHEMA,
             "version": env!("CARGO_PKG_VERSION"),

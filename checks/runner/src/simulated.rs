@@ -31,7 +31,9 @@ use raftlab_node::wal::Damage;
 use raftlab_scenario::{DataFault, Injection, Load, Proposal};
 pub use raftlab_sim::server::CLUSTER;
 use raftlab_sim::server::Server;
-use raftlab_sim::{ClientId, ClientRequest, ClientResponse, JoinMode, Simulation, SimulationObserver};
+use raftlab_sim::{
+    ClientId, ClientRequest, ClientResponse, JoinMode, Simulation, SimulationObserver,
+};
 use raftlab_units::{Failure, micros};
 
 use self::advance::Inner;
@@ -74,7 +76,12 @@ pub struct Limits {
 struct Inputs(Option<Recorder>);
 
 impl SimulationObserver for Inputs {
-    fn server_started(&mut self, server: NodeId, _: u64, real: &Arc<AtomicU64>) -> Option<Box<dyn Observer>> {
+    fn server_started(
+        &mut self,
+        server: NodeId,
+        _: u64,
+        real: &Arc<AtomicU64>,
+    ) -> Option<Box<dyn Observer>> {
         Some(self.0.as_ref()?.start(server, real))
     }
 
@@ -97,7 +104,14 @@ pub fn simulate(setup: Setup) -> Result<Run, Failure> {
 ///
 /// Those of [`simulate`].
 pub fn simulate_with(setup: Setup, listener: Listener) -> Result<Run, Failure> {
-    let cluster = cluster(setup, listener, Limits { steps_max: u64::MAX, cancel: Arc::default() })?;
+    let cluster = cluster(
+        setup,
+        listener,
+        Limits {
+            steps_max: u64::MAX,
+            cancel: Arc::default(),
+        },
+    )?;
     let run = async {
         cluster.bootstrap().await?;
         play(&cluster).await;
@@ -105,7 +119,8 @@ pub fn simulate_with(setup: Setup, listener: Listener) -> Result<Run, Failure> {
     };
     complete(&cluster, run).unwrap_or_else(|| {
         // A core without one of its rules may never stop sending. What happened until then is still judged.
-        let endless = Failure::data("servers exchange messages without end: --max-inputs is reached");
+        let endless =
+            Failure::data("servers exchange messages without end: --max-inputs is reached");
         abort(&cluster, Fact::Stopped(endless))
     })
 }
@@ -140,12 +155,20 @@ pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Clust
     let settings = spec::settings(&flags)?;
     let simulation = Simulation::new(setup.seed, settings.spec, settings.durations, inputs);
     let mut simulation = host_bugs::weaken(simulation, without);
-    if setup.scenario.as_ref().is_some_and(|scenario| scenario.first_procedure().is_some()) {
+    if setup
+        .scenario
+        .as_ref()
+        .is_some_and(|scenario| scenario.first_procedure().is_some())
+    {
         simulation = simulation.with_operator();
     }
     simulation.limit_work(limits.steps_max);
     let clock = Arc::clone(simulation.clock());
-    let run = Arc::new(Recording::new(setup, Box::new(move || clock.load(Ordering::Relaxed)), listener));
+    let run = Arc::new(Recording::new(
+        setup,
+        Box::new(move || clock.load(Ordering::Relaxed)),
+        listener,
+    ));
     let inner = Inner {
         operator: simulation.client(None),
         simulation,
@@ -158,12 +181,22 @@ pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Clust
         earlier_journals: Vec::new(),
         settings,
     };
-    Cluster::new(Arc::clone(&run), Box::new(Simulated { run, inner: Mutex::new(inner) }))
+    Cluster::new(
+        Arc::clone(&run),
+        Box::new(Simulated {
+            run,
+            inner: Mutex::new(inner),
+        }),
+    )
 }
 
 /// Injects a fault into a simulation. Returns details for people, which may be empty, or `None` if the fault had no effect.
 /// The client `operator` requests membership changes and leadership transfers.
-fn inject(simulation: &mut Simulation, operator: ClientId, injection: &Injection) -> Option<String> {
+fn inject(
+    simulation: &mut Simulation,
+    operator: ClientId,
+    injection: &Injection,
+) -> Option<String> {
     let had_effect = match injection {
         Injection::Kill(server) => simulation.kill(*server),
         Injection::CutPower(server) => {
@@ -203,7 +236,9 @@ fn inject(simulation: &mut Simulation, operator: ClientId, injection: &Injection
             true
         }
         Injection::Data(server, DataFault::Rot(damage)) => {
-            return simulation.damage_log(*server, *damage).map(|(file, at)| format!("{file}, byte {at}"));
+            return simulation
+                .damage_log(*server, *damage)
+                .map(|(file, at)| format!("{file}, byte {at}"));
         }
         Injection::Data(server, DataFault::Wipe) => simulation.wipe_disk(*server),
         Injection::Data(server, DataFault::Copy) => {
@@ -237,8 +272,11 @@ fn inject(simulation: &mut Simulation, operator: ClientId, injection: &Injection
 fn no_effect(injection: &Injection) -> String {
     match injection {
         Injection::Deliver(from, to, place) | Injection::Drop(from, to, place) => {
-            let messages =
-                if *place == 1 { "no message".into() } else { format!("fewer than {place} messages") };
+            let messages = if *place == 1 {
+                "no message".into()
+            } else {
+                format!("fewer than {place} messages")
+            };
             format!(
                 "{messages} from {from} to {to} on the way: change the `wait` before this line, or keep messages on the \
                  way for longer with `link {from} {to} delay 300ms`"
@@ -272,7 +310,10 @@ impl Simulated {
 
     fn status_of(&self, server: NodeId) -> Option<StatusDocument> {
         let inner = self.inner();
-        let metrics = inner.simulation.server(server)?.metrics(inner.simulation.now())?;
+        let metrics = inner
+            .simulation
+            .server(server)?
+            .metrics(inner.simulation.now())?;
         Some(metrics.document())
     }
 
@@ -282,7 +323,14 @@ impl Simulated {
         if let Injection::Link(from, to, fault) = injection
             && let Some(receiver) = self.inner().simulation.server(*to)
         {
-            receiver.links.set(*from, Direction::In, LinkFault { cut: fault.cut, ..LinkFault::default() });
+            receiver.links.set(
+                *from,
+                Direction::In,
+                LinkFault {
+                    cut: fault.cut,
+                    ..LinkFault::default()
+                },
+            );
         }
     }
 }
@@ -298,7 +346,9 @@ impl Backend for Simulated {
     }
 
     fn set_initial_voters(&self, server: NodeId, voters: Vec<NodeId>) {
-        self.inner().simulation.set_join_mode(server, JoinMode::InitialVoters(voters));
+        self.inner()
+            .simulation
+            .set_join_mode(server, JoinMode::InitialVoters(voters));
     }
 
     fn set_flags(&self, flags: &[String]) -> Result<(), Failure> {
@@ -314,11 +364,17 @@ impl Backend for Simulated {
     }
 
     fn is_up(&self, server: NodeId) -> bool {
-        self.inner().simulation.server(server).is_some_and(Server::is_up)
+        self.inner()
+            .simulation
+            .server(server)
+            .is_some_and(Server::is_up)
     }
 
     fn incarnation(&self, server: NodeId) -> Option<u64> {
-        self.inner().simulation.server(server).map(|server| server.incarnations)
+        self.inner()
+            .simulation
+            .server(server)
+            .map(|server| server.incarnations)
     }
 
     fn start(&self, server: NodeId) -> Result<(), Failure> {
@@ -352,7 +408,11 @@ impl Backend for Simulated {
     }
 
     fn pending_work(&self, server: NodeId, _: &StatusDocument) -> Vec<PendingWork> {
-        self.inner().simulation.server(server).map(Server::pending_work).unwrap_or_default()
+        self.inner()
+            .simulation
+            .server(server)
+            .map(Server::pending_work)
+            .unwrap_or_default()
     }
 
     fn operations(&self) -> BTreeMap<&'static str, u64> {
@@ -362,7 +422,11 @@ impl Backend for Simulated {
     fn has_repaired(&self, server: NodeId, repair: LogRepair) -> Pending<'_, bool> {
         self.inner().read_metrics(&self.run, server);
         let pages = self.run.pages();
-        ready(pages.get(&server.to_string()).is_some_and(|page| repair.is_counted_in(page)))
+        ready(
+            pages
+                .get(&server.to_string())
+                .is_some_and(|page| repair.is_counted_in(page)),
+        )
     }
 
     fn read_metrics(&self, server: NodeId) -> Pending<'_, ()> {
@@ -384,12 +448,17 @@ impl Backend for Simulated {
         let mut inner = self.inner();
         let number = self.run.begin_request(name, &asked);
         let client = match &asked {
-            Request::Operation { consistency: Consistency::Lease, .. }
-                if inner.simulation.spec().features.lease().is_none() =>
-            {
+            Request::Operation {
+                consistency: Consistency::Lease,
+                ..
+            } if inner.simulation.spec().features.lease().is_none() => {
                 // A real server refuses this before its node sees it.
                 let reason = "lease reads are disabled: start the servers with --read-mode lease";
-                self.run.end_request(number, self.run.now(), (Outcome::Failed, Some(reason.into())));
+                self.run.end_request(
+                    number,
+                    self.run.now(),
+                    (Outcome::Failed, Some(reason.into())),
+                );
                 return Ok(());
             }
             Request::Backup => {
@@ -397,7 +466,12 @@ impl Backend for Simulated {
                 inner.simulation.request(client, ClientRequest::Export);
                 client
             }
-            Request::Operation { key, action, consistency, to } => {
+            Request::Operation {
+                key,
+                action,
+                consistency,
+                to,
+            } => {
                 let client = inner.simulation.client(*to);
                 let request = match request(key, action) {
                     ClientRequest::Get(key) if *consistency == Consistency::Stale => {
@@ -414,7 +488,11 @@ impl Backend for Simulated {
             }
             Request::Change(proposal) => {
                 let client = inner.simulation.client(None);
-                inner.simulation.request_with_timeout(client, change_request(*proposal), CHANGE_TIMEOUT);
+                inner.simulation.request_with_timeout(
+                    client,
+                    change_request(*proposal),
+                    CHANGE_TIMEOUT,
+                );
                 client
             }
         };
@@ -425,7 +503,9 @@ impl Backend for Simulated {
     fn change(&self, proposal: Proposal) -> Pending<'_, Result<(), String>> {
         let mut inner = self.inner();
         let operator = inner.operator;
-        inner.simulation.request_with_timeout(operator, change_request(proposal), CHANGE_TIMEOUT);
+        inner
+            .simulation
+            .request_with_timeout(operator, change_request(proposal), CHANGE_TIMEOUT);
         ready(match inner.advance(&self.run, u64::MAX, Some(operator)) {
             Some(ClientResponse::NotDone(why) | ClientResponse::Unknown(why)) => Err(why),
             _ => Ok(()),
@@ -434,7 +514,12 @@ impl Backend for Simulated {
 
     fn start_load(&self, load: &Load) -> Result<(), Failure> {
         let mut inner = self.inner();
-        let only: Vec<_> = self.run.servers().into_iter().filter(|_| inner.settings.pins_clients).collect();
+        let only: Vec<_> = self
+            .run
+            .servers()
+            .into_iter()
+            .filter(|_| inner.settings.pins_clients)
+            .collect();
         let crew = Crew::begin(&mut inner.simulation, &self.run, load, &only);
         inner.crew = Some(crew);
         Ok(())
@@ -455,8 +540,14 @@ impl Backend for Simulated {
         let inner = self.inner();
         let server = inner.simulation.server(server)?;
         let sent = server.traffic.sent_by_kind();
-        let appends = sent.filter(|(kind, _)| *kind == "append_entries").map(|(_, count)| count).sum();
-        Some(Work { appends, syncs: server.syncs.counts().buckets.iter().sum() })
+        let appends = sent
+            .filter(|(kind, _)| *kind == "append_entries")
+            .map(|(_, count)| count)
+            .sum();
+        Some(Work {
+            appends,
+            syncs: server.syncs.counts().buckets.iter().sum(),
+        })
     }
 
     fn sleep(&self, time: Duration) -> Pending<'_, ()> {
@@ -467,7 +558,11 @@ impl Backend for Simulated {
             drop(inner);
             panic!("{}", panic_message(&*panic));
         }
-        if inner.is_exhausted() { Box::pin(std::future::pending()) } else { ready(()) }
+        if inner.is_exhausted() {
+            Box::pin(std::future::pending())
+        } else {
+            ready(())
+        }
     }
 
     fn finish(&self) -> Result<Journals, Failure> {
@@ -475,9 +570,16 @@ impl Backend for Simulated {
         inner.end_load(run);
         inner.record_violations(run);
         for server in inner.simulation.servers() {
-            run.fault_counts().update(server.id, 1, &server.fired.counts());
+            run.fault_counts()
+                .update(server.id, 1, &server.fired.counts());
             if let Some(failure) = server.failure.clone() {
-                run.add_failure(run.now(), server.id, ServerFailure::Unexplained, failure, None);
+                run.add_failure(
+                    run.now(),
+                    server.id,
+                    ServerFailure::Unexplained,
+                    failure,
+                    None,
+                );
             }
         }
         run.add(Fact::Fingerprint(inner.simulation.fingerprint()));

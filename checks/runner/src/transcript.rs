@@ -40,7 +40,11 @@ pub struct Narrator {
 /// Returns the transcript of a run.
 pub fn transcript(record: &Record) -> Vec<Line> {
     let (mut narrator, start) = (Narrator::default(), record.entries().next());
-    start.iter().chain(&record.log).flat_map(|entry| narrator.tell(entry)).collect()
+    start
+        .iter()
+        .chain(&record.log)
+        .flat_map(|entry| narrator.tell(entry))
+        .collect()
 }
 
 impl Narrator {
@@ -48,13 +52,26 @@ impl Narrator {
     pub fn tell(&mut self, entry: &Entry) -> Vec<Line> {
         let told = self.words(entry);
         let seconds = raftlab_observe::seconds(entry.at_us.saturating_sub(self.start_us));
-        let line = |(subject, text): (String, String)| Line { seconds, subject, text };
+        let line = |(subject, text): (String, String)| Line {
+            seconds,
+            subject,
+            text,
+        };
         let state = match &entry.fact {
-            Fact::Checked(Checked { holds: false, differs: None, details, .. }) => &details[..],
+            Fact::Checked(Checked {
+                holds: false,
+                differs: None,
+                details,
+                ..
+            }) => &details[..],
             _ => &[],
         };
         told.into_iter()
-            .chain(state.iter().map(|text| (String::new(), format!("  {text}"))))
+            .chain(
+                state
+                    .iter()
+                    .map(|text| (String::new(), format!("  {text}"))),
+            )
             .map(line)
             .collect()
     }
@@ -64,7 +81,13 @@ impl Narrator {
         let (subject, text) = match &entry.fact {
             Fact::Start(setup) => {
                 (self.start_us, self.commands) = (entry.at_us, setup.commands().cloned().collect());
-                ("all", self.configuration("all", Members::initial((1..=setup.initial_voters).map(NodeId)))?)
+                (
+                    "all",
+                    self.configuration(
+                        "all",
+                        Members::initial((1..=setup.initial_voters).map(NodeId)),
+                    )?,
+                )
             }
             Fact::Step(step) if *step > 0 => ("", format!("» {}", self.commands.get(*step)?)),
             Fact::Checked(checked) => ("", checked.to_string()),
@@ -74,7 +97,9 @@ impl Narrator {
                     self.reported.clear();
                 }
                 let mark = if change.is_harmful() { '✗' } else { '+' };
-                let subject = change.server.map_or("all".into(), |server| server.to_string());
+                let subject = change
+                    .server
+                    .map_or("all".into(), |server| server.to_string());
                 return Some((subject, format!("{mark} {change}")));
             }
             Fact::Event(line) => (line.event.server.as_str(), self.event(&line.event)?),
@@ -84,11 +109,16 @@ impl Narrator {
             }
             Fact::Second(second) => {
                 self.seconds += 1;
-                ("clients", (self.seconds % 5 == 1).then(|| second.to_string())?)
+                (
+                    "clients",
+                    (self.seconds % 5 == 1).then(|| second.to_string())?,
+                )
             }
             Fact::Measured(_, sample) => ("clients", sample.to_string()),
             Fact::Note(note) => ("", note.clone()),
-            Fact::ImpossibleReply(message) | Fact::DamagedSnapshot(message) => ("", format!("✗ {message}")),
+            Fact::ImpossibleReply(message) | Fact::DamagedSnapshot(message) => {
+                ("", format!("✗ {message}"))
+            }
             Fact::Stopping => ("", "stopping the cluster".into()),
             _ => return None,
         };
@@ -99,22 +129,33 @@ impl Narrator {
     fn event(&mut self, event: &Event) -> Option<String> {
         match (&event.kind, Members::of(event)) {
             (_, Some(members)) => self.configuration(&event.server, members),
-            (EventKind::Fault { .. } | EventKind::Leader { .. } | EventKind::Ended { .. }, _) => None,
+            (EventKind::Fault { .. } | EventKind::Leader { .. } | EventKind::Ended { .. }, _) => {
+                None
+            }
             _ => Some(event.to_string()),
         }
     }
 
     /// Describes a configuration: only for the first server that adopts it, and again for the first that returns to it.
     fn configuration(&mut self, server: &str, members: Members) -> Option<String> {
-        let known = self.configurations.iter().rposition(|known| *known == members);
+        let known = self
+            .configurations
+            .iter()
+            .rposition(|known| *known == members);
         let before = self.reported.get(server).copied();
         if let Some(at) = known.filter(|at| before.is_none_or(|before| *at > before)) {
             self.reported.insert(server.to_string(), at);
             return None;
         }
-        let since = members.since.map_or(String::new(), |index| format!(" since {index}"));
-        let text = format!("{members}{since}: {}", members.quorums(self.configurations.last()));
-        self.reported.insert(server.to_string(), self.configurations.len());
+        let since = members
+            .since
+            .map_or(String::new(), |index| format!(" since {index}"));
+        let text = format!(
+            "{members}{since}: {}",
+            members.quorums(self.configurations.last())
+        );
+        self.reported
+            .insert(server.to_string(), self.configurations.len());
         self.configurations.push(members);
         Some(text)
     }
@@ -122,19 +163,31 @@ impl Narrator {
 
 impl fmt::Display for Line {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:7.2} s  {:9} {}", self.seconds, self.subject, self.text)
+        write!(
+            f,
+            "{:7.2} s  {:9} {}",
+            self.seconds, self.subject, self.text
+        )
     }
 }
 
 impl fmt::Display for Checked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Checked { expect, holds, after_ms, differs, details } = self;
+        let Checked {
+            expect,
+            holds,
+            after_ms,
+            differs,
+            details,
+        } = self;
         match differs {
             _ if *holds => write!(f, "✔ after {after_ms} ms")?,
             Some(why) => return write!(f, "≠ not within {after_ms} ms: {why}"),
             None => return write!(f, "✗ NOT within {after_ms} ms"),
         }
-        let Expected::Outcome { outcome, .. } = &expect.what else { return Ok(()) };
+        let Expected::Outcome { outcome, .. } = &expect.what else {
+            return Ok(());
+        };
         match (outcome, details.first()) {
             (ExpectedOutcome::Done, _) => f.write_str(": the client was told that it succeeded"),
             (ExpectedOutcome::Unknown, _) => {

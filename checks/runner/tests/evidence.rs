@@ -10,7 +10,13 @@ use raftlab_runner::{Report, Setup, Verdict, simulate};
 use raftlab_scenario::{Command, library};
 
 /// Scenarios that also run with five servers.
-const WITH_FIVE: [&str; 5] = ["replication", "election", "truncated", "survives", "minority"];
+const WITH_FIVE: [&str; 5] = [
+    "replication",
+    "election",
+    "truncated",
+    "survives",
+    "minority",
+];
 
 /// The only scenario whose text lists the properties that hold. Otherwise a new property would change every file.
 const WITH_ALL_PROPERTIES: &str = "election";
@@ -48,7 +54,13 @@ fn setups() -> Vec<(String, Setup)> {
         {
             *servers = 5;
             let command = format!("raftlab run {name} --set servers=5");
-            all.push((format!("{name}-5"), Setup { command, ..Setup::new(scenario) }));
+            all.push((
+                format!("{name}-5"),
+                Setup {
+                    command,
+                    ..Setup::new(scenario)
+                },
+            ));
         }
     }
     all
@@ -61,23 +73,44 @@ fn every_scenario_meets_its_expectations_and_repeats_its_evidence() {
     for (name, setup) in setups() {
         let run = simulate(setup.clone()).unwrap();
         // A record has a fingerprint of everything that happened.
-        assert!(run.record == simulate(setup.clone()).unwrap().record, "two runs of {name} differ");
+        assert!(
+            run.record == simulate(setup.clone()).unwrap().record,
+            "two runs of {name} differ"
+        );
         let mut report = Report::new(run.record, &run.journals);
-        let verdict = report.verdict.verdict.line(&report.verdict.summary(), report.verdict.verdict.exit());
+        let verdict = report
+            .verdict
+            .verdict
+            .line(&report.verdict.summary(), report.verdict.verdict.exit());
         assert_eq!(report.verdict.verdict.exit(), 0, "{name}: {verdict}");
-        let shows_violation = report.stream().events.iter().any(|event| event.violation.is_some());
-        assert_eq!(shows_violation, report.verdict.verdict != Verdict::Verified, "the page of {name}");
+        let shows_violation = report
+            .stream()
+            .events
+            .iter()
+            .any(|event| event.violation.is_some());
+        assert_eq!(
+            shows_violation,
+            report.verdict.verdict != Verdict::Verified,
+            "the page of {name}"
+        );
         if name != WITH_ALL_PROPERTIES {
             let holds = |result: &CheckResult| {
                 matches!(result.check, Check::Property(_)) && result.verdict == Verdict::Verified
             };
             report.verdict.checks.retain(|result| !holds(result));
         }
-        files.push((format!("{name}.txt"), format!("{}\nVERDICT {verdict}\n", report.text())));
+        files.push((
+            format!("{name}.txt"),
+            format!("{}\nVERDICT {verdict}\n", report.text()),
+        ));
         // In a table, `|` would start the next cell.
-        let [title, verdict] =
-            [setup.scenario.as_ref().unwrap().title(), &verdict].map(|text| text.replace('|', "\\|"));
-        writeln!(index, "| `{name}` | {title} | [text]({name}.txt) | {verdict} |").unwrap();
+        let [title, verdict] = [setup.scenario.as_ref().unwrap().title(), &verdict]
+            .map(|text| text.replace('|', "\\|"));
+        writeln!(
+            index,
+            "| `{name}` | {title} | [text]({name}.txt) | {verdict} |"
+        )
+        .unwrap();
     }
     files.push(("README.md".into(), index));
     for (name, text) in &files {
@@ -85,10 +118,19 @@ fn every_scenario_meets_its_expectations_and_repeats_its_evidence() {
             fs::write(dir().join(name), text).unwrap();
         }
         let saved = fs::read_to_string(dir().join(name)).unwrap_or_default();
-        let difference = saved.lines().zip(text.lines()).find(|(saved, now)| saved != now);
-        assert!(saved == *text, "{name} differs; UPDATE_GOLDENFILES=1 writes it again: {difference:#?}");
+        let difference = saved
+            .lines()
+            .zip(text.lines())
+            .find(|(saved, now)| saved != now);
+        assert!(
+            saved == *text,
+            "{name} differs; UPDATE_GOLDENFILES=1 writes it again: {difference:#?}"
+        );
     }
-    for path in fs::read_dir(dir()).unwrap().map(|file| file.unwrap().path()) {
+    for path in fs::read_dir(dir())
+        .unwrap()
+        .map(|file| file.unwrap().path())
+    {
         let is_text = path.extension().is_some_and(|extension| extension == "txt");
         assert!(
             !is_text || files.iter().any(|(name, _)| path.ends_with(name)),

@@ -26,23 +26,31 @@ fn with_and_without(script: &str, is_forgotten: impl Fn(&Change) -> bool) -> (Ve
 fn only_a_damaged_log_excuses_a_refusal_to_start() {
     let rot = "stop n3\n".to_string() + &"rot-disk n3\n".repeat(8);
     let script = format!("up 3\n{START}{rot}try start n3\nexpect n3 down within 1s\n");
-    let is_rot = |change: &Change| matches!(change.fault(), Some(Fault::Data(_, DataFault::Rot(_))));
-    assert_eq!(with_and_without(&script, is_rot), (Verdict::Verified, Verdict::Error));
+    let is_rot =
+        |change: &Change| matches!(change.fault(), Some(Fault::Data(_, DataFault::Rot(_))));
+    assert_eq!(
+        with_and_without(&script, is_rot),
+        (Verdict::Verified, Verdict::Error)
+    );
 }
 
 #[test]
 fn a_copy_of_a_damaged_log_is_damaged() {
     let rot = "rot-disk n3\n".repeat(8);
     let lines = "copy-disk n3\nrestore-disk n3\ntry start n3\nexpect n3 down within 1s";
-    assert_eq!(verdict(&run(&format!("up 3\n{START}stop n3\n{rot}{lines}\n"))), Verdict::Verified);
+    assert_eq!(
+        verdict(&run(&format!("up 3\n{START}stop n3\n{rot}{lines}\n"))),
+        Verdict::Verified
+    );
 }
 
 #[test]
 fn a_term_that_was_never_durable_may_be_lost() {
     for end in ["kill", "stop"] {
         let stalls = "stall-disk n2\ntimeout n2\nwait 50ms\ntimeout n2\nwait 300ms";
-        let mut run =
-            run(&format!("up 3 --pre-vote false\n{START}{stalls}\n{end} n2\nheal\nstart n2\nwait 1s\n"));
+        let mut run = run(&format!(
+            "up 3 --pre-vote false\n{START}{stalls}\n{end} n2\nheal\nstart n2\nwait 1s\n"
+        ));
         assert_eq!(verdict(&run), Verdict::Verified, "{end}");
         (run.record.setup.is_recorded, run.journals) = (false, Journals::None);
         assert_eq!(verdict(&run), Verdict::Incomplete, "{end}");
@@ -66,8 +74,9 @@ fn only_a_replaced_disk_excuses_lost_data() {
 #[test]
 fn lost_data_of_a_server_that_takes_part_is_a_violation() {
     let sole = format!("up 1\n{START}stop n1\nwipe-disk n1\nstart n1\nwait 3s\n");
-    let all =
-        format!("up 3\n{START}cut-power all\nwipe-disk n1\nwipe-disk n2\nstart n1\nstart n2\nwait 3s\n");
+    let all = format!(
+        "up 3\n{START}cut-power all\nwipe-disk n1\nwipe-disk n2\nstart n1\nstart n2\nwait 3s\n"
+    );
     for script in [sole, all] {
         assert_eq!(verdict(&run(&script)), Verdict::Violated, "{script}");
     }
@@ -77,14 +86,22 @@ fn lost_data_of_a_server_that_takes_part_is_a_violation() {
 fn only_a_failed_write_excuses_the_end_of_a_process() {
     let script = format!("up 3\n{START}fail-write n3\nput x 2\nexpect n3 down within 1s\n");
     let is_failed_write = |change: &Change| matches!(change.fault(), Some(Fault::FailWrite(_)));
-    assert_eq!(with_and_without(&script, is_failed_write), (Verdict::Verified, Verdict::Error));
+    assert_eq!(
+        with_and_without(&script, is_failed_write),
+        (Verdict::Verified, Verdict::Error)
+    );
 }
 
 #[test]
 fn only_an_edited_server_may_have_other_initial_voters() {
     let lines = "isolate n3\nstop n3\nedit-cluster n3 n1,n2,n3,n4\nstart n3\nwait 1s";
     let mut run = run(&format!("up 3\n{START}{lines}\n"));
-    let journals = |run: &Run| judge(run).verdict.of_check(&Check::Journals).map(|result| result.verdict);
+    let journals = |run: &Run| {
+        judge(run)
+            .verdict
+            .of_check(&Check::Journals)
+            .map(|result| result.verdict)
+    };
     assert_ne!(journals(&run), Some(Verdict::Error));
     let is_edit = |change: &&mut Change| matches!(change.fault(), Some(Fault::EditCluster { .. }));
     run.record.changes.iter_mut().find(is_edit).unwrap().server = Some(NodeId(2));
@@ -99,7 +116,14 @@ fn only_a_fault_excuses_a_violation() {
 
 #[test]
 fn an_expected_violation_excuses_no_other_finding() {
-    let Run { record, journals: Journals::Inputs(inputs), .. } = run(built_in("bypassed")) else { panic!() };
+    let Run {
+        record,
+        journals: Journals::Inputs(inputs),
+        ..
+    } = run(built_in("bypassed"))
+    else {
+        panic!()
+    };
     for (kind, verdict) in [
         (FindingKind::Violated, Verdict::ViolatedAsExpected),
         (FindingKind::Refused, Verdict::Error),
@@ -115,7 +139,9 @@ fn an_expected_violation_excuses_no_other_finding() {
         });
         let history = replay::history(&record, None);
         assert_eq!(
-            Report::of(record.clone(), Some(Replay::of(replayed)), Some(history)).verdict.verdict,
+            Report::of(record.clone(), Some(Replay::of(replayed)), Some(history))
+                .verdict
+                .verdict,
             verdict
         );
     }
@@ -148,7 +174,10 @@ fn no_other_client_reaches_a_simulated_cluster() {
 #[test]
 fn the_keys_of_a_measurement_can_be_read() {
     let lines = "measure a: 2 clients for 100ms keys 1\nget measure/0 as read\nwait 1s";
-    assert_eq!(verdict(&run(&format!("up 3\n{START}{lines}\n"))), Verdict::Verified);
+    assert_eq!(
+        verdict(&run(&format!("up 3\n{START}{lines}\n"))),
+        Verdict::Verified
+    );
 }
 
 #[test]

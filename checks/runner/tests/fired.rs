@@ -7,7 +7,10 @@ use raftlab_runner::recording::FaultCounts;
 const N1: NodeId = NodeId(1);
 
 fn link_cut(fired: u64) -> [FaultCount; 1] {
-    [FaultCount { fault: "link_cut".into(), fired }]
+    [FaultCount {
+        fault: "link_cut".into(),
+        fired,
+    }]
 }
 
 #[test]
@@ -30,7 +33,11 @@ fn one_random_fault_of_each_kind_must_fire() {
     fault_counts.update(NodeId(2), 1, &link_cut(5));
     fault_counts.expect_kind("link_cut", &[N1, NodeId(2)]);
     let fired = |fault_counts: &FaultCounts| {
-        fault_counts.declared().iter().map(|count| count.fired).collect::<Vec<_>>()
+        fault_counts
+            .declared()
+            .iter()
+            .map(|count| count.fired)
+            .collect::<Vec<_>>()
     };
     assert_eq!(fired(&fault_counts), [0]);
     fault_counts.update(NodeId(2), 1, &link_cut(6));
@@ -42,10 +49,19 @@ fn only_faults_that_fired_after_the_injection_count() {
     let mut fault_counts = FaultCounts::default();
     fault_counts.update(N1, 1, &link_cut(3));
     fault_counts.expect("isolate n1", vec![N1, NodeId(2)], "link_cut");
-    let count = |fault: &str, fired| FaultCount { fault: fault.into(), fired };
+    let count = |fault: &str, fired| FaultCount {
+        fault: fault.into(),
+        fired,
+    };
     assert_eq!(fault_counts.declared(), [count("isolate n1 (link_cut)", 0)]);
     fault_counts.update(NodeId(2), 1, &link_cut(1));
     fault_counts.expect("kill n1", vec![N1], "kill");
     fault_counts.count(N1, "kill");
-    assert_eq!(fault_counts.declared(), [count("isolate n1 (link_cut)", 1), count("kill n1 (kill)", 1)]);
+    assert_eq!(
+        fault_counts.declared(),
+        [
+            count("isolate n1 (link_cut)", 1),
+            count("kill n1 (kill)", 1)
+        ]
+    );
 }

@@ -32,5 +32,9 @@ fn judge(run: &Run) -> Report {
 }
 
 fn built_in(name: &str) -> &'static str {
-    library::SCENARIOS.iter().find(|(known, _)| *known == name).unwrap().1
+    library::SCENARIOS
+        .iter()
+        .find(|(known, _)| *known == name)
+        .unwrap()
+        .1
 }

@@ -4,35 +4,75 @@ use raftlab_runner::record::measured::{Interval, Measured, Row, Sample};
 use raftlab_scenario::{Load, Measure};
 
 fn speed(row: &Row) -> Interval {
-    row.interval(|sample| Some(sample.operations_per_second)).unwrap()
+    row.interval(|sample| Some(sample.operations_per_second))
+        .unwrap()
 }
 
 #[test]
 fn measurements_with_equal_parameters_are_pooled() {
     let mut measured = Measured::default();
     assert!(measured.table(100).is_empty());
-    for (name, clients, operations_per_second) in
-        [("log", 8, 90.0), ("index", 8, 200.0), ("log", 1, 10.0), ("log", 8, 110.0)]
-    {
-        let measure = Measure { name: name.into(), load: Load { clients, ..Load::default() } };
-        measured.add(measure, Sample { operations_per_second, read_p50_ms: -0.0001, ..Sample::default() });
+    for (name, clients, operations_per_second) in [
+        ("log", 8, 90.0),
+        ("index", 8, 200.0),
+        ("log", 1, 10.0),
+        ("log", 8, 110.0),
+    ] {
+        let measure = Measure {
+            name: name.into(),
+            load: Load {
+                clients,
+                ..Load::default()
+            },
+        };
+        measured.add(
+            measure,
+            Sample {
+                operations_per_second,
+                read_p50_ms: -0.0001,
+                ..Sample::default()
+            },
+        );
     }
-    let rows = measured.rows.iter().map(|row| (row.name.as_str(), row.load.clients, row.samples.len()));
-    assert_eq!(rows.collect::<Vec<_>>(), [("log", 8, 2), ("index", 8, 1), ("log", 1, 1)]);
+    let rows = measured
+        .rows
+        .iter()
+        .map(|row| (row.name.as_str(), row.load.clients, row.samples.len()));
+    assert_eq!(
+        rows.collect::<Vec<_>>(),
+        [("log", 8, 2), ("index", 8, 1), ("log", 1, 1)]
+    );
     // The standard deviation is √200, and the confidence interval 12.706 · √200 / √2.
     let table = measured.table(usize::MAX);
-    assert!(table.len() == 4 && table[1].contains("100 ± 127") && !table[2].contains("-0"), "{table:#?}");
-    assert!(measured.table(80).iter().all(|line| line.chars().count() <= 80));
+    assert!(
+        table.len() == 4 && table[1].contains("100 ± 127") && !table[2].contains("-0"),
+        "{table:#?}"
+    );
+    assert!(
+        measured
+            .table(80)
+            .iter()
+            .all(|line| line.chars().count() <= 80)
+    );
 }
 
 #[test]
 fn a_confidence_interval_follows_students_t_distribution() {
     // Mean 3, standard deviation √2.5, standard error √0.5; t with 4 degrees of freedom is 2.776.
     let Interval { mean, half } = Interval::of(&[1.0, 2.0, 3.0, 4.0, 5.0]).unwrap();
-    assert!((mean - 3.0).abs() < 1e-9 && (1.962..1.964).contains(&half.unwrap()), "{mean} {half:?}");
+    assert!(
+        (mean - 3.0).abs() < 1e-9 && (1.962..1.964).contains(&half.unwrap()),
+        "{mean} {half:?}"
+    );
     let many = Interval::of(&(0..100).map(|at| f64::from(at % 2)).collect::<Vec<_>>()).unwrap();
     assert!((0.102..0.103).contains(&many.half.unwrap()), "{many:?}");
-    assert_eq!(Interval::of(&[7.0]), Some(Interval { mean: 7.0, half: None }));
+    assert_eq!(
+        Interval::of(&[7.0]),
+        Some(Interval {
+            mean: 7.0,
+            half: None
+        })
+    );
     assert_eq!(Interval::of(&[]), None);
 }
 
@@ -41,9 +81,15 @@ fn read_modes_cost_what_theory_predicts() {
     let record = crate::run(crate::built_in("reads")).record;
     assert_eq!((record.measured.rows.len(), record.history.len()), (15, 2));
     for row in &record.measured.rows {
-        assert!(row.samples.len() == 5 && speed(row).half > Some(0.0), "{row:?}");
+        assert!(
+            row.samples.len() == 5 && speed(row).half > Some(0.0),
+            "{row:?}"
+        );
         for sample in &row.samples {
-            assert!(0.0 < sample.read_p50_ms && sample.read_p50_ms < sample.read_p99_ms, "{row:?}");
+            assert!(
+                0.0 < sample.read_p50_ms && sample.read_p50_ms < sample.read_p99_ms,
+                "{row:?}"
+            );
             assert!(sample.fsync_p50_ms > 0.0 && sample.failed == 0, "{row:?}");
             // With writes in the mix, the rounds of reads cannot be counted separately.
             assert_eq!(sample.costs.is_some(), row.load.reads.1 == 0, "{row:?}");
@@ -51,14 +97,25 @@ fn read_modes_cost_what_theory_predicts() {
     }
     for clients in [1, 8] {
         let cost = |name| {
-            let is_wanted =
-                |row: &&Row| row.name == name && (row.load.reads, row.load.clients) == ((1, 0), clients);
+            let is_wanted = |row: &&Row| {
+                row.name == name && (row.load.reads, row.load.clients) == ((1, 0), clients)
+            };
             let row = record.measured.rows.iter().find(is_wanted).unwrap();
-            let rounds = row.interval(|sample| Some(sample.costs?.rounds_per_read)).unwrap();
-            (rounds.mean, row.interval(|sample| Some(sample.costs?.fsyncs_per_read)).unwrap().mean)
+            let rounds = row
+                .interval(|sample| Some(sample.costs?.rounds_per_read))
+                .unwrap();
+            (
+                rounds.mean,
+                row.interval(|sample| Some(sample.costs?.fsyncs_per_read))
+                    .unwrap()
+                    .mean,
+            )
         };
         let (log, index, lease) = (cost("log"), cost("index"), cost("lease"));
-        assert!(lease.0 < index.0 && index.0 <= 1.01, "rounds: lease {lease:?} index {index:?}");
+        assert!(
+            lease.0 < index.0 && index.0 <= 1.01,
+            "rounds: lease {lease:?} index {index:?}"
+        );
         assert!(lease.0.abs() < 0.01, "a lease needs no round: {lease:?}");
         assert!(
             log.1 > 0.1 && index.1.abs() < 0.01 && lease.1.abs() < 0.01,

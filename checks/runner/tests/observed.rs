@@ -22,7 +22,11 @@ fn entry(index: u64, term: u64, value: &str) -> DiskWrite {
 }
 
 fn state(term: u64, commit: u64) -> DiskWrite {
-    DiskWrite::State { term, vote: None, commit }
+    DiskWrite::State {
+        term,
+        vote: None,
+        commit,
+    }
 }
 
 fn log() -> [DiskWrite; 3] {
@@ -33,17 +37,37 @@ fn log() -> [DiskWrite; 3] {
 fn report(writes: &[&[DiskWrite]]) -> Report {
     let mut scene = Scene::new(2, 3);
     scene.elect(1000, 2, 2, &[1]);
-    scene.event(1500, 1, 2, EventKind::Truncated { count: None, from: Some(2) });
+    scene.event(
+        1500,
+        1,
+        2,
+        EventKind::Truncated {
+            count: None,
+            from: Some(2),
+        },
+    );
     let mut record = scene.ended();
-    let samples = [(0, "n1", Role::Follower, 1), (0, "n2", Role::Follower, 1), (2000, "n2", Role::Leader, 2)];
+    let samples = [
+        (0, "n1", Role::Follower, 1),
+        (0, "n2", Role::Follower, 1),
+        (2000, "n2", Role::Leader, 2),
+    ];
     record.monitoring.samples = Vec::from(samples.map(|(at_ms, server, role, number)| Sample {
         last: Some(number),
         applied: Some(number),
         voters: Some(record.server_names()),
-        peers: Some(vec![PeerSample { server: "n1".into(), lag: Some(0), ..PeerSample::default() }]),
+        peers: Some(vec![PeerSample {
+            server: "n1".into(),
+            lag: Some(0),
+            ..PeerSample::default()
+        }]),
         ..sample(at_ms, server, role, number, number)
     }));
-    let logs = record.server_names().into_iter().zip(writes.iter().map(|writes| writes.to_vec())).collect();
+    let logs = record
+        .server_names()
+        .into_iter()
+        .zip(writes.iter().map(|writes| writes.to_vec()))
+        .collect();
     Report::new(record, &Journals::Disks(logs))
 }
 
@@ -60,21 +84,38 @@ fn safety(report: &Report) -> [bool; 2] {
 #[test]
 fn one_sample_of_a_leader_shows_a_commit() {
     let report = report(&[&log(), &log()]);
-    assert_eq!(verdict(&report, &Check::Property("committed on a quorum")), Some(Verdict::Verified));
+    assert_eq!(
+        verdict(&report, &Check::Property("committed on a quorum")),
+        Some(Verdict::Verified)
+    );
     let commits = report.replay.unwrap().figures.commits;
     assert_eq!(
-        commits.iter().map(|commit| (commit.term, commit.from, commit.to)).collect::<Vec<_>>(),
+        commits
+            .iter()
+            .map(|commit| (commit.term, commit.from, commit.to))
+            .collect::<Vec<_>>(),
         [(2, 1, 2)]
     );
 }
 
 #[test]
 fn the_log_before_a_truncation_has_the_deleted_entry() {
-    let old = [entry(1, 1, "a"), entry(2, 1, "lost"), entry(2, 2, "new"), state(2, 2)];
+    let old = [
+        entry(1, 1, "a"),
+        entry(2, 1, "lost"),
+        entry(2, 2, "new"),
+        state(2, 2),
+    ];
     let events = report(&[&old, &log()]).replay.unwrap().events.list;
-    let at = events.iter().position(|event| event.kind == Kind::Truncate).unwrap();
+    let at = events
+        .iter()
+        .position(|event| event.kind == Kind::Truncate)
+        .unwrap();
     let last = |until| {
-        events[..until].iter().rev().find_map(|event| Some(&event.after.get("n1")?.log.last()?.value))
+        events[..until]
+            .iter()
+            .rev()
+            .find_map(|event| Some(&event.after.get("n1")?.log.last()?.value))
     };
     assert_eq!([last(at).unwrap(), last(at + 1).unwrap()], ["lost", "new"]);
 }
@@ -89,17 +130,39 @@ fn a_log_that_is_missing_or_cut_short_is_an_error() {
 
 #[test]
 fn logs_that_violate_a_property_are_not_verified() {
-    let report = report(&[&[entry(1, 1, "a")], &[entry(1, 1, "other"), entry(2, 2, "b")]]);
+    let report = report(&[
+        &[entry(1, 1, "a")],
+        &[entry(1, 1, "other"), entry(2, 2, "b")],
+    ]);
     assert_eq!(report.verdict.verdict, Verdict::Violated);
 }
 
 #[test]
 fn a_snapshot_hides_no_difference() {
     let snapshot = |term| DiskWrite::Snapshot { index: 2, term };
-    let whole = [entry(1, 1, "a"), entry(2, 2, "b"), entry(3, 2, "c"), state(2, 3)];
-    assert_eq!(safety(&report(&[&[snapshot(1), entry(3, 2, "c")], &whole])), [false, false]);
-    assert!(!safety(&report(&[&[entry(1, 2, "z"), state(2, 1), snapshot(2)], &whole]))[1]);
-    let stale = [entry(1, 1, "a"), entry(2, 1, "lost"), snapshot(2), entry(3, 2, "c"), state(2, 3)];
+    let whole = [
+        entry(1, 1, "a"),
+        entry(2, 2, "b"),
+        entry(3, 2, "c"),
+        state(2, 3),
+    ];
+    assert_eq!(
+        safety(&report(&[&[snapshot(1), entry(3, 2, "c")], &whole])),
+        [false, false]
+    );
+    assert!(
+        !safety(&report(&[
+            &[entry(1, 2, "z"), state(2, 1), snapshot(2)],
+            &whole
+        ]))[1]
+    );
+    let stale = [
+        entry(1, 1, "a"),
+        entry(2, 1, "lost"),
+        snapshot(2),
+        entry(3, 2, "c"),
+        state(2, 3),
+    ];
     let same = report(&[&stale, &whole]);
     assert_eq!(safety(&same), [true, true]);
     let servers = same.replay.unwrap().figures.servers;

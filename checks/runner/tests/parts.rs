@@ -9,7 +9,11 @@ use raftlab_runner::report::configurations::Members;
 #[test]
 fn a_new_flag_replaces_the_old_one_with_its_values() {
     let replaced = |old: &str, new: &str| {
-        let words = |text: &str| text.split_whitespace().map(String::from).collect::<Vec<_>>();
+        let words = |text: &str| {
+            text.split_whitespace()
+                .map(String::from)
+                .collect::<Vec<_>>()
+        };
         replace_flags(&words(old), &words(new)).join(" ")
     };
     assert_eq!(replaced("", "--read-mode lease"), "--read-mode lease");
@@ -29,7 +33,13 @@ fn a_second_has_median_and_99th_percentile() {
     let mut tally = Tally::default();
     for latency_us in (1..=100).rev() {
         let times = (7, 7 + latency_us);
-        tally.count(&Operation::new(1, "x".into(), Action::Get, times, Outcome::Read(None)));
+        tally.count(&Operation::new(
+            1,
+            "x".into(),
+            Action::Get,
+            times,
+            Outcome::Read(None),
+        ));
     }
     let second = tally.second(0);
     assert_eq!((second.done, second.p50_us, second.p99_us), (100, 51, 100));
@@ -38,11 +48,17 @@ fn a_second_has_median_and_99th_percentile() {
 
 #[test]
 fn the_slope_of_a_line_is_calculated() {
-    let line: Vec<(f64, f64)> = (0..20).map(|x| (f64::from(x), 7.0 + 3.0 * f64::from(x))).collect();
+    let line: Vec<(f64, f64)> = (0..20)
+        .map(|x| (f64::from(x), 7.0 + 3.0 * f64::from(x)))
+        .collect();
     let found = slope(&line).unwrap();
     assert!((found - 3.0).abs() < 1e-9, "{found}");
     assert_eq!(slope(&line[..9]), None);
-    assert_eq!(slope(&[(1.0, 2.0); 12]), None, "a vertical line has no slope");
+    assert_eq!(
+        slope(&[(1.0, 2.0); 12]),
+        None,
+        "a vertical line has no slope"
+    );
 }
 
 #[test]
@@ -58,7 +74,10 @@ fn members(names: &[usize]) -> Members {
 fn majorities(all: &[usize]) -> Vec<Vec<usize>> {
     let quorum = members(all).quorum();
     let chosen = |set: u32| {
-        let servers: Vec<_> = (0..all.len()).filter(|at| set >> at & 1 == 1).map(|at| all[at]).collect();
+        let servers: Vec<_> = (0..all.len())
+            .filter(|at| set >> at & 1 == 1)
+            .map(|at| all[at])
+            .collect();
         (servers.len() >= quorum).then_some(servers)
     };
     (0..1_u32 << all.len()).filter_map(chosen).collect()
@@ -67,9 +86,12 @@ fn majorities(all: &[usize]) -> Vec<Vec<usize>> {
 /// Computes the overlap by trying all majorities.
 fn min_overlap_by_search(one: &[usize], other: &[usize]) -> usize {
     let others = majorities(other);
-    let shared = |one: &[usize], other: &[usize]| one.iter().filter(|server| other.contains(server)).count();
+    let shared =
+        |one: &[usize], other: &[usize]| one.iter().filter(|server| other.contains(server)).count();
     let each = majorities(one);
-    let all = each.iter().flat_map(|one| others.iter().map(move |other| shared(one, other)));
+    let all = each
+        .iter()
+        .flat_map(|one| others.iter().map(move |other| shared(one, other)));
     all.min().unwrap_or(0)
 }
 
@@ -100,6 +122,10 @@ fn the_minimum_overlap_matches_a_brute_force_search() {
 #[test]
 fn majorities_may_not_overlap_if_two_servers_change_at_once() {
     assert_eq!(members(&[1, 2, 3]).min_overlap(&members(&[1, 2, 3, 4])), 1);
-    assert_eq!(members(&[1, 2, 3]).min_overlap(&members(&[1, 2, 3, 4, 5])), 0, "two servers change at once");
+    assert_eq!(
+        members(&[1, 2, 3]).min_overlap(&members(&[1, 2, 3, 4, 5])),
+        0,
+        "two servers change at once"
+    );
     assert_eq!(members(&[1, 2, 3, 4, 5]).tolerates(), 2);
 }

@@ -18,7 +18,11 @@ fn assert_verified(script: &str) {
 }
 
 fn verdict_of(run: &Run, check: &Check) -> Verdict {
-    judge(run).verdict.of_check(check).expect("the check applies").verdict
+    judge(run)
+        .verdict
+        .of_check(check)
+        .expect("the check applies")
+        .verdict
 }
 
 /// Returns a run with a restore, whose record has been given another backup than the servers got.
@@ -58,10 +62,16 @@ fn restored_servers_do_not_start_with_empty_logs() {
         "{START}save-backup n1\nrestore n1,n2\nwipe-disk n1\nwipe-disk n2\ntry start all\nwait 5s\nget x\nwait 3s\n"
     );
     let correct = run(&format!("up 3\n{lines}expect n1 down within 0s\n"));
-    assert_eq!(verdict_of(&correct, &Check::Linearizability), Verdict::Verified);
+    assert_eq!(
+        verdict_of(&correct, &Check::Linearizability),
+        Verdict::Verified
+    );
 
     let buggy = run(&format!("up 3 --without restored-log-required\n{lines}"));
-    assert_eq!(verdict_of(&buggy, &Check::Linearizability), Verdict::Violated);
+    assert_eq!(
+        verdict_of(&buggy, &Check::Linearizability),
+        Verdict::Violated
+    );
 }
 
 #[test]
@@ -76,7 +86,8 @@ fn an_old_machine_does_not_stop_a_new_cluster() {
 /// The leader knows only the old address of n2, and n2 knows none of the leader.
 #[test]
 fn a_server_that_has_moved_finds_a_leader_that_joined_later() {
-    let lines = "stop n2\nadd n4\nmove-leader n4\nrelocate n2\nstart n2\nexpect all caught up within 10s\n";
+    let lines =
+        "stop n2\nadd n4\nmove-leader n4\nrelocate n2\nstart n2\nexpect all caught up within 10s\n";
     assert_verified(&format!("up 3\n{START}{lines}"));
 }
 

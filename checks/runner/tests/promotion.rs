@@ -14,15 +14,27 @@ fn is_promoted(before: &str, after: &str) -> bool {
     let run = run(&script);
     let is_promoted = run.record.expectations.last().unwrap().holds;
 
-    let expected = if is_promoted { Verdict::Verified } else { Verdict::Unexpected };
+    let expected = if is_promoted {
+        Verdict::Verified
+    } else {
+        Verdict::Unexpected
+    };
     assert_eq!(judge(&run).verdict.verdict, expected, "{script}");
     is_promoted
 }
 
 #[test]
 fn a_distant_learner_is_promoted_under_load() {
-    assert_eq!(judge(&run(include_str!("promote-distant.scenario"))).verdict.verdict, Verdict::Verified);
-    assert!(is_promoted(&format!("{LOAD}link n1 n4 delay 25ms\nwait 500ms"), ""));
+    assert_eq!(
+        judge(&run(include_str!("promote-distant.scenario")))
+            .verdict
+            .verdict,
+        Verdict::Verified
+    );
+    assert!(is_promoted(
+        &format!("{LOAD}link n1 n4 delay 25ms\nwait 500ms"),
+        ""
+    ));
 }
 
 #[test]
@@ -37,16 +49,28 @@ fn the_lab_promotes_a_learner_that_lacks_thousands_of_entries() {
 #[test]
 fn a_learner_whose_round_takes_an_election_timeout_is_refused() {
     let load = "load 2 clients reads 0:1 rate 100\n";
-    assert!(is_promoted(&format!("{load}link n1 n4 delay 400ms\nwait 5s"), ""));
-    assert!(!is_promoted(&format!("{load}link n1 n4 delay 600ms\nwait 5s"), ""));
-    assert!(!is_promoted(&format!("{load}slow-disk n4 1500ms\nwait 2s"), ""));
+    assert!(is_promoted(
+        &format!("{load}link n1 n4 delay 400ms\nwait 5s"),
+        ""
+    ));
+    assert!(!is_promoted(
+        &format!("{load}link n1 n4 delay 600ms\nwait 5s"),
+        ""
+    ));
+    assert!(!is_promoted(
+        &format!("{load}slow-disk n4 1500ms\nwait 2s"),
+        ""
+    ));
 }
 
 #[test]
 fn a_dead_learner_is_refused_even_if_it_has_every_entry() {
     assert!(!is_promoted("kill n4\nwait 150ms", ""));
     assert!(!is_promoted("kill n4\nwait 2s", ""));
-    assert!(!is_promoted(&format!("{LOAD}wait 200ms\nkill n4\nwait 5ms"), ""));
+    assert!(!is_promoted(
+        &format!("{LOAD}wait 200ms\nkill n4\nwait 5ms"),
+        ""
+    ));
     assert!(is_promoted("pause n4 500ms\nwait 150ms", ""));
 }
 

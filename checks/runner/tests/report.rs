@@ -17,13 +17,20 @@ use super::{built_in, judge, run};
 #[test]
 fn a_record_and_its_report_survive_json() {
     let mut run = run(built_in("membership"));
-    let (before, mut again) = (judge(&run), Record::new(run.record.setup.clone(), run.record.start_us));
-    run.record.entries().for_each(|entry| again.add(Entry::from_json(entry.to_json().as_bytes()).unwrap()));
+    let (before, mut again) = (
+        judge(&run),
+        Record::new(run.record.setup.clone(), run.record.start_us),
+    );
+    run.record
+        .entries()
+        .for_each(|entry| again.add(Entry::from_json(entry.to_json().as_bytes()).unwrap()));
     again.sort();
     run.record = again;
     let after = judge(&run);
     assert!(
-        before.text() == after.text() && before.json() == after.json() && before.stream() == after.stream()
+        before.text() == after.text()
+            && before.json() == after.json()
+            && before.stream() == after.stream()
     );
 }
 
@@ -37,22 +44,39 @@ fn a_seed_determines_the_record() {
 fn leadership_is_measured() {
     let analysis = report(Scene::short().ended()).analysis;
     // n1 led from 0.445 s to 2 s, n2 from 3.2 s to the end at 7 s. n3 was not the leader when it was isolated.
-    assert_eq!((analysis.led_us, analysis.longest_leaderless_us), (5_355_000, 1_200_000));
-    let [failover] = &analysis.failovers[..] else { panic!("{:?}", analysis.failovers) };
+    assert_eq!(
+        (analysis.led_us, analysis.longest_leaderless_us),
+        (5_355_000, 1_200_000)
+    );
+    let [failover] = &analysis.failovers[..] else {
+        panic!("{:?}", analysis.failovers)
+    };
     assert_eq!(
         (failover.server.as_str(), failover.fault, failover.took_us()),
         ("n1", Some(0), Some(1_200_000))
     );
-    assert_eq!((analysis.servers[0].restarts, &analysis.servers[0].terms_led[..]), (1, &[1][..]));
+    assert_eq!(
+        (
+            analysis.servers[0].restarts,
+            &analysis.servers[0].terms_led[..]
+        ),
+        (1, &[1][..])
+    );
     assert_eq!(analysis.clients.done, 2800);
 }
 
 #[test]
 fn a_role_change_without_an_event_is_taken_from_samples() {
     let mut record = Scene::short().ended();
-    record.monitoring.events.retain(|line| line.event.server != "n2");
+    record
+        .monitoring
+        .events
+        .retain(|line| line.event.server != "n2");
     let last = report(record).analysis.leaderships.pop().unwrap();
-    assert_eq!((last.server.as_str(), last.term, last.span.from_us), ("n2", 2, us(3200)));
+    assert_eq!(
+        (last.server.as_str(), last.term, last.span.from_us),
+        ("n2", 2, us(3200))
+    );
 }
 
 /// Returns the roles of a server, each with its term and its start in milliseconds.
@@ -71,15 +95,28 @@ fn late_events_and_samples_do_not_confuse_the_roles() {
     scene.role(2050, 1, Role::Follower, 1);
     let mut record = scene.ended();
     // The state of n2 just before it became leader, with a slightly later timestamp.
-    record.monitoring.samples.push(sample(3210, "n2", Role::Candidate, 2, 3210));
+    record
+        .monitoring
+        .samples
+        .push(sample(3210, "n2", Role::Candidate, 2, 3210));
     let silent = [(5300, "n2"), (6300, "n3"), (6350, "n3")];
-    record.monitoring.samples.extend(silent.map(|(at_ms, server)| Sample::silent(us(at_ms), server.into())));
+    record
+        .monitoring
+        .samples
+        .extend(silent.map(|(at_ms, server)| Sample::silent(us(at_ms), server.into())));
     let all = report(record).analysis.timelines;
     assert_eq!(
         roles(&all[0])[2..],
-        [(Role::Leader, 1, 445), (Role::Follower, 1, 4200), (Role::Follower, 2, 4600)]
+        [
+            (Role::Leader, 1, 445),
+            (Role::Follower, 1, 4200),
+            (Role::Follower, 2, 4600)
+        ]
     );
-    assert_eq!(roles(&all[1])[2..], [(Role::Candidate, 2, 3155), (Role::Leader, 2, 3200)]);
+    assert_eq!(
+        roles(&all[1])[2..],
+        [(Role::Candidate, 2, 3155), (Role::Leader, 2, 3200)]
+    );
 }
 
 /// Returns the only failover of a run in which n1 leads first, and then `story` happens.
@@ -132,7 +169,11 @@ fn a_failover_begins_when_the_leader_loses_its_followers() {
             scene.fault(1000, fault);
             scene.elect(2380, 2, 2, &[3]);
         });
-        assert_eq!((silenced.fault, silenced.took_us()), (Some(0), Some(1_425_000)), "{fault}");
+        assert_eq!(
+            (silenced.fault, silenced.took_us()),
+            (Some(0), Some(1_425_000)),
+            "{fault}"
+        );
     }
     // A leader with a slow disk can lead for a long time.
     let slow = failover(|scene| {
@@ -140,7 +181,10 @@ fn a_failover_begins_when_the_leader_loses_its_followers() {
         scene.role(8000, 1, Role::Follower, 1);
         scene.elect(9455, 2, 2, &[1, 3]);
     });
-    assert_eq!((slow.fault, slow.at_us, slow.took_us()), (Some(0), us(8000), Some(1_500_000)));
+    assert_eq!(
+        (slow.fault, slow.at_us, slow.took_us()),
+        (Some(0), us(8000), Some(1_500_000))
+    );
 }
 
 /// Without a scenario, a person sends them. Those of a load are too many.
@@ -161,8 +205,15 @@ fn single_requests_are_part_of_the_story() {
             )),
         );
     }
-    let events = report(scene.ended()).stream().events.into_iter().filter(|event| event.kind == Kind::Client);
-    assert_eq!(events.map(|event| event.at).collect::<Vec<_>>(), [700_000, 710_000]);
+    let events = report(scene.ended())
+        .stream()
+        .events
+        .into_iter()
+        .filter(|event| event.kind == Kind::Client);
+    assert_eq!(
+        events.map(|event| event.at).collect::<Vec<_>>(),
+        [700_000, 710_000]
+    );
 }
 
 #[test]
@@ -173,24 +224,58 @@ fn the_page_has_faults_and_curves_and_heal_ends_no_crash() {
     let faults: Vec<_> = stream
         .faults
         .iter()
-        .map(|fault| (fault.from / 1000, fault.to.map(|to| to / 1000), fault.cut.len()))
+        .map(|fault| {
+            (
+                fault.from / 1000,
+                fault.to.map(|to| to / 1000),
+                fault.cut.len(),
+            )
+        })
         .collect();
-    assert_eq!(faults, [(2000, Some(4000), 0), (5000, Some(6000), 4), (5500, None, 0)]);
-    assert_eq!(stream.curves[0].points[..2], [(1_000_000, Some(100.0)), (2_000_000, Some(200.0))]);
+    assert_eq!(
+        faults,
+        [
+            (2000, Some(4000), 0),
+            (5000, Some(6000), 4),
+            (5500, None, 0)
+        ]
+    );
+    assert_eq!(
+        stream.curves[0].points[..2],
+        [(1_000_000, Some(100.0)), (2_000_000, Some(200.0))]
+    );
 }
 
 #[test]
 fn text_from_a_run_cannot_become_markup() {
     let mut scene = Scene::short();
     scene.fail(6500, 3, ServerFailure::Ended, "</script><b> & \"x\"");
-    assert_eq!(page(&report(scene.ended()).stream()).matches("</script>").count(), 2);
+    assert_eq!(
+        page(&report(scene.ended()).stream())
+            .matches("</script>")
+            .count(),
+        2
+    );
 }
 
 #[test]
 fn the_command_that_repeats_a_run_is_one_command_with_its_seed() {
-    let rerun = |command: &str| Setup { command: command.into(), seed: 7, ..Setup::by_hand(3) }.rerun();
-    assert_eq!(rerun("raftlab up -- --pre-vote=false"), "raftlab up --seed 7 -- --pre-vote=false");
-    assert_eq!(rerun("raftlab up\necho evil"), "raftlab up echo evil --seed 7");
+    let rerun = |command: &str| {
+        Setup {
+            command: command.into(),
+            seed: 7,
+            ..Setup::by_hand(3)
+        }
+        .rerun()
+    };
+    assert_eq!(
+        rerun("raftlab up -- --pre-vote=false"),
+        "raftlab up --seed 7 -- --pre-vote=false"
+    );
+    assert_eq!(
+        rerun("raftlab up\necho evil"),
+        "raftlab up echo evil --seed 7"
+    );
 }
 
 #[test]
@@ -209,27 +294,53 @@ fn the_page_of_half_an_hour_is_small() {
     let mut scene = Scene::new(5, 1800);
     for (term, at_ms) in (1..).zip((1000..1_790_000).step_by(6000)) {
         let leader = term % 5 + 1;
-        scene.elect(at_ms, leader, term, &(1..=5).filter(|server| *server != leader).collect::<Vec<_>>());
+        scene.elect(
+            at_ms,
+            leader,
+            term,
+            &(1..=5)
+                .filter(|server| *server != leader)
+                .collect::<Vec<_>>(),
+        );
         scene.fault(at_ms + 4000, &format!("kill n{leader}"));
         scene.fault(at_ms + 5500, &format!("start n{leader}"));
     }
     let report = report(scene.ended());
-    assert_eq!(report.verdict.verdict, Verdict::Verified, "{:?}", report.verdict);
+    assert_eq!(
+        report.verdict.verdict,
+        Verdict::Verified,
+        "{:?}",
+        report.verdict
+    );
     assert!(page(&report.stream()).len() < BYTES_MAX);
 }
 
 #[test]
 fn a_page_gets_kinds_of_entries_sections_and_violating_servers_as_values() {
-    let events = |name| crate::judge(&crate::run(crate::built_in(name))).stream().events;
+    let events = |name| {
+        crate::judge(&crate::run(crate::built_in(name)))
+            .stream()
+            .events
+    };
     let replication = events("replication");
-    let entries = replication.iter().flat_map(|event| event.after.values()).flat_map(|server| &server.log);
-    let kinds: Vec<_> = entries.map(|entry| (entry.kind, entry.value.as_str())).collect();
-    for kind in
-        [(EntryKind::NoOp, "no-op"), (EntryKind::Session, "session"), (EntryKind::Command, "color=blue")]
-    {
+    let entries = replication
+        .iter()
+        .flat_map(|event| event.after.values())
+        .flat_map(|server| &server.log);
+    let kinds: Vec<_> = entries
+        .map(|entry| (entry.kind, entry.value.as_str()))
+        .collect();
+    for kind in [
+        (EntryKind::NoOp, "no-op"),
+        (EntryKind::Session, "session"),
+        (EntryKind::Command, "color=blue"),
+    ] {
         assert!(kinds.contains(&kind), "{kind:?}");
     }
-    let election = replication.iter().find(|event| event.mark == Some(Mark::Election)).unwrap();
+    let election = replication
+        .iter()
+        .find(|event| event.mark == Some(Mark::Election))
+        .unwrap();
     assert_eq!(Vec::from_iter(&election.sections), ["§5.2"]);
     for (name, property) in [
         ("lease", "linearizability"),
@@ -237,7 +348,13 @@ fn a_page_gets_kinds_of_entries_sections_and_violating_servers_as_values() {
         ("bypassed", "State Machine Safety"),
     ] {
         let mut violations = events(name).into_iter().filter_map(|event| event.violation);
-        let servers = violations.find(|violation| violation.property == property).unwrap().servers;
-        assert!(servers.len() == 2 && servers[0] != servers[1], "{name}: {servers:?}");
+        let servers = violations
+            .find(|violation| violation.property == property)
+            .unwrap()
+            .servers;
+        assert!(
+            servers.len() == 2 && servers[0] != servers[1],
+            "{name}: {servers:?}"
+        );
     }
 }

@@ -27,10 +27,22 @@ pub struct Scene {
 
 impl Scene {
     pub fn new(servers: u64, seconds: u64) -> Scene {
-        let mut record =
-            Record::new(Setup { backend: "udp".into(), seed: 7, ..Setup::by_hand(servers) }, us(0));
-        record.servers.extend((1..=servers).map(|server| (NodeId(server), None)));
-        Scene { record, seconds, roles: BTreeMap::new() }
+        let mut record = Record::new(
+            Setup {
+                backend: "udp".into(),
+                seed: 7,
+                ..Setup::by_hand(servers)
+            },
+            us(0),
+        );
+        record
+            .servers
+            .extend((1..=servers).map(|server| (NodeId(server), None)));
+        Scene {
+            record,
+            seconds,
+            roles: BTreeMap::new(),
+        }
     }
 
     /// Seven seconds with three servers: leader n1 is killed, n2 is elected, n1 restarts, n3 is isolated for a second.
@@ -47,7 +59,10 @@ impl Scene {
     }
 
     pub fn add(&mut self, at_ms: u64, fact: Fact) {
-        self.record.add(Entry { at_us: us(at_ms), fact });
+        self.record.add(Entry {
+            at_us: us(at_ms),
+            fact,
+        });
     }
 
     /// Injects a fault, which is a line of a scenario.
@@ -57,14 +72,20 @@ impl Scene {
                 self.change(at_ms, server.0, ChangeKind::Started(vec![]));
             }
             Ok(Some(Command::Fault(fault))) => {
-                self.add(at_ms, Fact::Change(Change::injected(us(at_ms), fault, None)));
+                self.add(
+                    at_ms,
+                    Fact::Change(Change::injected(us(at_ms), fault, None)),
+                );
             }
             other => panic!("{line}: {other:?}"),
         }
     }
 
     pub fn change(&mut self, at_ms: u64, server: u64, kind: ChangeKind) {
-        self.add(at_ms, Fact::Change(Change::new(us(at_ms), NodeId(server), kind)));
+        self.add(
+            at_ms,
+            Fact::Change(Change::new(us(at_ms), NodeId(server), kind)),
+        );
     }
 
     pub fn fail(&mut self, at_ms: u64, server: u64, how: ServerFailure, text: &str) {
@@ -75,7 +96,14 @@ impl Scene {
         self.role_because(at_ms, server, to, term, RoleReason::NoMajority);
     }
 
-    pub fn role_because(&mut self, at_ms: u64, server: u64, to: Role, term: u64, reason: RoleReason) {
+    pub fn role_because(
+        &mut self,
+        at_ms: u64,
+        server: u64,
+        to: Role,
+        term: u64,
+        reason: RoleReason,
+    ) {
         let from = self.roles.insert(server, to).unwrap_or(Role::Follower);
         self.event(at_ms, server, term, EventKind::Role { from, to, reason });
     }
@@ -86,7 +114,14 @@ impl Scene {
         self.role(at_ms + 45, leader, Role::Leader, term);
         for (server, at_ms) in others.iter().zip((at_ms + 50..).step_by(3)) {
             self.role(at_ms, *server, Role::Follower, term);
-            self.event(at_ms, *server, term, EventKind::Leader { leader: format!("n{leader}") });
+            self.event(
+                at_ms,
+                *server,
+                term,
+                EventKind::Leader {
+                    leader: format!("n{leader}"),
+                },
+            );
         }
     }
 
@@ -94,32 +129,70 @@ impl Scene {
     pub fn members(&mut self, at_ms: u64, server: u64, term: u64, learners: &[u64], since: u64) {
         let members = Membership::of(Voters::new((1..=3).map(NodeId)))
             .with_learners(learners.iter().copied().map(NodeId));
-        self.event(at_ms, server, term, EventKind::Members { members, since: Some(since) });
+        self.event(
+            at_ms,
+            server,
+            term,
+            EventKind::Members {
+                members,
+                since: Some(since),
+            },
+        );
     }
 
     pub fn event(&mut self, at_ms: u64, server: u64, term: u64, kind: EventKind) {
-        let event = Event { unix_us: us(at_ms), server: format!("n{server}"), term, kind };
-        self.add(at_ms, Fact::Event(EventLine { at_us: us(at_ms), event }));
+        let event = Event {
+            unix_us: us(at_ms),
+            server: format!("n{server}"),
+            term,
+            kind,
+        };
+        self.add(
+            at_ms,
+            Fact::Event(EventLine {
+                at_us: us(at_ms),
+                event,
+            }),
+        );
     }
 
     /// Returns the record without its end, with samples and a load that fit the events so far.
     pub fn aborted(mut self) -> Record {
         self.record.sort();
         for server in self.record.server_names() {
-            let changes: Vec<_> =
-                self.record.changes.iter().filter(|change| change.is_at(&server)).cloned().collect();
-            let events = self.record.monitoring.events.iter().filter(|line| line.event.server == server);
-            let roles: Vec<_> =
-                events.filter_map(|line| Some((line.at_us, line.role()?, line.event.term))).collect();
+            let changes: Vec<_> = self
+                .record
+                .changes
+                .iter()
+                .filter(|change| change.is_at(&server))
+                .cloned()
+                .collect();
+            let events = self
+                .record
+                .monitoring
+                .events
+                .iter()
+                .filter(|line| line.event.server == server);
+            let roles: Vec<_> = events
+                .filter_map(|line| Some((line.at_us, line.role()?, line.event.term)))
+                .collect();
             for at_ms in (200..=self.seconds * 1000).step_by(200) {
-                let last = changes
-                    .iter()
-                    .rfind(|change| change.at_us < us(at_ms) && (change.is_start() || change.is_down()));
+                let last = changes.iter().rfind(|change| {
+                    change.at_us < us(at_ms) && (change.is_start() || change.is_down())
+                });
                 let started_us = last.map_or(us(0), |change| change.at_us);
-                let role = roles.iter().rfind(|(at_us, ..)| *at_us <= us(at_ms)).copied();
+                let role = roles
+                    .iter()
+                    .rfind(|(at_us, ..)| *at_us <= us(at_ms))
+                    .copied();
                 let (since_us, role, term) = role.unwrap_or((0, Role::Follower, 0));
-                let role = if since_us < started_us { Role::Follower } else { role };
-                let mut sample = sample(at_ms, &server, role, term, (us(at_ms) - started_us) / 1000);
+                let role = if since_us < started_us {
+                    Role::Follower
+                } else {
+                    role
+                };
+                let mut sample =
+                    sample(at_ms, &server, role, term, (us(at_ms) - started_us) / 1000);
                 if last.is_some_and(Change::is_down) {
                     sample = Sample::silent(us(at_ms), server.clone());
                 }
@@ -127,7 +200,14 @@ impl Scene {
             }
         }
         for at_ms in (1000..=self.seconds * 1000).step_by(1000) {
-            self.add(at_ms, Fact::Second(Second { at_us: us(at_ms), done: at_ms / 10, ..Second::default() }));
+            self.add(
+                at_ms,
+                Fact::Second(Second {
+                    at_us: us(at_ms),
+                    done: at_ms / 10,
+                    ..Second::default()
+                }),
+            );
         }
         self.record.sort();
         self.record
@@ -136,15 +216,28 @@ impl Scene {
     /// Returns the record of a run that was shut down in order.
     pub fn ended(self) -> Record {
         let (at_us, mut record) = (us(self.seconds * 1000), self.aborted());
-        let fired = vec![FaultCount { fault: "kill n1 (kill)".into(), fired: 1 }];
-        record.add(Entry { at_us, fact: Fact::End { fired, operations: 0 } });
+        let fired = vec![FaultCount {
+            fault: "kill n1 (kill)".into(),
+            fired: 1,
+        }];
+        record.add(Entry {
+            at_us,
+            fact: Fact::End {
+                fired,
+                operations: 0,
+            },
+        });
         record
     }
 }
 
 /// Returns a sample of a server whose CPU time grows with its commitIndex.
 pub fn sample(at_ms: u64, server: &str, role: Role, term: u64, commit: u64) -> Sample {
-    let (role, term, cpu_seconds) = (Some(role), Some(term), Some(raftlab_units::format::float(commit)));
+    let (role, term, cpu_seconds) = (
+        Some(role),
+        Some(term),
+        Some(raftlab_units::format::float(commit)),
+    );
     Sample {
         reachable: true,
         role,
@@ -158,7 +251,10 @@ pub fn sample(at_ms: u64, server: &str, role: Role, term: u64, commit: u64) -> S
 /// Returns the result of a replay that found nothing.
 pub fn replay() -> Replay {
     Replay {
-        checks: vec![Check::Replay.passed("equal"), Check::Property("Log Matching").passed("always")],
+        checks: vec![
+            Check::Replay.passed("equal"),
+            Check::Property("Log Matching").passed("always"),
+        ],
         ..Replay::default()
     }
 }
@@ -166,7 +262,14 @@ pub fn replay() -> Replay {
 /// Returns the result of checking a good history.
 pub fn history() -> HistoryReport {
     let (summary, added) = ("linearizable".into(), Vec::new());
-    HistoryReport { verdict: Verdict::Verified, summary, operations: 18, writes: 9, evidence: None, added }
+    HistoryReport {
+        verdict: Verdict::Verified,
+        summary,
+        operations: 18,
+        writes: 9,
+        evidence: None,
+        added,
+    }
 }
 
 /// Judges a record whose journals and history are good.

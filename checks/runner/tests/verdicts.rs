@@ -12,8 +12,14 @@ use super::scene::{Scene, history, replay, report, sample, us};
 
 /// Checks the verdict, and that `check` is the only one that failed.
 fn assert_only(report: &Report, check: &Check, verdict: Verdict) {
-    let failed = report.verdict.checks.iter().filter(|result| !result.is_good());
-    let failed: Vec<_> = failed.map(|result| (&result.check, result.verdict)).collect();
+    let failed = report
+        .verdict
+        .checks
+        .iter()
+        .filter(|result| !result.is_good());
+    let failed: Vec<_> = failed
+        .map(|result| (&result.check, result.verdict))
+        .collect();
     assert_eq!(
         (report.verdict.verdict, &failed[..]),
         (verdict, &[(check, verdict)][..]),
@@ -37,15 +43,26 @@ fn a_good_run_is_verified() {
 #[test]
 fn a_missing_check_makes_a_run_incomplete() {
     let record = || Scene::short().ended();
-    assert_only(&Report::of(record(), None, Some(history())), &Check::Replay, Verdict::Incomplete);
-    assert_only(&Report::of(record(), Some(replay()), None), &Check::Linearizability, Verdict::Incomplete);
+    assert_only(
+        &Report::of(record(), None, Some(history())),
+        &Check::Replay,
+        Verdict::Incomplete,
+    );
+    assert_only(
+        &Report::of(record(), Some(replay()), None),
+        &Check::Linearizability,
+        Verdict::Incomplete,
+    );
 }
 
 #[test]
 fn an_aborted_run_is_incomplete() {
     let verdict = report(Scene::short().aborted()).verdict;
     for check in [Check::Shutdown, Check::Faults, Check::Panics] {
-        assert_eq!(verdict.of_check(&check).unwrap().verdict, Verdict::Incomplete);
+        assert_eq!(
+            verdict.of_check(&check).unwrap().verdict,
+            Verdict::Incomplete
+        );
     }
     assert_eq!(verdict.verdict, Verdict::Incomplete);
 }
@@ -53,7 +70,10 @@ fn an_aborted_run_is_incomplete() {
 #[test]
 fn the_verdicts_of_the_journals_and_the_history_count() {
     for verdict in [Verdict::Violated, Verdict::Incomplete, Verdict::Error] {
-        let judged = Some(HistoryReport { verdict, ..history() });
+        let judged = Some(HistoryReport {
+            verdict,
+            ..history()
+        });
         assert_only(
             &Report::of(Scene::short().ended(), Some(replay()), judged),
             &Check::Linearizability,
@@ -69,10 +89,21 @@ fn the_verdicts_of_the_journals_and_the_history_count() {
 #[test]
 fn two_leaders_in_one_term_are_a_violation() {
     let (check, mut scene) = (Check::Property("one leader per term"), Scene::short());
-    scene.event(5500, 3, 2, EventKind::Leader { leader: "n3".into() });
+    scene.event(
+        5500,
+        3,
+        2,
+        EventKind::Leader {
+            leader: "n3".into(),
+        },
+    );
     assert_only(&report(scene.ended()), &check, Verdict::Violated);
-    let sampled =
-        changed(|record| record.monitoring.samples.push(sample(7000, "n3", Role::Leader, 2, 99_999)));
+    let sampled = changed(|record| {
+        record
+            .monitoring
+            .samples
+            .push(sample(7000, "n3", Role::Leader, 2, 99_999))
+    });
     assert_only(&sampled, &check, Verdict::Violated);
 }
 
@@ -80,7 +111,11 @@ fn two_leaders_in_one_term_are_a_violation() {
 fn a_decreasing_term_is_a_violation() {
     let mut scene = Scene::short();
     scene.members(5600, 3, 1, &[], 0);
-    assert_only(&report(scene.ended()), &Check::Property("terms never decrease"), Verdict::Violated);
+    assert_only(
+        &report(scene.ended()),
+        &Check::Property("terms never decrease"),
+        Verdict::Violated,
+    );
 }
 
 /// Times of events are converted from the wall clock, and can be wrong by some milliseconds.
@@ -96,9 +131,16 @@ fn events_of_a_server_keep_their_order() {
 /// n1 is restarted in the good run, and its commitIndex decreases then.
 #[test]
 fn commit_index_may_decrease_only_by_a_restart() {
-    let low = Sample { commit: Some(1), ..sample(6999, "n2", Role::Leader, 2, 6999) };
+    let low = Sample {
+        commit: Some(1),
+        ..sample(6999, "n2", Role::Leader, 2, 6999)
+    };
     let report = changed(|record| record.monitoring.samples.push(low));
-    assert_only(&report, &Check::Property("commitIndex never decreases"), Verdict::Violated);
+    assert_only(
+        &report,
+        &Check::Property("commitIndex never decreases"),
+        Verdict::Violated,
+    );
 }
 
 #[test]
@@ -139,7 +181,11 @@ fn only_an_injected_fault_excuses_the_failure_of_a_server() {
             }
         }
         let verdict = report(scene.ended()).verdict;
-        assert_eq!(verdict.of_check(&Check::Processes).unwrap().is_good(), is_excused, "{lines}");
+        assert_eq!(
+            verdict.of_check(&Check::Processes).unwrap().is_good(),
+            is_excused,
+            "{lines}"
+        );
     }
 }
 
@@ -154,14 +200,22 @@ fn a_fault_that_never_fired_makes_a_run_vacuous() {
 
 #[test]
 fn a_run_without_acknowledged_writes_is_vacuous() {
-    let only_reads = Some(HistoryReport { writes: 0, ..history() });
+    let only_reads = Some(HistoryReport {
+        writes: 0,
+        ..history()
+    });
     assert_only(
         &Report::of(Scene::short().ended(), Some(replay()), only_reads),
         &Check::Acknowledged,
         Verdict::Vacuous,
     );
     // Single operations are in the history, but not in the seconds of a load.
-    assert_eq!(changed(|record| record.monitoring.load.clear()).verdict.verdict, Verdict::Verified);
+    assert_eq!(
+        changed(|record| record.monitoring.load.clear())
+            .verdict
+            .verdict,
+        Verdict::Verified
+    );
 }
 
 #[test]
@@ -176,7 +230,11 @@ fn a_panic_in_a_servers_log_is_an_error() {
 #[test]
 fn a_run_without_a_leader_or_without_data_is_vacuous() {
     let mut record = Scene::new(3, 3).ended();
-    assert_only(&report(record.clone()), &Check::Property("one leader per term"), Verdict::Vacuous);
+    assert_only(
+        &report(record.clone()),
+        &Check::Property("one leader per term"),
+        Verdict::Vacuous,
+    );
     record.monitoring.samples.clear();
     let verdict = report(record).verdict;
     for check in [
@@ -184,6 +242,10 @@ fn a_run_without_a_leader_or_without_data_is_vacuous() {
         Check::Property("commitIndex never decreases"),
         Check::Processes,
     ] {
-        assert_eq!(verdict.of_check(&check).unwrap().verdict, Verdict::Vacuous, "{check}");
+        assert_eq!(
+            verdict.of_check(&check).unwrap().verdict,
+            Verdict::Vacuous,
+            "{check}"
+        );
     }
 }

@@ -13,7 +13,11 @@ fn view(terms: [u64; 3], heard_ms_ago: [u64; 2]) -> View {
         serde_json::json!({"server": server, "matched": 1, "lag": 0, "heard_ms_ago": ago, "round_trip_us": null})
     });
     let status = |(at, term): (u64, u64)| {
-        let (role, peers) = if at == 1 { ("leader", peers.to_vec()) } else { ("follower", Vec::new()) };
+        let (role, peers) = if at == 1 {
+            ("leader", peers.to_vec())
+        } else {
+            ("follower", Vec::new())
+        };
         let leader = if term == 3 { Some("n1") } else { None };
         let status = serde_json::from_value(serde_json::json!({
             "server": format!("n{at}"), "cluster": "", "version": "", "pid": 1, "uptime_ms": 1, "role": role,
@@ -42,7 +46,8 @@ fn a_leader_needs_a_majority_of_followers() {
 fn servers_that_do_not_answer_may_have_a_leader() {
     let silent = |terms, servers: &[u64]| {
         let mut view = view(terms, [9, 9]);
-        view.0.extend(servers.iter().map(|server| (NodeId(*server), None)));
+        view.0
+            .extend(servers.iter().map(|server| (NodeId(*server), None)));
         view.may_have_leader()
     };
     for servers in [&[1][..], &[2, 3], &[1, 2, 3]] {
@@ -54,7 +59,9 @@ fn servers_that_do_not_answer_may_have_a_leader() {
 #[test]
 fn an_isolated_leader_is_noticed_before_its_followers_time_out() {
     let heard = |heard_ms_ago| {
-        view([3, 3, 3], heard_ms_ago).leader_heard_within(Duration::from_millis(100)).is_some()
+        view([3, 3, 3], heard_ms_ago)
+            .leader_heard_within(Duration::from_millis(100))
+            .is_some()
     };
     assert!(heard([9, 500]));
     assert!(!heard([500, 500]));

@@ -47,9 +47,12 @@ const HARMLESS: &[&str] = &[
 pub fn harmless(steps: &[Step]) -> impl Iterator<Item = (usize, Mistake)> + '_ {
     steps.iter().filter_map(|step| {
         let message = match &step.command {
-            Command::Up { flags, .. } | Command::Restart { flags } => harmless_flags(flags).err()?,
+            Command::Up { flags, .. } | Command::Restart { flags } => {
+                harmless_flags(flags).err()?
+            }
             other if matches!(other.fault(), Some(Fault::MoveLog { to: Some(_), .. })) => {
-                "a scenario cannot name a directory: leave it out, or use `raftlab move-log`".to_string()
+                "a scenario cannot name a directory: leave it out, or use `raftlab move-log`"
+                    .to_string()
             }
             _ => return None,
         };
@@ -59,19 +62,34 @@ pub fn harmless(steps: &[Step]) -> impl Iterator<Item = (usize, Mistake)> + '_ {
 
 /// Checks that the words are harmless flags, each with one value. Other systems would take a stray word for a flag.
 fn harmless_flags(words: &[String]) -> Result<(), String> {
-    let known: Vec<_> = FLAGS.iter().map(|(name, ..)| *name).chain(HARMLESS.iter().copied()).collect();
+    let known: Vec<_> = FLAGS
+        .iter()
+        .map(|(name, ..)| *name)
+        .chain(HARMLESS.iter().copied())
+        .collect();
     let mut words = words.iter().map(String::as_str);
     while let Some(word) = words.next() {
-        let (flag, value) = word.split_once('=').unwrap_or_else(|| (word, words.next().unwrap_or_default()));
-        if !flag.strip_prefix("--").is_some_and(|name| known.contains(&name)) {
-            let advice = similar(flag.trim_start_matches('-'), known).first().map_or_else(
-                || "give it on the command line, after `--`".to_string(),
-                |name| format!("did you mean `--{name}`?"),
-            );
-            return Err(format!("`{flag}` is not a flag that a scenario may set; {advice}"));
+        let (flag, value) = word
+            .split_once('=')
+            .unwrap_or_else(|| (word, words.next().unwrap_or_default()));
+        if !flag
+            .strip_prefix("--")
+            .is_some_and(|name| known.contains(&name))
+        {
+            let advice = similar(flag.trim_start_matches('-'), known)
+                .first()
+                .map_or_else(
+                    || "give it on the command line, after `--`".to_string(),
+                    |name| format!("did you mean `--{name}`?"),
+                );
+            return Err(format!(
+                "`{flag}` is not a flag that a scenario may set; {advice}"
+            ));
         }
         if value.is_empty() || value.starts_with('-') {
-            return Err(format!("`{flag}` needs a value: see `raftlab server --help`"));
+            return Err(format!(
+                "`{flag}` needs a value: see `raftlab server --help`"
+            ));
         }
     }
     Ok(())
@@ -79,18 +97,27 @@ fn harmless_flags(words: &[String]) -> Result<(), String> {
 
 /// Returns a mistake for each command in a wrong place: `up` comes first and only once, and nothing follows `down`.
 pub fn order(steps: &[Step]) -> impl Iterator<Item = (usize, Mistake)> + '_ {
-    let empty = steps.is_empty().then(|| (1, Mistake::new(1, "there are no commands: begin with `up 3`")));
-    empty.into_iter().chain(steps.iter().enumerate().filter_map(|(at, step)| {
-        let message = match (at, matches!(step.command, Command::Up { .. })) {
-            (0, false) => "there is no cluster yet: a scenario begins with `up`, such as `up 3`",
-            (1.., true) => "the cluster is already up: use `up` once, at the start",
-            (1.., _) if steps[at - 1].command == Command::Down => {
-                "nothing can follow `down`, which ends the cluster"
-            }
-            _ => return None,
-        };
-        Some((step.line, Mistake::new(1, message)))
-    }))
+    let empty = steps.is_empty().then(|| {
+        (
+            1,
+            Mistake::new(1, "there are no commands: begin with `up 3`"),
+        )
+    });
+    empty
+        .into_iter()
+        .chain(steps.iter().enumerate().filter_map(|(at, step)| {
+            let message = match (at, matches!(step.command, Command::Up { .. })) {
+                (0, false) => {
+                    "there is no cluster yet: a scenario begins with `up`, such as `up 3`"
+                }
+                (1.., true) => "the cluster is already up: use `up` once, at the start",
+                (1.., _) if steps[at - 1].command == Command::Down => {
+                    "nothing can follow `down`, which ends the cluster"
+                }
+                _ => return None,
+            };
+            Some((step.line, Mistake::new(1, message)))
+        }))
 }
 
 /// Returns a mistake for each command that names a server which does not exist at that time, or adds one whose name was
@@ -163,20 +190,30 @@ fn follow(
             return Ok(());
         }
         let names: Vec<_> = servers.iter().map(ToString::to_string).collect();
-        Err(unknown(what, &server.to_string(), names.iter().map(String::as_str)))
+        Err(unknown(
+            what,
+            &server.to_string(),
+            names.iter().map(String::as_str),
+        ))
     };
     match procedure {
         Procedure::Boot(server) | Procedure::Halt(server) if now.contains(server) => {
-            return Err(format!("{server} is in the cluster, and no old machine: use `start` or `stop`"));
+            return Err(format!(
+                "{server} is in the cluster, and no old machine: use `start` or `stop`"
+            ));
         }
         Procedure::SaveBackup(server) | Procedure::Boot(server) | Procedure::Halt(server) => {
             require(server, "server", ever)?;
         }
         Procedure::Relocate(servers) => {
-            servers.iter().try_for_each(|server| require(server, "server of this cluster", now))?;
+            servers
+                .iter()
+                .try_for_each(|server| require(server, "server of this cluster", now))?;
         }
         Procedure::NewCluster { absent, .. } => {
-            absent.iter().try_for_each(|server| require(server, "server", ever))?;
+            absent
+                .iter()
+                .try_for_each(|server| require(server, "server", ever))?;
         }
         Procedure::Restore(_) => {}
     }
@@ -198,9 +235,9 @@ fn named(command: &Command) -> Vec<NodeId> {
     match command {
         Command::Fault(fault) | Command::Try(fault) => fault.servers(),
         Command::Member(Member::Promote(server)) => vec![*server],
-        Command::Member(Member::Demote(server) | Member::Remove(server) | Member::MoveLeader(server)) => {
-            server.server().into_iter().collect()
-        }
+        Command::Member(
+            Member::Demote(server) | Member::Remove(server) | Member::MoveLeader(server),
+        ) => server.server().into_iter().collect(),
         Command::Operate(operate) => operate.to.and_then(Target::server).into_iter().collect(),
         Command::Expect(expect) => expect.what.server().into_iter().collect(),
         _ => Vec::new(),

@@ -157,12 +157,17 @@ pub const COMMANDS: &[Form<Command>] = &[
         "creates a cluster with this many servers; flags that name programs, paths or addresses belong on the command line",
         |words| {
             let servers = words.number("a number of servers", 1..=SERVERS_MAX)?;
-            Ok(Command::Up { servers, flags: words.take_all() })
+            Ok(Command::Up {
+                servers,
+                flags: words.take_all(),
+            })
         },
     ),
-    Form("seed 17", "sets the seed of the whole run, unless the command line has one", |words| {
-        words.number("a seed", 0..=u64::MAX).map(Command::Seed)
-    }),
+    Form(
+        "seed 17",
+        "sets the seed of the whole run, unless the command line has one",
+        |words| words.number("a seed", 0..=u64::MAX).map(Command::Seed),
+    ),
     Form(
         "load 8 clients [for 10s] [reads 1:1] [keys 16] [rate 500] [values 4KB]",
         "starts clients that send requests while the scenario continues; `rate` is the maximum per second, for all together",
@@ -173,7 +178,13 @@ pub const COMMANDS: &[Form<Command>] = &[
     Form(
         "put KEY VALUE [to SERVER] [as NAME]",
         "writes a value, without waiting for the response; the request goes to SERVER only, or to the leader",
-        |words| operate(words.word("a key")?, Action::Put(words.word("a value")?), words),
+        |words| {
+            operate(
+                words.word("a key")?,
+                Action::Put(words.word("a value")?),
+                words,
+            )
+        },
     ),
     Form(
         "get KEY [stale|lease] [to SERVER] [as NAME]",
@@ -181,17 +192,25 @@ pub const COMMANDS: &[Form<Command>] = &[
          fails unless the servers read by lease",
         |words| operate(words.word("a key")?, Action::Get, words),
     ),
-    Form("delete KEY [to SERVER] [as NAME]", "deletes a key, without waiting for the response", |words| {
-        operate(words.word("a key")?, Action::Delete, words)
-    }),
+    Form(
+        "delete KEY [to SERVER] [as NAME]",
+        "deletes a key, without waiting for the response",
+        |words| operate(words.word("a key")?, Action::Delete, words),
+    ),
     Form(
         "cas KEY OLD NEW [to SERVER] [as NAME]",
         "writes NEW if the value is OLD, without waiting for the response; either can be `nothing`",
         compare_and_swap,
     ),
-    Form("backup [as NAME]", "downloads the store and checks it, without waiting for the result", |words| {
-        Ok(Command::Backup { name: name(words, BACKUP)? })
-    }),
+    Form(
+        "backup [as NAME]",
+        "downloads the store and checks it, without waiting for the result",
+        |words| {
+            Ok(Command::Backup {
+                name: name(words, BACKUP)?,
+            })
+        },
+    ),
     Form(
         "measure NAME: 8 clients for 1s [reads 1:1] [keys 16]",
         "runs a load to its end, and measures its throughput and latency. NAME is only a label: \
@@ -203,44 +222,68 @@ pub const COMMANDS: &[Form<Command>] = &[
         "stops all servers, starts them with these flags in place of those of the same names, and waits for a leader",
         restart,
     ),
-    Form("add n4", "starts a server, adds it as a learner, and makes it a voter", |words| {
-        Ok(Command::Member(Member::Add(words.name()?)))
-    }),
-    Form("promote n4", "makes a learner a voter when it has caught up", |words| {
-        Ok(Command::Member(Member::Promote(words.name()?)))
-    }),
+    Form(
+        "add n4",
+        "starts a server, adds it as a learner, and makes it a voter",
+        |words| Ok(Command::Member(Member::Add(words.name()?))),
+    ),
+    Form(
+        "promote n4",
+        "makes a learner a voter when it has caught up",
+        |words| Ok(Command::Member(Member::Promote(words.name()?))),
+    ),
     Form("demote SERVER", "makes a voter a learner", |words| {
         Ok(Command::Member(Member::Demote(words.target()?)))
     }),
-    Form("remove SERVER", "removes a server, and stops its process", |words| {
-        Ok(Command::Member(Member::Remove(words.target()?)))
-    }),
-    Form("grow 5", "adds servers until the cluster has this many voters", |words| {
-        Ok(Command::Member(Member::Grow(words.number("a number of voters", 1..=SERVERS_MAX)?)))
-    }),
+    Form(
+        "remove SERVER",
+        "removes a server, and stops its process",
+        |words| Ok(Command::Member(Member::Remove(words.target()?))),
+    ),
+    Form(
+        "grow 5",
+        "adds servers until the cluster has this many voters",
+        |words| {
+            Ok(Command::Member(Member::Grow(
+                words.number("a number of voters", 1..=SERVERS_MAX)?,
+            )))
+        },
+    ),
     Form(
         "propose-add n4 [as NAME]",
         "proposes to add a server that is not running, without waiting",
         |words| {
             let server = words.name()?;
-            Ok(Command::Member(Member::ProposeAdd { server, name: name(words, &server.to_string())? }))
+            Ok(Command::Member(Member::ProposeAdd {
+                server,
+                name: name(words, &server.to_string())?,
+            }))
         },
     ),
-    Form("move-leader SERVER", "transfers leadership to a server", |words| {
-        Ok(Command::Member(Member::MoveLeader(words.target()?)))
-    }),
-    Form("try FAULT", "injects a fault if that is possible now, and continues in any case", |words| {
-        words.form("fault", FAULTS).map(Command::Try)
-    }),
-    Form("expect CONDITION within 4s", "waits until the condition is true, or fails", |words| {
-        Expect::parse(words).map(Command::Expect)
-    }),
+    Form(
+        "move-leader SERVER",
+        "transfers leadership to a server",
+        |words| Ok(Command::Member(Member::MoveLeader(words.target()?))),
+    ),
+    Form(
+        "try FAULT",
+        "injects a fault if that is possible now, and continues in any case",
+        |words| words.form("fault", FAULTS).map(Command::Try),
+    ),
+    Form(
+        "expect CONDITION within 4s",
+        "waits until the condition is true, or fails",
+        |words| Expect::parse(words).map(Command::Expect),
+    ),
     Form(
         "violates linearizability|safety",
         "declares that this run violates a property on purpose; the run fails if it does not",
         |words| {
-            let all = [Violation::Linearizability, Violation::Safety].map(|kind| (kind.name(), kind));
-            words.choice("property to violate", &all).map(Command::Violates)
+            let all =
+                [Violation::Linearizability, Violation::Safety].map(|kind| (kind.name(), kind));
+            words
+                .choice("property to violate", &all)
+                .map(Command::Violates)
         },
     ),
     Form("down", "stops the cluster", |_| Ok(Command::Down)),
@@ -267,14 +310,18 @@ impl Command {
         }
         let commands = COMMANDS.iter().map(|form| (form.verb(), Table::Commands));
         let faults = FAULTS.iter().map(|form| (form.verb(), Table::Faults));
-        let procedures = PROCEDURES.iter().map(|form| (form.verb(), Table::Procedures));
+        let procedures = PROCEDURES
+            .iter()
+            .map(|form| (form.verb(), Table::Procedures));
         let verbs: Vec<_> = commands.chain(faults).chain(procedures).collect();
         let command = match Words::of(line).choice("command", &verbs)? {
             Table::Commands => words.form("command", COMMANDS)?,
             Table::Faults => Command::Fault(words.form("fault", FAULTS)?),
             Table::Procedures => Command::Procedure(words.form("procedure", PROCEDURES)?),
         };
-        words.peek().map_or(Ok(Some(command)), |word| Err(words.wrong(word, "expected here")))
+        words.peek().map_or(Ok(Some(command)), |word| {
+            Err(words.wrong(word, "expected here"))
+        })
     }
 
     /// Returns the fault that the command injects, or tries to inject.
@@ -299,44 +346,90 @@ impl Violation {
 impl Load {
     /// Returns the plan for the load generator. The clients are numbered from `first`.
     pub fn plan(&self, first: u64, seed: u64) -> Plan {
-        let Load { clients, reads, keys, rate, value_bytes, .. } = *self;
+        let Load {
+            clients,
+            reads,
+            keys,
+            rate,
+            value_bytes,
+            ..
+        } = *self;
         let (mix, value_bytes) = (Mix::All, value_bytes.unwrap_or(0));
         let clients = first..first + u64::from(clients);
-        Plan { clients, keys: keys.into(), key_prefix: KEY_PREFIX, reads, mix, value_bytes, rate, seed }
+        Plan {
+            clients,
+            keys: keys.into(),
+            key_prefix: KEY_PREFIX,
+            reads,
+            mix,
+            value_bytes,
+            rate,
+            seed,
+        }
     }
 }
 
 impl Default for Load {
     fn default() -> Load {
-        Load { clients: 8, duration: None, reads: (1, 1), keys: 16, rate: None, value_bytes: None }
+        Load {
+            clients: 8,
+            duration: None,
+            reads: (1, 1),
+            keys: 16,
+            rate: None,
+            value_bytes: None,
+        }
     }
 }
 
 /// Parses the size of a value. Two must fit into a compare-and-swap.
 fn value_size(text: &str) -> Option<usize> {
-    raftlab_units::size(text).ok().filter(|bytes| *bytes <= 30_000)?.try_into().ok()
+    raftlab_units::size(text)
+        .ok()
+        .filter(|bytes| *bytes <= 30_000)?
+        .try_into()
+        .ok()
 }
 
 fn load(words: &mut Words<'_>) -> Parsed<Load> {
-    let mut load = Load { clients: words.number("a number of clients", 1..=1000)?, ..Load::default() };
+    let mut load = Load {
+        clients: words.number("a number of clients", 1..=1000)?,
+        ..Load::default()
+    };
     words.keyword(&["clients", "client"])?;
-    words.options(&["for", "reads", "keys", "rate", "values"], |name, words| {
-        match name {
-            "for" => load.duration = Some(words.time()?),
-            "reads" => load.reads = words.value("a read:write ratio (such as 1:1 or 9:1)", ratio)?,
-            "keys" => load.keys = words.number("a number of keys", 1..=10_000)?,
-            "values" => load.value_bytes = Some(words.value("a size of up to 30KB", value_size)?),
-            _ => load.rate = Some(words.number("a number of operations a second", 1..=1_000_000)?),
-        }
-        Ok(())
-    })?;
+    words.options(
+        &["for", "reads", "keys", "rate", "values"],
+        |name, words| {
+            match name {
+                "for" => load.duration = Some(words.time()?),
+                "reads" => {
+                    load.reads = words.value("a read:write ratio (such as 1:1 or 9:1)", ratio)?
+                }
+                "keys" => load.keys = words.number("a number of keys", 1..=10_000)?,
+                "values" => {
+                    load.value_bytes = Some(words.value("a size of up to 30KB", value_size)?)
+                }
+                _ => {
+                    load.rate =
+                        Some(words.number("a number of operations a second", 1..=1_000_000)?)
+                }
+            }
+            Ok(())
+        },
+    )?;
     Ok(load)
 }
 
 fn measure(words: &mut Words<'_>) -> Parsed<Command> {
-    let name = words.word("a name for the measurement")?.trim_end_matches(':').to_string();
+    let name = words
+        .word("a name for the measurement")?
+        .trim_end_matches(':')
+        .to_string();
     match load(words)? {
-        Load { duration: None | Some(Duration::ZERO), .. } => Err(words.missing("`for` and a time above 0")),
+        Load {
+            duration: None | Some(Duration::ZERO),
+            ..
+        } => Err(words.missing("`for` and a time above 0")),
         Load { reads: (0, _), .. } => Err(words.missing("a ratio with reads")),
         load => Ok(Command::Measure(Measure { name, load })),
     }
@@ -353,7 +446,9 @@ fn restart(words: &mut Words<'_>) -> Parsed<Command> {
     words.keyword(&["all"])?;
     match words.peek().filter(|word| !word.text.starts_with("--")) {
         Some(word) => Err(words.wrong(word, "a server's flag (such as --read-mode)")),
-        None => Ok(Command::Restart { flags: words.take_all() }),
+        None => Ok(Command::Restart {
+            flags: words.take_all(),
+        }),
     }
 }
 
@@ -376,26 +471,52 @@ fn operate(key: String, action: Action, words: &mut Words<'_>) -> Parsed<Command
         _ => Consistency::Linearizable,
     };
     let to = words.after("to", Words::target)?;
-    Ok(Command::Operate(Operate { name: name(words, &key)?, key, action, consistency, to }))
+    Ok(Command::Operate(Operate {
+        name: name(words, &key)?,
+        key,
+        action,
+        consistency,
+        to,
+    }))
 }
 
 /// Parses `as NAME`, if it is there.
 fn name(words: &mut Words<'_>, default: &str) -> Parsed<String> {
-    if words.take("as") { words.word("a name") } else { Ok(default.to_string()) }
+    if words.take("as") {
+        words.word("a name")
+    } else {
+        Ok(default.to_string())
+    }
 }
 
 impl fmt::Display for Load {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Load { clients, duration, reads: (reads, writes), keys, rate, value_bytes } = self;
+        let Load {
+            clients,
+            duration,
+            reads: (reads, writes),
+            keys,
+            rate,
+            value_bytes,
+        } = self;
         let values = option("values", value_bytes.map(|bytes| format!("{bytes}B")));
         let (duration, rate) = (option("for", duration.map(Time)), option("rate", *rate));
-        write!(f, "{clients} clients{duration} reads {reads}:{writes} keys {keys}{rate}{values}")
+        write!(
+            f,
+            "{clients} clients{duration} reads {reads}:{writes} keys {keys}{rate}{values}"
+        )
     }
 }
 
 impl fmt::Display for Operate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Operate { name, key, action, consistency, to } = self;
+        let Operate {
+            name,
+            key,
+            action,
+            consistency,
+            to,
+        } = self;
         match (action, consistency) {
             (Action::Get, Consistency::Linearizable) => write!(f, "get {key}")?,
             (Action::Get, Consistency::Lease) => write!(f, "get {key} lease")?,
@@ -407,13 +528,23 @@ impl fmt::Display for Operate {
                 write!(f, "cas {key} {old} {new}")?;
             }
         }
-        write!(f, "{}{}", option("to", *to), option("as", (name != key).then_some(name)))
+        write!(
+            f,
+            "{}{}",
+            option("to", *to),
+            option("as", (name != key).then_some(name))
+        )
     }
 }
 
 impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let spaced = |flags: &[String]| flags.iter().flat_map(|flag| [" ", flag]).collect::<String>();
+        let spaced = |flags: &[String]| {
+            flags
+                .iter()
+                .flat_map(|flag| [" ", flag])
+                .collect::<String>()
+        };
         let named = |name: &str, default: &str| option("as", (name != default).then_some(name));
         match self {
             Command::Up { servers, flags } => write!(f, "up {servers}{}", spaced(flags)),
@@ -432,7 +563,11 @@ impl fmt::Display for Command {
             Command::Member(Member::Grow(voters)) => write!(f, "grow {voters}"),
             Command::Member(Member::MoveLeader(server)) => write!(f, "move-leader {server}"),
             Command::Member(Member::ProposeAdd { server, name }) => {
-                write!(f, "propose-add {server}{}", named(name, &server.to_string()))
+                write!(
+                    f,
+                    "propose-add {server}{}",
+                    named(name, &server.to_string())
+                )
             }
             Command::Operate(operate) => operate.fmt(f),
             Command::Backup { name } => write!(f, "backup{}", named(name, BACKUP)),

@@ -29,7 +29,10 @@ impl ScenarioError {
 
 impl Mistake {
     pub(super) fn new(column: usize, message: impl Into<String>) -> Mistake {
-        Mistake { column, message: message.into() }
+        Mistake {
+            column,
+            message: message.into(),
+        }
     }
 }
 

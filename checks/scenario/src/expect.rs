@@ -99,68 +99,141 @@ pub enum ExpectedOutcome {
 /// Forms of conditions. A line has the first form whose keywords it has, each in its place. Words with a digit or a
 /// capital letter stand for values, and the parser of the form gets only those.
 pub const CONDITIONS: &[Form<Expected>] = &[
-    Form("leader [n1]", "a majority follows a leader; if a server is named, that one", |words| {
-        let is_named = words.peek().is_some_and(|word| word.text != "within");
-        is_named.then(|| words.name()).transpose().map(Expected::Leader)
+    Form(
+        "leader [n1]",
+        "a majority follows a leader; if a server is named, that one",
+        |words| {
+            let is_named = words.peek().is_some_and(|word| word.text != "within");
+            is_named
+                .then(|| words.name())
+                .transpose()
+                .map(Expected::Leader)
+        },
+    ),
+    Form("no leader", "no leader has a majority behind it", |_| {
+        Ok(Expected::NoLeader)
     }),
-    Form("no leader", "no leader has a majority behind it", |_| Ok(Expected::NoLeader)),
-    Form("1 leader change", "another server becomes leader", leader_changes),
-    Form("2 leader changes", "another server becomes leader, twice", leader_changes),
-    Form("two leaders at once", "two leaders each hear from a majority of the voters that they know", |_| {
-        Ok(Expected::TwoLeaders)
-    }),
-    Form("same leader", "the leader and its term stay the same: `for 4s`", |_| Ok(Expected::SameLeader)),
-    Form("all caught up", "all running servers follow one leader, and have applied all its commits", |_| {
-        Ok(Expected::AllCaughtUp)
-    }),
-    Form("members caught up", "the same for the leader's configuration", |_| Ok(Expected::MembersCaughtUp)),
-    Form("members idle", "their queues and counts of pending work are at zero", |_| {
-        Ok(Expected::MembersIdle)
-    }),
+    Form(
+        "1 leader change",
+        "another server becomes leader",
+        leader_changes,
+    ),
+    Form(
+        "2 leader changes",
+        "another server becomes leader, twice",
+        leader_changes,
+    ),
+    Form(
+        "two leaders at once",
+        "two leaders each hear from a majority of the voters that they know",
+        |_| Ok(Expected::TwoLeaders),
+    ),
+    Form(
+        "same leader",
+        "the leader and its term stay the same: `for 4s`",
+        |_| Ok(Expected::SameLeader),
+    ),
+    Form(
+        "all caught up",
+        "all running servers follow one leader, and have applied all its commits",
+        |_| Ok(Expected::AllCaughtUp),
+    ),
+    Form(
+        "members caught up",
+        "the same for the leader's configuration",
+        |_| Ok(Expected::MembersCaughtUp),
+    ),
+    Form(
+        "members idle",
+        "their queues and counts of pending work are at zero",
+        |_| Ok(Expected::MembersIdle),
+    ),
     Form(
         "a request succeeds every 300ms",
         "no pause between successful requests is longer: `for 5s`",
         |words| words.time().map(Expected::RequestsSucceedEvery),
     ),
-    Form("a request succeeds", "a request that was sent after the last fault succeeds", |_| {
-        Ok(Expected::RequestSucceeds)
+    Form(
+        "a request succeeds",
+        "a request that was sent after the last fault succeeds",
+        |_| Ok(Expected::RequestSucceeds),
+    ),
+    Form(
+        "NAME done",
+        "the request with this name took effect",
+        |words| outcome(words, ExpectedOutcome::Done),
+    ),
+    Form("NAME failed", "it had no effect, and never will", |words| {
+        outcome(words, ExpectedOutcome::Failed)
     }),
-    Form("NAME done", "the request with this name took effect", |words| {
-        outcome(words, ExpectedOutcome::Done)
+    Form("NAME unknown", "it may still take effect", |words| {
+        outcome(words, ExpectedOutcome::Unknown)
     }),
-    Form("NAME failed", "it had no effect, and never will", |words| outcome(words, ExpectedOutcome::Failed)),
-    Form("NAME unknown", "it may still take effect", |words| outcome(words, ExpectedOutcome::Unknown)),
-    Form("NAME reads VALUE", "the read with this name returns this value, or `nothing`", |words| {
-        Ok(Expected::Outcome {
-            name: words.word("a name")?,
-            outcome: ExpectedOutcome::Read(optional_value(words)?),
-        })
-    }),
-    Form("KEY = VALUE [on n1]", "all running servers, or this one, have applied this value", |words| {
-        let (key, value) = (words.word("a key")?, optional_value(words)?);
-        let at = if words.take("on") && !words.take("all") { Some(words.name()?) } else { None };
-        Ok(Expected::Value { key, value, at })
-    }),
-    Form("5 voters", "the committed configuration has this many voters", |words| {
-        words.number("a number of voters", 1..=SERVERS_MAX).map(Expected::Voters)
-    }),
-    Form("n1 stays leader", "as `same leader`, but other servers may be in higher terms", |words| {
-        words.name().map(Expected::StaysLeader)
-    }),
-    Form("n1 lags at most 50 entries", "the server keeps up with the leader's commits: `for 5s`", |words| {
-        Ok(Expected::KeepsUp(words.name()?, words.number("a number of entries", 0..=1_000_000)?))
-    }),
-    Form("n1 silent", "the server runs, but sends no message: `for 5s`", |words| {
-        words.name().map(Expected::Silent)
-    }),
+    Form(
+        "NAME reads VALUE",
+        "the read with this name returns this value, or `nothing`",
+        |words| {
+            Ok(Expected::Outcome {
+                name: words.word("a name")?,
+                outcome: ExpectedOutcome::Read(optional_value(words)?),
+            })
+        },
+    ),
+    Form(
+        "KEY = VALUE [on n1]",
+        "all running servers, or this one, have applied this value",
+        |words| {
+            let (key, value) = (words.word("a key")?, optional_value(words)?);
+            let at = if words.take("on") && !words.take("all") {
+                Some(words.name()?)
+            } else {
+                None
+            };
+            Ok(Expected::Value { key, value, at })
+        },
+    ),
+    Form(
+        "5 voters",
+        "the committed configuration has this many voters",
+        |words| {
+            words
+                .number("a number of voters", 1..=SERVERS_MAX)
+                .map(Expected::Voters)
+        },
+    ),
+    Form(
+        "n1 stays leader",
+        "as `same leader`, but other servers may be in higher terms",
+        |words| words.name().map(Expected::StaysLeader),
+    ),
+    Form(
+        "n1 lags at most 50 entries",
+        "the server keeps up with the leader's commits: `for 5s`",
+        |words| {
+            Ok(Expected::KeepsUp(
+                words.name()?,
+                words.number("a number of entries", 0..=1_000_000)?,
+            ))
+        },
+    ),
+    Form(
+        "n1 silent",
+        "the server runs, but sends no message: `for 5s`",
+        |words| words.name().map(Expected::Silent),
+    ),
     Form(
         "n1 takes at most 3 snapshots",
         "the server does not rewrite its store more often: `for 5s`",
         |words| {
-            Ok(Expected::FewSnapshots(words.name()?, words.number("a number of snapshots", 0..=1_000_000)?))
+            Ok(Expected::FewSnapshots(
+                words.name()?,
+                words.number("a number of snapshots", 0..=1_000_000)?,
+            ))
         },
     ),
-    Form("n1 down", "the process has ended", |words| words.name().map(Expected::Down)),
+    Form("n1 down", "the process has ended", |words| {
+        words.name().map(Expected::Down)
+    }),
     Form(
         "n1 truncated",
         "since its start, the server has removed entries in conflict with a leader's",
@@ -179,11 +252,24 @@ impl Expect {
         let first = words.peek().ok_or_else(|| words.missing("a condition"))?;
         let required = |form: &Form<Expected>| form.0.split(" [").next().unwrap_or_default();
         let keywords = |form: &Form<Expected>| -> Vec<(usize, &str)> {
-            let is_value = |word: &str| word.contains(|c: char| c.is_ascii_digit() || c.is_ascii_uppercase());
-            required(form).split(' ').enumerate().filter(|(_, word)| !is_value(word)).collect()
+            let is_value =
+                |word: &str| word.contains(|c: char| c.is_ascii_digit() || c.is_ascii_uppercase());
+            required(form)
+                .split(' ')
+                .enumerate()
+                .filter(|(_, word)| !is_value(word))
+                .collect()
         };
-        let is_there = |(at, keyword)| words.rest.get(at).is_some_and(|word: &Word| word.text == keyword);
-        let Some(form) = CONDITIONS.iter().find(|form| keywords(form).into_iter().all(is_there)) else {
+        let is_there = |(at, keyword)| {
+            words
+                .rest
+                .get(at)
+                .is_some_and(|word: &Word| word.text == keyword)
+        };
+        let Some(form) = CONDITIONS
+            .iter()
+            .find(|form| keywords(form).into_iter().all(is_there))
+        else {
             let message = unknown("condition", first.text, CONDITIONS.iter().map(required));
             return Err(Mistake::new(first.column, message));
         };
@@ -192,14 +278,19 @@ impl Expect {
         }
         let what = form.2(words)?;
         words.keyword(&[what.preposition()])?;
-        Ok(Expect { what, within: words.time()? })
+        Ok(Expect {
+            what,
+            within: words.time()?,
+        })
     }
 }
 
 impl Expected {
     /// Returns whether the condition must be true all the time until the timeout. The others must be true once.
     pub fn is_lasting(&self) -> bool {
-        use Expected::{FewSnapshots, KeepsUp, RequestsSucceedEvery, SameLeader, Silent, StaysLeader};
+        use Expected::{
+            FewSnapshots, KeepsUp, RequestsSucceedEvery, SameLeader, Silent, StaysLeader,
+        };
         matches!(
             self,
             SameLeader
@@ -232,16 +323,27 @@ impl Expected {
 }
 
 fn leader_changes(words: &mut Words<'_>) -> Parsed<Expected> {
-    words.number("a number of changes", 1..=999).map(Expected::LeaderChanges)
+    words
+        .number("a number of changes", 1..=999)
+        .map(Expected::LeaderChanges)
 }
 
 fn outcome(words: &mut Words<'_>, outcome: ExpectedOutcome) -> Parsed<Expected> {
-    Ok(Expected::Outcome { name: words.word("a name")?, outcome })
+    Ok(Expected::Outcome {
+        name: words.word("a name")?,
+        outcome,
+    })
 }
 
 impl fmt::Display for Expect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "expect {} {} {}", self.what, self.what.preposition(), Time(self.within))
+        write!(
+            f,
+            "expect {} {} {}",
+            self.what,
+            self.what.preposition(),
+            Time(self.within)
+        )
     }
 }
 
@@ -257,10 +359,16 @@ impl fmt::Display for Expected {
             Expected::StaysLeader(server) => write!(f, "{server} stays leader"),
             Expected::Voters(voters) => write!(f, "{voters} voters"),
             Expected::RequestSucceeds => f.write_str("a request succeeds"),
-            Expected::RequestsSucceedEvery(pause) => write!(f, "a request succeeds every {}", Time(*pause)),
-            Expected::KeepsUp(server, entries) => write!(f, "{server} lags at most {entries} entries"),
+            Expected::RequestsSucceedEvery(pause) => {
+                write!(f, "a request succeeds every {}", Time(*pause))
+            }
+            Expected::KeepsUp(server, entries) => {
+                write!(f, "{server} lags at most {entries} entries")
+            }
             Expected::Silent(server) => write!(f, "{server} silent"),
-            Expected::FewSnapshots(server, count) => write!(f, "{server} takes at most {count} snapshots"),
+            Expected::FewSnapshots(server, count) => {
+                write!(f, "{server} takes at most {count} snapshots")
+            }
             Expected::Down(server) => write!(f, "{server} down"),
             Expected::Outcome { name, outcome } => match outcome {
                 ExpectedOutcome::Done => write!(f, "{name} done"),
@@ -272,7 +380,11 @@ impl fmt::Display for Expected {
             },
             Expected::Value { key, value, at } => {
                 let at = at.map_or("all".into(), |at| at.to_string());
-                write!(f, "{key} = {} on {at}", value.as_deref().unwrap_or("nothing"))
+                write!(
+                    f,
+                    "{key} = {} on {at}",
+                    value.as_deref().unwrap_or("nothing")
+                )
             }
             Expected::Truncated(server) => write!(f, "{server} truncated"),
             Expected::Installed(server) => write!(f, "{server} installed a snapshot"),

@@ -205,74 +205,164 @@ pub enum Injection {
 
 /// Forms of faults.
 pub const FAULTS: &[Form<Fault>] = &[
-    Form("kill SERVER", "kills a process, as kill -9 does", |words| words.target().map(Fault::Kill)),
-    Form("stop SERVER", "stops a process in an orderly way", |words| words.target().map(Fault::Stop)),
-    Form("start n1|all", "starts a stopped server, or all of them", |words| {
-        Ok(Fault::Start(if words.take("all") { None } else { Some(words.name()?) }))
+    Form("kill SERVER", "kills a process, as kill -9 does", |words| {
+        words.target().map(Fault::Kill)
     }),
-    Form("cut-power SERVER|all", "cuts the power: may lose unsynced writes", |words| {
-        Ok(Fault::CutPower(if words.take("all") { None } else { Some(words.target()?) }))
-    }),
+    Form(
+        "stop SERVER",
+        "stops a process in an orderly way",
+        |words| words.target().map(Fault::Stop),
+    ),
+    Form(
+        "start n1|all",
+        "starts a stopped server, or all of them",
+        |words| {
+            Ok(Fault::Start(if words.take("all") {
+                None
+            } else {
+                Some(words.name()?)
+            }))
+        },
+    ),
+    Form(
+        "cut-power SERVER|all",
+        "cuts the power: may lose unsynced writes",
+        |words| {
+            Ok(Fault::CutPower(if words.take("all") {
+                None
+            } else {
+                Some(words.target()?)
+            }))
+        },
+    ),
     Form("pause SERVER 500ms", "pauses a server", |words| {
-        Ok(Fault::Pause { server: words.target()?, duration: words.time()? })
+        Ok(Fault::Pause {
+            server: words.target()?,
+            duration: words.time()?,
+        })
     }),
     Form(
         "partition n1 | n2,n3 [one-way]",
         "cuts all links between two sides, or only those from the first to the second; in a shell, write `/` for `|`",
         partition,
     ),
-    Form("isolate SERVER", "cuts all links of a server", |words| words.target().map(Fault::Isolate)),
+    Form("isolate SERVER", "cuts all links of a server", |words| {
+        words.target().map(Fault::Isolate)
+    }),
     Form(
         "link n1 n2 [drop 10%] [delay 5ms] [jitter 2ms] [duplicate 1%] [one-way]",
         "makes a link lose, delay or duplicate messages, in both directions by default",
         link,
     ),
-    Form("slow-disk SERVER 200ms [jitter 1s]", "delays every fsync, by up to the jitter more", |words| {
-        let (server, sync_delay_ms) = (words.target()?, words.ms()?);
-        let sync_jitter_ms = words.after("jitter", Words::ms)?.unwrap_or_default();
-        Ok(Fault::Disk { server, fault: DiskFault { sync_delay_ms, sync_jitter_ms, stall: false } })
-    }),
+    Form(
+        "slow-disk SERVER 200ms [jitter 1s]",
+        "delays every fsync, by up to the jitter more",
+        |words| {
+            let (server, sync_delay_ms) = (words.target()?, words.ms()?);
+            let sync_jitter_ms = words.after("jitter", Words::ms)?.unwrap_or_default();
+            Ok(Fault::Disk {
+                server,
+                fault: DiskFault {
+                    sync_delay_ms,
+                    sync_jitter_ms,
+                    stall: false,
+                },
+            })
+        },
+    ),
     Form("stall-disk SERVER", "blocks every fsync", |words| {
-        Ok(Fault::Disk { server: words.target()?, fault: DiskFault { stall: true, ..DiskFault::default() } })
+        Ok(Fault::Disk {
+            server: words.target()?,
+            fault: DiskFault {
+                stall: true,
+                ..DiskFault::default()
+            },
+        })
     }),
-    Form("fail-write SERVER", "makes the next disk write fail", |words| words.target().map(Fault::FailWrite)),
-    Form("skew SERVER 110%", "sets the speed of a clock; 100% is correct", |words| {
-        let speed =
-            |text: &str| text.strip_suffix('%')?.parse().ok().filter(|n| (0.0..=10_000.0).contains(n));
-        Ok(Fault::Skew { server: words.target()?, percent: words.value("a speed from 0% to 10000%", speed)? })
-    }),
-    Form("jump SERVER +5s", "makes a clock jump; with a minus, it stops for that long", |words| {
-        let server = words.target()?;
-        Ok(Fault::Jump { server, ms: words.value("a time (such as +5s or -500ms, up to 24h)", signed_ms)? })
-    }),
-    Form("move-log SERVER [DIR]", "moves a log off a faulty disk; a file cannot name DIR", |words| {
-        let (server, to) = (words.target()?, words.optional(|words| words.word("a directory"))?);
-        Ok(Fault::MoveLog { server, to: to.map(PathBuf::from) })
-    }),
+    Form(
+        "fail-write SERVER",
+        "makes the next disk write fail",
+        |words| words.target().map(Fault::FailWrite),
+    ),
+    Form(
+        "skew SERVER 110%",
+        "sets the speed of a clock; 100% is correct",
+        |words| {
+            let speed = |text: &str| {
+                text.strip_suffix('%')?
+                    .parse()
+                    .ok()
+                    .filter(|n| (0.0..=10_000.0).contains(n))
+            };
+            Ok(Fault::Skew {
+                server: words.target()?,
+                percent: words.value("a speed from 0% to 10000%", speed)?,
+            })
+        },
+    ),
+    Form(
+        "jump SERVER +5s",
+        "makes a clock jump; with a minus, it stops for that long",
+        |words| {
+            let server = words.target()?;
+            Ok(Fault::Jump {
+                server,
+                ms: words.value("a time (such as +5s or -500ms, up to 24h)", signed_ms)?,
+            })
+        },
+    ),
+    Form(
+        "move-log SERVER [DIR]",
+        "moves a log off a faulty disk; a file cannot name DIR",
+        |words| {
+            let (server, to) = (
+                words.target()?,
+                words.optional(|words| words.word("a directory"))?,
+            );
+            Ok(Fault::MoveLog {
+                server,
+                to: to.map(PathBuf::from),
+            })
+        },
+    ),
     Form(
         "rot-disk SERVER [zeros|last-segment|snapshot]",
         "flips one bit in a stopped server's log, overwrites its end with zeros, or deletes its last file; \
          `snapshot` flips one bit in the newest snapshot, even while the server runs",
         |words| {
-            let (server, damage) =
-                (words.target()?, words.optional(|words| words.choice("kind of damage", &DAMAGES))?);
-            Ok(Fault::Data(server, DataFault::Rot(damage.unwrap_or(Damage::Bit))))
+            let (server, damage) = (
+                words.target()?,
+                words.optional(|words| words.choice("kind of damage", &DAMAGES))?,
+            );
+            Ok(Fault::Data(
+                server,
+                DataFault::Rot(damage.unwrap_or(Damage::Bit)),
+            ))
         },
     ),
-    Form("wipe-disk SERVER", "empties a stopped server's data directory, as a missing mount does", |words| {
-        Ok(Fault::Data(words.target()?, DataFault::Wipe))
-    }),
-    Form("copy-disk SERVER", "makes a copy of a server's log", |words| {
-        Ok(Fault::Data(words.target()?, DataFault::Copy))
-    }),
-    Form("restore-disk SERVER", "replaces a stopped server's log with that copy", |words| {
-        Ok(Fault::Data(words.target()?, DataFault::Restore))
-    }),
+    Form(
+        "wipe-disk SERVER",
+        "empties a stopped server's data directory, as a missing mount does",
+        |words| Ok(Fault::Data(words.target()?, DataFault::Wipe)),
+    ),
+    Form(
+        "copy-disk SERVER",
+        "makes a copy of a server's log",
+        |words| Ok(Fault::Data(words.target()?, DataFault::Copy)),
+    ),
+    Form(
+        "restore-disk SERVER",
+        "replaces a stopped server's log with that copy",
+        |words| Ok(Fault::Data(words.target()?, DataFault::Restore)),
+    ),
     Form(
         "edit-cluster n3 n1,n2,n3,n4",
         "gives a server wrong initial voters at its next start; on other systems, also an empty disk",
         |words| {
-            Ok(Fault::EditCluster { server: words.name()?, initial_voters: words.list(&[], Word::name)? })
+            Ok(Fault::EditCluster {
+                server: words.name()?,
+                initial_voters: words.list(&[], Word::name)?,
+            })
         },
     ),
     Form(
@@ -286,18 +376,43 @@ pub const FAULTS: &[Form<Fault>] = &[
     Form(
         "deliver n1 n2 [PLACE]",
         "lets the oldest message from n1 to n2 arrive now, or the one at PLACE; on real processes, the link needs a delay",
-        |words| Ok(Fault::Deliver { from: words.target()?, to: words.target()?, place: place(words)? }),
+        |words| {
+            Ok(Fault::Deliver {
+                from: words.target()?,
+                to: words.target()?,
+                place: place(words)?,
+            })
+        },
     ),
-    Form("drop n1 n2 [PLACE]", "loses the message that `deliver` would let arrive", |words| {
-        Ok(Fault::Drop { from: words.target()?, to: words.target()?, place: place(words)? })
-    }),
-    Form("timeout SERVER", "lets an election timer fire now", |words| words.target().map(Fault::Timeout)),
-    Form("heal", "removes all faults from links, disks and clocks", |_| Ok(Fault::Heal)),
+    Form(
+        "drop n1 n2 [PLACE]",
+        "loses the message that `deliver` would let arrive",
+        |words| {
+            Ok(Fault::Drop {
+                from: words.target()?,
+                to: words.target()?,
+                place: place(words)?,
+            })
+        },
+    ),
+    Form(
+        "timeout SERVER",
+        "lets an election timer fire now",
+        |words| words.target().map(Fault::Timeout),
+    ),
+    Form(
+        "heal",
+        "removes all faults from links, disks and clocks",
+        |_| Ok(Fault::Heal),
+    ),
 ];
 
 /// Names of the kinds of damage besides the default, a flipped bit.
-const DAMAGES: [(&str, Damage); 3] =
-    [("zeros", Damage::Zeros), ("last-segment", Damage::LastSegment), ("snapshot", Damage::Snapshot)];
+const DAMAGES: [(&str, Damage); 3] = [
+    ("zeros", Damage::Zeros),
+    ("last-segment", Damage::LastSegment),
+    ("snapshot", Damage::Snapshot),
+];
 
 /// Constructor of a kind of proposal.
 type Propose = fn(NodeId) -> Proposal;
@@ -311,7 +426,13 @@ const PROPOSALS: [(&str, Propose); 5] = [
     ("move-leader", Proposal::MoveLeader),
 ];
 
-const CUT: LinkFault = LinkFault { cut: true, drop: 0.0, duplicate: 0.0, delay_ms: 0.0, jitter_ms: 0.0 };
+const CUT: LinkFault = LinkFault {
+    cut: true,
+    drop: 0.0,
+    duplicate: 0.0,
+    delay_ms: 0.0,
+    jitter_ms: 0.0,
+};
 
 impl Target {
     /// Returns the server's name. `None` if the target is a role, such as `leader`.
@@ -347,7 +468,9 @@ impl Fault {
             | Fault::Jump { server, .. }
             | Fault::MoveLog { server, .. } => vec![server],
             Fault::Partition { from, to, .. } => from.iter_mut().chain(to).collect(),
-            Fault::Link { from, to, .. } | Fault::Deliver { from, to, .. } | Fault::Drop { from, to, .. } => {
+            Fault::Link { from, to, .. }
+            | Fault::Deliver { from, to, .. }
+            | Fault::Drop { from, to, .. } => {
                 vec![from, to]
             }
             Fault::Start(_)
@@ -368,7 +491,12 @@ impl Fault {
                 | Proposal::Remove(server)
                 | Proposal::MoveLeader(server),
             ) => vec![*server],
-            _ => self.clone().targets_mut().into_iter().filter_map(|target| target.server()).collect(),
+            _ => self
+                .clone()
+                .targets_mut()
+                .into_iter()
+                .filter_map(|target| target.server())
+                .collect(),
         }
     }
 
@@ -381,25 +509,48 @@ impl Fault {
             target.server().map(injection).into_iter().collect()
         };
         let message = |from: &Target, to: &Target, place, injection: fn(_, _, _) -> Injection| {
-            from.server().zip(to.server()).map(|(from, to)| injection(from, to, place)).into_iter().collect()
+            from.server()
+                .zip(to.server())
+                .map(|(from, to)| injection(from, to, place))
+                .into_iter()
+                .collect()
         };
         match self {
             Fault::Stop(_) | Fault::Start(_) | Fault::EditCluster { .. } => Vec::new(),
             Fault::Kill(server) => one(server, &Injection::Kill),
             Fault::CutPower(Some(server)) => one(server, &Injection::CutPower),
             Fault::CutPower(None) => all.iter().copied().map(Injection::CutPower).collect(),
-            Fault::Pause { server, duration } => one(server, &|server| Injection::Pause(server, *duration)),
-            Fault::Partition { from, to, is_one_way } => links(from, to, CUT, *is_one_way),
+            Fault::Pause { server, duration } => {
+                one(server, &|server| Injection::Pause(server, *duration))
+            }
+            Fault::Partition {
+                from,
+                to,
+                is_one_way,
+            } => links(from, to, CUT, *is_one_way),
             Fault::Isolate(server) => {
-                let others = all.iter().copied().map(Target::Server).filter(|other| other != server);
+                let others = all
+                    .iter()
+                    .copied()
+                    .map(Target::Server)
+                    .filter(|other| other != server);
                 links(&[*server], &others.collect::<Vec<_>>(), CUT, false)
             }
-            Fault::Link { from, to, fault, is_one_way } => links(&[*from], &[*to], *fault, *is_one_way),
+            Fault::Link {
+                from,
+                to,
+                fault,
+                is_one_way,
+            } => links(&[*from], &[*to], *fault, *is_one_way),
             Fault::Disk { server, fault } => one(server, &|server| Injection::Disk(server, *fault)),
             Fault::FailWrite(server) => one(server, &Injection::FailWrite),
-            Fault::Skew { server, percent } => one(server, &|server| Injection::ClockRate(server, *percent)),
+            Fault::Skew { server, percent } => {
+                one(server, &|server| Injection::ClockRate(server, *percent))
+            }
             Fault::Jump { server, ms } => one(server, &|server| Injection::ClockJump(server, *ms)),
-            Fault::MoveLog { server, to } => one(server, &|server| Injection::MoveLog(server, to.clone())),
+            Fault::MoveLog { server, to } => {
+                one(server, &|server| Injection::MoveLog(server, to.clone()))
+            }
             Fault::Data(server, fault) => one(server, &|server| Injection::Data(server, *fault)),
             Fault::Deliver { from, to, place } => message(from, to, *place, Injection::Deliver),
             Fault::Drop { from, to, place } => message(from, to, *place, Injection::Drop),
@@ -412,9 +563,17 @@ impl Fault {
 
 /// Returns the injections of a fault into all links between two sides.
 fn links(from: &[Target], to: &[Target], fault: LinkFault, is_one_way: bool) -> Vec<Injection> {
-    let pairs = from.iter().flat_map(|from| to.iter().filter_map(|to| from.server().zip(to.server())));
+    let pairs = from
+        .iter()
+        .flat_map(|from| to.iter().filter_map(|to| from.server().zip(to.server())));
     let there = pairs.map(|(from, to)| Injection::Link(from, to, fault));
-    there.chain(if is_one_way { Vec::new() } else { links(to, from, fault, true) }).collect()
+    there
+        .chain(if is_one_way {
+            Vec::new()
+        } else {
+            links(to, from, fault, true)
+        })
+        .collect()
 }
 
 fn partition(words: &mut Words<'_>) -> Parsed<Fault> {
@@ -427,46 +586,66 @@ fn partition(words: &mut Words<'_>) -> Parsed<Fault> {
     if let Some(Target::Server(both)) = to.iter().find(|target| from.contains(target)) {
         return Err(Mistake::new(column, format!("{both} is on both sides")));
     }
-    Ok(Fault::Partition { from, to, is_one_way: words.take("one-way") })
+    Ok(Fault::Partition {
+        from,
+        to,
+        is_one_way: words.take("one-way"),
+    })
 }
 
 fn link(words: &mut Words<'_>) -> Parsed<Fault> {
     const SHARE: &str = "a share of all datagrams (such as 10% or 0.1)";
     let (from, to) = (words.target()?, words.target()?);
-    let first = words.peek().ok_or_else(|| words.missing("a fault of the link"))?;
+    let first = words
+        .peek()
+        .ok_or_else(|| words.missing("a fault of the link"))?;
     let (mut fault, mut is_one_way) = (LinkFault::default(), false);
-    words.options(&["drop", "delay", "jitter", "duplicate", "one-way"], |name, words| {
-        match name {
-            "drop" => fault.drop = words.value(SHARE, share)?,
-            "duplicate" => fault.duplicate = words.value(SHARE, share)?,
-            "delay" => fault.delay_ms = words.ms()?,
-            "jitter" => fault.jitter_ms = words.ms()?,
-            _ => is_one_way = true,
-        }
-        Ok(())
-    })?;
+    words.options(
+        &["drop", "delay", "jitter", "duplicate", "one-way"],
+        |name, words| {
+            match name {
+                "drop" => fault.drop = words.value(SHARE, share)?,
+                "duplicate" => fault.duplicate = words.value(SHARE, share)?,
+                "delay" => fault.delay_ms = words.ms()?,
+                "jitter" => fault.jitter_ms = words.ms()?,
+                _ => is_one_way = true,
+            }
+            Ok(())
+        },
+    )?;
     if fault == LinkFault::default() {
         let advice = "this link would have no fault: set drop, delay, jitter or duplicate above 0, or `heal`";
         return Err(Mistake::new(first.column, advice));
     }
-    Ok(Fault::Link { from, to, fault, is_one_way })
+    Ok(Fault::Link {
+        from,
+        to,
+        fault,
+        is_one_way,
+    })
 }
 
 /// Parses a probability: `10%` or `0.1`.
 fn share(text: &str) -> Option<f64> {
-    let (number, whole) = text.strip_suffix('%').map_or((text, 1.0), |percent| (percent, 100.0));
+    let (number, whole) = text
+        .strip_suffix('%')
+        .map_or((text, 1.0), |percent| (percent, 100.0));
     Some(number.parse::<f64>().ok()? / whole).filter(|share| (0.0..=1.0).contains(share))
 }
 
 /// Parses a duration with an optional sign, in milliseconds.
 fn signed_ms(text: &str) -> Option<i64> {
     let time = duration(text.strip_prefix(['+', '-']).unwrap_or(text)).ok()?;
-    i64::try_from(time.as_millis()).ok().map(|ms| if text.starts_with('-') { -ms } else { ms })
+    i64::try_from(time.as_millis())
+        .ok()
+        .map(|ms| if text.starts_with('-') { -ms } else { ms })
 }
 
 /// Parses the place of a message among those on its link. The default is 1, the oldest.
 fn place(words: &mut Words<'_>) -> Parsed<usize> {
-    Ok(words.optional(|words| words.number("the place of a message", 1..=1000))?.unwrap_or(1))
+    Ok(words
+        .optional(|words| words.number("the place of a message", 1..=1000))?
+        .unwrap_or(1))
 }
 
 impl fmt::Display for Target {
@@ -492,39 +671,73 @@ impl fmt::Display for Fault {
             Fault::CutPower(Some(server)) => write!(f, "cut-power {server}"),
             Fault::CutPower(None) => f.write_str("cut-power all"),
             Fault::Pause { server, duration } => write!(f, "pause {server} {}", Time(*duration)),
-            Fault::Partition { from, to, is_one_way } => {
-                write!(f, "partition {} | {}{}", list(from), list(to), one_way(*is_one_way))
+            Fault::Partition {
+                from,
+                to,
+                is_one_way,
+            } => {
+                write!(
+                    f,
+                    "partition {} | {}{}",
+                    list(from),
+                    list(to),
+                    one_way(*is_one_way)
+                )
             }
             Fault::Isolate(server) => write!(f, "isolate {server}"),
-            Fault::Link { from, to, fault, is_one_way } => {
+            Fault::Link {
+                from,
+                to,
+                fault,
+                is_one_way,
+            } => {
                 let shares = share("drop", fault.drop) + &share("duplicate", fault.duplicate);
                 let times = time("delay", fault.delay_ms) + &time("jitter", fault.jitter_ms);
                 write!(f, "link {from} {to}{shares}{times}{}", one_way(*is_one_way))
             }
-            Fault::Disk { server, fault: DiskFault { stall: true, .. } } => write!(f, "stall-disk {server}"),
+            Fault::Disk {
+                server,
+                fault: DiskFault { stall: true, .. },
+            } => write!(f, "stall-disk {server}"),
             Fault::Disk { server, fault } => {
-                let (delay, jitter) =
-                    (Time(millis(fault.sync_delay_ms)), time("jitter", fault.sync_jitter_ms));
+                let (delay, jitter) = (
+                    Time(millis(fault.sync_delay_ms)),
+                    time("jitter", fault.sync_jitter_ms),
+                );
                 write!(f, "slow-disk {server} {delay}{jitter}")
             }
             Fault::FailWrite(server) => write!(f, "fail-write {server}"),
             Fault::Skew { server, percent } => write!(f, "skew {server} {percent}%"),
             Fault::Jump { server, ms } => {
                 let sign = if *ms < 0 { '-' } else { '+' };
-                write!(f, "jump {server} {sign}{}", Time(Duration::from_millis(ms.unsigned_abs())))
+                write!(
+                    f,
+                    "jump {server} {sign}{}",
+                    Time(Duration::from_millis(ms.unsigned_abs()))
+                )
             }
             Fault::MoveLog { server, to: None } => write!(f, "move-log {server}"),
-            Fault::MoveLog { server, to: Some(to) } => write!(f, "move-log {server} {}", to.display()),
+            Fault::MoveLog {
+                server,
+                to: Some(to),
+            } => write!(f, "move-log {server} {}", to.display()),
             Fault::Data(server, DataFault::Rot(Damage::Bit)) => write!(f, "rot-disk {server}"),
-            Fault::Data(server, DataFault::Rot(Damage::Zeros)) => write!(f, "rot-disk {server} zeros"),
+            Fault::Data(server, DataFault::Rot(Damage::Zeros)) => {
+                write!(f, "rot-disk {server} zeros")
+            }
             Fault::Data(server, DataFault::Rot(Damage::LastSegment)) => {
                 write!(f, "rot-disk {server} last-segment")
             }
-            Fault::Data(server, DataFault::Rot(Damage::Snapshot)) => write!(f, "rot-disk {server} snapshot"),
+            Fault::Data(server, DataFault::Rot(Damage::Snapshot)) => {
+                write!(f, "rot-disk {server} snapshot")
+            }
             Fault::Data(server, DataFault::Wipe) => write!(f, "wipe-disk {server}"),
             Fault::Data(server, DataFault::Copy) => write!(f, "copy-disk {server}"),
             Fault::Data(server, DataFault::Restore) => write!(f, "restore-disk {server}"),
-            Fault::EditCluster { server, initial_voters } => {
+            Fault::EditCluster {
+                server,
+                initial_voters,
+            } => {
                 write!(f, "edit-cluster {server} {}", list(initial_voters))
             }
             Fault::Deliver { from, to, place: 1 } => write!(f, "deliver {from} {to}"),

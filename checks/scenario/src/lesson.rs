@@ -20,25 +20,74 @@ pub enum Line {
 
 /// Kind, usage and help text of each line.
 pub const LINES: [(Line, &str, &str); 12] = [
-    (Line::Say, "say TEXT", "shows a caption, plays the commands below it, and waits for the learner"),
-    (Line::Ask, "ask QUESTION", "stops, and asks what will happen"),
-    (Line::Right, "right ANSWER | REASON", "the right answer to the question above"),
-    (Line::Wrong, "wrong ANSWER | REASON", "a wrong answer, and why it is wrong"),
+    (
+        Line::Say,
+        "say TEXT",
+        "shows a caption, plays the commands below it, and waits for the learner",
+    ),
+    (
+        Line::Ask,
+        "ask QUESTION",
+        "stops, and asks what will happen",
+    ),
+    (
+        Line::Right,
+        "right ANSWER | REASON",
+        "the right answer to the question above",
+    ),
+    (
+        Line::Wrong,
+        "wrong ANSWER | REASON",
+        "a wrong answer, and why it is wrong",
+    ),
     (Line::Mark, "mark", "remembers this moment"),
-    (Line::Rewind, "rewind", "returns to the last mark, for another ending; the next caption starts there"),
-    (Line::Conclude, "conclude TEXT", "the lesson in one sentence"),
-    (Line::Guarantee, "guarantee NAME, NAME", "the guarantees behind the conclusion"),
-    (Line::Task, "task TEXT", "hands the cluster over to the learner"),
-    (Line::Goal, "goal FACT, FACT", "facts that must be true at one moment, after the goals above"),
-    (Line::Also, "also FACT, FACT", "a goal that may be reached before or after the one above"),
-    (Line::Hint, "hint TEXT", "help with the task, shown on demand"),
+    (
+        Line::Rewind,
+        "rewind",
+        "returns to the last mark, for another ending; the next caption starts there",
+    ),
+    (
+        Line::Conclude,
+        "conclude TEXT",
+        "the lesson in one sentence",
+    ),
+    (
+        Line::Guarantee,
+        "guarantee NAME, NAME",
+        "the guarantees behind the conclusion",
+    ),
+    (
+        Line::Task,
+        "task TEXT",
+        "hands the cluster over to the learner",
+    ),
+    (
+        Line::Goal,
+        "goal FACT, FACT",
+        "facts that must be true at one moment, after the goals above",
+    ),
+    (
+        Line::Also,
+        "also FACT, FACT",
+        "a goal that may be reached before or after the one above",
+    ),
+    (
+        Line::Hint,
+        "hint TEXT",
+        "help with the task, shown on demand",
+    ),
 ];
 
 impl Line {
     /// Returns the kind of a line and the text after its first word, or `None` if it is not a lesson's line.
     pub fn parse(text: &str) -> Option<(Line, &str)> {
-        let (word, rest) = text.trim().split_once(char::is_whitespace).unwrap_or((text.trim(), ""));
-        let (line, ..) = LINES.iter().find(|(_, usage, _)| usage.split(' ').next() == Some(word))?;
+        let (word, rest) = text
+            .trim()
+            .split_once(char::is_whitespace)
+            .unwrap_or((text.trim(), ""));
+        let (line, ..) = LINES
+            .iter()
+            .find(|(_, usage, _)| usage.split(' ').next() == Some(word))?;
         Some((*line, rest.trim()))
     }
 }

@@ -71,7 +71,10 @@ pub fn syntax() -> [(&'static str, Vec<Syntax>); 4] {
     [
         ("Commands", help(command::COMMANDS)),
         ("Faults", help(fault::FAULTS)),
-        ("Procedures of an operator, only in the simulator", help(procedure::PROCEDURES)),
+        (
+            "Procedures of an operator, only in the simulator",
+            help(procedure::PROCEDURES),
+        ),
         ("Conditions of `expect`", help(expect::CONDITIONS)),
     ]
 }
@@ -89,7 +92,10 @@ impl Scenario {
         if mistakes.is_empty() {
             Ok(scenario)
         } else {
-            Err(ScenarioError { file: file.to_string(), mistakes })
+            Err(ScenarioError {
+                file: file.to_string(),
+                mistakes,
+            })
         }
     }
 
@@ -123,11 +129,26 @@ impl Scenario {
             mistakes = check::order(&steps).chain(check::servers(&steps)).collect();
         }
         if !mistakes.is_empty() {
-            return Err(ScenarioError { file: file.to_string(), mistakes });
+            return Err(ScenarioError {
+                file: file.to_string(),
+                mistakes,
+            });
         }
-        let name = file.rsplit('/').next().unwrap_or(file).trim_end_matches(".scenario").to_string();
-        let about = text.lines().map_while(|line| line.strip_prefix('#')).map(str::trim);
-        Ok(Scenario { name, about: about.collect::<Vec<_>>().join("\n"), steps })
+        let name = file
+            .rsplit('/')
+            .next()
+            .unwrap_or(file)
+            .trim_end_matches(".scenario")
+            .to_string();
+        let about = text
+            .lines()
+            .map_while(|line| line.strip_prefix('#'))
+            .map(str::trim);
+        Ok(Scenario {
+            name,
+            about: about.collect::<Vec<_>>().join("\n"),
+            steps,
+        })
     }
 
     /// Returns the first line of the description.
@@ -145,9 +166,13 @@ impl Scenario {
 
     /// Returns the seed that the scenario sets.
     pub fn seed(&self) -> Option<u64> {
-        self.steps
-            .iter()
-            .find_map(|step| if let Command::Seed(seed) = step.command { Some(seed) } else { None })
+        self.steps.iter().find_map(|step| {
+            if let Command::Seed(seed) = step.command {
+                Some(seed)
+            } else {
+                None
+            }
+        })
     }
 
     /// Returns the first procedure of an operator, if the scenario has one.
@@ -175,6 +200,8 @@ impl fmt::Display for Scenario {
             writeln!(f, "{}", format!("# {line}").trim_end())?;
         }
         writeln!(f)?;
-        self.steps.iter().try_for_each(|step| writeln!(f, "{}", step.command))
+        self.steps
+            .iter()
+            .try_for_each(|step| writeln!(f, "{}", step.command))
     }
 }

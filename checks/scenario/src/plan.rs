@@ -22,8 +22,12 @@ use self::random::Random;
 use crate::{Command, DataFault, Fault, Load, Proposal, Scenario, Target, Time};
 
 /// Ways in which a server loses data that it has acknowledged.
-pub const LOSSES: [DataFault; 4] =
-    [DataFault::Wipe, DataFault::Restore, DataFault::Rot(Damage::Zeros), DataFault::Rot(Damage::LastSegment)];
+pub const LOSSES: [DataFault; 4] = [
+    DataFault::Wipe,
+    DataFault::Restore,
+    DataFault::Rot(Damage::Zeros),
+    DataFault::Rot(Damage::LastSegment),
+];
 
 /// Maximum number of the cores' inputs plus the log entries in them. A run only exceeds it if servers exchange messages
 /// without end.
@@ -34,7 +38,8 @@ const INPUTS_MAX: u64 = 5_000_000;
 const LARGE_EVERY: u64 = 8;
 
 /// Lines that wait until a cluster works again.
-const RECOVERS: &str = "expect a request succeeds within 20s\nexpect members caught up within 20s\n";
+const RECOVERS: &str =
+    "expect a request succeeds within 20s\nexpect members caught up within 20s\n";
 
 /// The random choices of a scenario.
 #[derive(Clone, Debug)]
@@ -74,38 +79,66 @@ impl Plan {
         let mut random = Random::new(seed);
         // In some runs the servers end up under a load that needs half of each link and each disk.
         let is_large = seed.is_multiple_of(LARGE_EVERY);
-        let servers: u32 =
-            random.choose(if is_large { &[3, 3, 5] } else { &[1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5] });
-        let (pre_vote, check_quorum, disregards) = (!random.one_in(3), !random.one_in(4), random.one_in(3));
+        let servers: u32 = random.choose(if is_large {
+            &[3, 3, 5]
+        } else {
+            &[1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5]
+        });
+        let (pre_vote, check_quorum, disregards) =
+            (!random.one_in(3), !random.one_in(4), random.one_in(3));
         let reads = random.choose(&["log", "lease", "index", "index"]);
         let (mut election_ms, mut heartbeats) = (random.between(300, 1200), random.between(4, 12));
-        let (mut link, mut sync) =
-            ((random.between(50, 500), random.between(500, 8000)), random.between(500, 6000));
+        let (mut link, mut sync) = (
+            (random.between(50, 500), random.between(500, 8000)),
+            random.between(500, 6000),
+        );
         // In some runs the rate is so low that whole elections pass without a write.
-        let mut load = Load { keys: 12, rate: Some(random.choose(&[5, 100, 100, 100])), ..Load::default() };
+        let mut load = Load {
+            keys: 12,
+            rate: Some(random.choose(&[5, 100, 100, 100])),
+            ..Load::default()
+        };
         // A wrong lease seems valid only for a moment. In this time another leader must be elected and write, and the old
         // one must receive a read. So elections are slow, everything else is fast, and each server has its own clients.
         let stresses_leases = !is_large && servers >= 3 && reads == "lease" && random.one_in(2);
         if stresses_leases {
-            (election_ms, heartbeats, link, sync) = (random.between(1000, 2000), 10, (50, 500), 500);
-            load =
-                Load { clients: 4 * servers + 1, keys: 2, reads: (3, 1), rate: Some(100 * servers), ..load };
+            (election_ms, heartbeats, link, sync) =
+                (random.between(1000, 2000), 10, (50, 500), 500);
+            load = Load {
+                clients: 4 * servers + 1,
+                keys: 2,
+                reads: (3, 1),
+                rate: Some(100 * servers),
+                ..load
+            };
         }
         let sizes = if is_large {
             (link, sync) = ((link.0, 500), 500);
             LARGE_FLAGS.to_string()
         } else {
             // A leader at its limit refuses reads, and a short lease ends early. Both would hide a wrong lease.
-            let limits = if stresses_leases { String::new() } else { small_limits(&mut random) };
+            let limits = if stresses_leases {
+                String::new()
+            } else {
+                small_limits(&mut random)
+            };
             small_sizes(&mut random, duration) + &limits
         };
         let drift_percent = random.choose(&[10, 15, 50, 50]);
         let flags = [
-            format!("--election-timeout {election_ms}ms --heartbeat-interval {}ms", election_ms / heartbeats),
-            format!("--pre-vote {pre_vote} --check-quorum {check_quorum} --disregard-votes {disregards}"),
+            format!(
+                "--election-timeout {election_ms}ms --heartbeat-interval {}ms",
+                election_ms / heartbeats
+            ),
+            format!(
+                "--pre-vote {pre_vote} --check-quorum {check_quorum} --disregard-votes {disregards}"
+            ),
             format!("--read-mode {reads} --max-clock-drift {drift_percent}% {sizes}"),
             format!("--segment-bytes {}", random.choose(&[4 << 10, 64 << 10])),
-            format!("--link-latency {}us..{}us --sync-latency 100us..{sync}us", link.0, link.1),
+            format!(
+                "--link-latency {}us..{}us --sync-latency 100us..{sync}us",
+                link.0, link.1
+            ),
             format!("--pin-clients {stresses_leases} --max-inputs {INPUTS_MAX}"),
         ];
         let checks = Check::guaranteed(
@@ -114,7 +147,8 @@ impl Plan {
             check_quorum,
             disregards || reads == "lease",
         );
-        let turn = usize::try_from(seed / LARGE_EVERY % Check::LARGE.len() as u64).unwrap_or_default();
+        let turn =
+            usize::try_from(seed / LARGE_EVERY % Check::LARGE.len() as u64).unwrap_or_default();
         // Few settings guarantee `OneLink`, so it is preferred where they do.
         let is_one_link = checks.contains(&Check::OneLink) && random.one_in(2);
         let check = match (is_large, is_one_link) {
@@ -153,7 +187,11 @@ impl Plan {
     /// repaired after each episode of faults, and must recover each time.
     pub fn real(seed: u64, duration: Duration, servers: u64) -> Plan {
         let faults = Faults::new(Random::new(seed), servers, None).draw(duration, 1500, true);
-        let load = Load { keys: 64, rate: Some(200), ..Load::default() };
+        let load = Load {
+            keys: 64,
+            rate: Some(200),
+            ..Load::default()
+        };
         let (flags, election) = (String::new(), Duration::from_secs(1));
         Plan {
             seed,
@@ -188,8 +226,9 @@ impl Plan {
     /// Returns, for each step of the scenario, the name of the property that is violated if it fails.
     pub fn properties(&self) -> Vec<&'static str> {
         let parts = self.parts();
-        let lines =
-            parts.iter().flat_map(|(property, lines)| lines.lines().map(move |line| (*property, line)));
+        let lines = parts
+            .iter()
+            .flat_map(|(property, lines)| lines.lines().map(move |line| (*property, line)));
         lines
             .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
             .map(|(property, _)| property)
@@ -197,14 +236,23 @@ impl Plan {
     }
 
     fn parts(&self) -> Vec<Part> {
-        let Plan { seed, flags, servers, .. } = self;
+        let Plan {
+            seed,
+            flags,
+            servers,
+            ..
+        } = self;
         let (duration, load) = (Time(self.duration), Command::Load(self.load.clone()));
         let mut text = format!(
             "# Random faults for {duration}, from seed {seed}.\n\nup {servers} {flags}\nseed {seed}\n{load}\n"
         );
         let mut known: Vec<_> = (1..=*servers).map(NodeId).collect();
         let (mut now, mut previous) = (Duration::ZERO, None);
-        let mut requests = self.requests.iter().filter(|(at, _)| *at < self.duration).peekable();
+        let mut requests = self
+            .requests
+            .iter()
+            .filter(|(at, _)| *at < self.duration)
+            .peekable();
         let mut requests_until = |until: Duration, now: &mut Duration| {
             let mut lines = String::new();
             while let Some((at, request)) = requests.next_if(|(at, _)| *at < until) {
@@ -230,7 +278,10 @@ impl Plan {
         text += &requests_until(self.duration, &mut now);
         text += &wait(self.duration.saturating_sub(now));
         if !self.is_simulated {
-            return vec![(LIVENESS, text + "stop-load\nexpect all caught up within 20s\n")];
+            return vec![(
+                LIVENESS,
+                text + "stop-load\nexpect all caught up within 20s\n",
+            )];
         }
         [vec![(LIVENESS, text)], self.ending(&known)].concat()
     }
@@ -243,19 +294,29 @@ impl Plan {
             Fault::CutPower(Some(server)) | Fault::FailWrite(server) => {
                 self.for_processes(&Fault::Kill(server))
             }
-            Fault::CutPower(None) => {
-                (1..=self.servers).map(|server| format!("try kill n{server}\n")).collect::<Vec<_>>().concat()
+            Fault::CutPower(None) => (1..=self.servers)
+                .map(|server| format!("try kill n{server}\n"))
+                .collect::<Vec<_>>()
+                .concat(),
+            Fault::Propose(Proposal::Add(server)) => {
+                format!("add {server}\n{RECOVERS}remove {server}\n")
             }
-            Fault::Propose(Proposal::Add(server)) => format!("add {server}\n{RECOVERS}remove {server}\n"),
             Fault::Propose(Proposal::Demote(server)) => {
                 format!("demote {server}\n{RECOVERS}promote {server}\n")
             }
-            Fault::Propose(Proposal::Promote(_) | Proposal::Remove(_)) | Fault::Data(..) => String::new(),
+            Fault::Propose(Proposal::Promote(_) | Proposal::Remove(_)) | Fault::Data(..) => {
+                String::new()
+            }
             // Use a link of the leader: followers send each other nothing, so a fault between them would never fire.
             Fault::Link { fault, .. } => {
                 format!(
                     "try {}\n",
-                    Fault::Link { from: Target::Leader, to: Target::Follower, fault, is_one_way: false }
+                    Fault::Link {
+                        from: Target::Leader,
+                        to: Target::Follower,
+                        fault,
+                        is_one_way: false
+                    }
                 )
             }
             _ => attempt(fault.clone(), &mut (1..=self.servers).map(NodeId).collect()),
@@ -265,25 +326,49 @@ impl Plan {
 
 /// Draws the flags for messages, snapshots and rare events in a run with small values.
 fn small_sizes(random: &mut Random, duration: Duration) -> String {
-    let compaction =
-        random.choose(&["count 0", "count 20", "count 20", "count 100", "count 500", "bytes 4KB"]);
+    let compaction = random.choose(&[
+        "count 0",
+        "count 20",
+        "count 20",
+        "count 100",
+        "count 500",
+        "bytes 4KB",
+    ]);
     let message_entries = random.choose(&[1, 4, 1024]);
 
     // If a thousand messages overtake each other, a window that cannot shrink is sent again and again.
     let large_window = 64_000.min(2000 * message_entries);
-    let (window_min, window_max) =
-        random.choose(&[(1, 1), (400, 400), (large_window, large_window), (200, large_window)]);
+    let (window_min, window_max) = random.choose(&[
+        (1, 1),
+        (400, 400),
+        (large_window, large_window),
+        (200, large_window),
+    ]);
 
     [
         format!("--snapshot-{compaction}"),
-        format!("--disk-io {}", if random.one_in(4) { "inline" } else { "parallel" }),
+        format!(
+            "--disk-io {}",
+            if random.one_in(4) {
+                "inline"
+            } else {
+                "parallel"
+            }
+        ),
         format!("--message-entries {message_entries}"),
         format!("--mtu {}", random.choose(&[576, 1500, 1500, 9000])),
         format!("--chunk-bytes {}", random.choose(&[64, 1000])),
         format!("--window-bytes {window_min}..{window_max}"),
         format!("--kept-bytes {}", random.choose(&[0, 1000, 64_000])),
         format!("--reorder {}", !random.one_in(3)),
-        format!("--buggify {}", Time(if random.one_in(4) { Duration::ZERO } else { duration })),
+        format!(
+            "--buggify {}",
+            Time(if random.one_in(4) {
+                Duration::ZERO
+            } else {
+                duration
+            })
+        ),
     ]
     .join(" ")
 }
@@ -310,7 +395,11 @@ fn small_limits(random: &mut Random) -> String {
 }
 
 fn wait(time: Duration) -> String {
-    if time.is_zero() { String::new() } else { format!("wait {}\n", Time(time)) }
+    if time.is_zero() {
+        String::new()
+    } else {
+        format!("wait {}\n", Time(time))
+    }
 }
 
 /// Returns the line of a fault that is skipped if it is not possible at that time: the generator does not know which
@@ -326,5 +415,9 @@ fn attempt(mut fault: Fault, known: &mut Vec<NodeId>) -> String {
         }
         is_possible = !from.is_empty() && !to.is_empty();
     }
-    if is_possible { format!("try {fault}\n") } else { String::new() }
+    if is_possible {
+        format!("try {fault}\n")
+    } else {
+        String::new()
+    }
 }

@@ -55,15 +55,19 @@ pub const PROCEDURES: &[Form<Procedure>] = &[
         "stops the cluster, and sets up an empty one; an absent server is an initial voter too, but keeps its old disk",
         new_cluster,
     ),
-    Form("relocate n1,n2,n3", "stops these servers, and gives them new addresses in all flags", |words| {
-        words.list(&[], Word::name).map(Procedure::Relocate)
-    }),
+    Form(
+        "relocate n1,n2,n3",
+        "stops these servers, and gives them new addresses in all flags",
+        |words| words.list(&[], Word::name).map(Procedure::Relocate),
+    ),
     Form(
         "boot n5",
         "starts an old machine: a server that was removed, or is of an earlier cluster",
         |words| words.name().map(Procedure::Boot),
     ),
-    Form("halt n5", "stops an old machine", |words| words.name().map(Procedure::Halt)),
+    Form("halt n5", "stops an old machine", |words| {
+        words.name().map(Procedure::Halt)
+    }),
 ];
 
 impl Procedure {
@@ -78,7 +82,9 @@ impl Procedure {
 
 fn new_cluster(words: &mut Words<'_>) -> Parsed<Procedure> {
     let servers = words.list(&["absent"], Word::name)?;
-    let absent = words.after("absent", |words| words.list(&[], Word::name))?.unwrap_or_default();
+    let absent = words
+        .after("absent", |words| words.list(&[], Word::name))?
+        .unwrap_or_default();
     check_voters(&[&servers[..], &absent[..]].concat())?;
     Ok(Procedure::NewCluster { servers, absent })
 }
@@ -91,7 +97,10 @@ fn check_voters(voters: &[NodeId]) -> Parsed<()> {
         }
     }
     if voters.len() as u64 > SERVERS_MAX {
-        return Err(Mistake::new(1, format!("a cluster has at most {SERVERS_MAX} initial voters")));
+        return Err(Mistake::new(
+            1,
+            format!("a cluster has at most {SERVERS_MAX} initial voters"),
+        ));
     }
     Ok(())
 }

@@ -23,7 +23,11 @@ pub const NAME_MAX: u64 = 200;
 pub type Parsed<T> = Result<T, Mistake>;
 
 /// A form of a command, a fault or a condition: its usage, its help text, and the parser of what follows its keywords.
-pub struct Form<T>(pub &'static str, pub &'static str, pub fn(&mut Words<'_>) -> Parsed<T>);
+pub struct Form<T>(
+    pub &'static str,
+    pub &'static str,
+    pub fn(&mut Words<'_>) -> Parsed<T>,
+);
 
 /// A word, and the column where it starts, in characters from 1.
 #[derive(Clone, Copy, Debug)]
@@ -54,18 +58,28 @@ impl<'a> Words<'a> {
     pub fn of(line: &'a str) -> Words<'a> {
         let (mut rest, mut column, mut end) = (Vec::new(), 1, 1);
         let is_separator = |c: char| c.is_whitespace() || c == '|';
-        for part in line.split_inclusive(is_separator).take_while(|part| !part.starts_with('#')) {
+        for part in line
+            .split_inclusive(is_separator)
+            .take_while(|part| !part.starts_with('#'))
+        {
             let (word, separator) = part.split_at(part.find(is_separator).unwrap_or(part.len()));
             for text in [word, separator] {
                 let start = column;
                 column += text.chars().count();
                 if !text.trim().is_empty() {
-                    rest.push(Word { text, column: start });
+                    rest.push(Word {
+                        text,
+                        column: start,
+                    });
                     end = column;
                 }
             }
         }
-        Words { rest, end, usage: "" }
+        Words {
+            rest,
+            end,
+            usage: "",
+        }
     }
 
     /// Returns the next word without taking it.
@@ -75,27 +89,42 @@ impl<'a> Words<'a> {
 
     /// Takes the next word. If there is none, the error message says that `what` is missing.
     pub fn next(&mut self, what: &str) -> Parsed<Word<'a>> {
-        if self.rest.is_empty() { Err(self.missing(what)) } else { Ok(self.rest.remove(0)) }
+        if self.rest.is_empty() {
+            Err(self.missing(what))
+        } else {
+            Ok(self.rest.remove(0))
+        }
     }
 
     /// Takes the next word if it is `text`, with or without two leading dashes.
     pub fn take(&mut self, text: &str) -> bool {
-        self.peek().is_some_and(|word| word.text.trim_start_matches("--") == text) && self.next(text).is_ok()
+        self.peek()
+            .is_some_and(|word| word.text.trim_start_matches("--") == text)
+            && self.next(text).is_ok()
     }
 
     /// Takes all remaining words.
     pub fn take_all(&mut self) -> Vec<String> {
-        self.rest.drain(..).map(|word| word.text.to_string()).collect()
+        self.rest
+            .drain(..)
+            .map(|word| word.text.to_string())
+            .collect()
     }
 
     /// Returns the mistake that the line ends without `what`.
     pub fn missing(&self, what: &str) -> Mistake {
-        Mistake::new(self.end, format!("the line needs {what} here: `{}`", self.usage))
+        Mistake::new(
+            self.end,
+            format!("the line needs {what} here: `{}`", self.usage),
+        )
     }
 
     /// Returns the mistake that `word` is not `what`.
     pub fn wrong(&self, word: Word<'_>, what: &str) -> Mistake {
-        Mistake::new(word.column, format!("`{}` is not {what}: `{}`", word.text, self.usage))
+        Mistake::new(
+            word.column,
+            format!("`{}` is not {what}: `{}`", word.text, self.usage),
+        )
     }
 
     /// Takes the next word, and parses it as `what`.
@@ -111,14 +140,24 @@ impl<'a> Words<'a> {
 
     /// Takes the next word, which must be one of `keywords`. Error messages name the first.
     pub fn keyword(&mut self, keywords: &[&str]) -> Parsed<()> {
-        self.value(&format!("`{}`", keywords[0]), |text| keywords.contains(&text).then_some(()))
+        self.value(&format!("`{}`", keywords[0]), |text| {
+            keywords.contains(&text).then_some(())
+        })
     }
 
     /// Takes the name of one of `choices`, and returns its value.
     pub fn choice<T: Copy>(&mut self, what: &str, choices: &[(&str, T)]) -> Parsed<T> {
         let Word { text, column } = self.next(&format!("a {what}"))?;
-        let chosen = choices.iter().find(|(name, _)| *name == text).map(|(_, value)| *value);
-        chosen.ok_or_else(|| Mistake::new(column, unknown(what, text, choices.iter().map(|(name, _)| *name))))
+        let chosen = choices
+            .iter()
+            .find(|(name, _)| *name == text)
+            .map(|(_, value)| *value);
+        chosen.ok_or_else(|| {
+            Mistake::new(
+                column,
+                unknown(what, text, choices.iter().map(|(name, _)| *name)),
+            )
+        })
     }
 
     /// Parses a line, or its rest, by the one of `forms` whose verb comes next.
@@ -130,7 +169,11 @@ impl<'a> Words<'a> {
     }
 
     /// Parses a value if the next word is `keyword`.
-    pub fn after<T>(&mut self, keyword: &str, parse: fn(&mut Self) -> Parsed<T>) -> Parsed<Option<T>> {
+    pub fn after<T>(
+        &mut self,
+        keyword: &str,
+        parse: fn(&mut Self) -> Parsed<T>,
+    ) -> Parsed<Option<T>> {
         self.take(keyword).then(|| parse(self)).transpose()
     }
 
@@ -146,7 +189,10 @@ impl<'a> Words<'a> {
         names: &[&str],
         mut parse: impl FnMut(&str, &mut Self) -> Parsed<()>,
     ) -> Parsed<()> {
-        let (names, mut seen): (Vec<_>, _) = (names.iter().map(|name| (*name, *name)).collect(), Vec::new());
+        let (names, mut seen): (Vec<_>, _) = (
+            names.iter().map(|name| (*name, *name)).collect(),
+            Vec::new(),
+        );
         while let Some(Word { text, column }) = self.peek() {
             self.rest[0].text = text.trim_start_matches("--");
             let name = self.choice("valid option of this verb", &names)?;
@@ -161,7 +207,9 @@ impl<'a> Words<'a> {
 
     /// Parses a duration.
     pub fn time(&mut self) -> Parsed<Duration> {
-        self.value("a length of time (500ms, 1.5s or 2m, up to 24h)", |text| duration(text).ok())
+        self.value("a length of time (500ms, 1.5s or 2m, up to 24h)", |text| {
+            duration(text).ok()
+        })
     }
 
     /// Parses a duration, and returns it in milliseconds.
@@ -175,7 +223,9 @@ impl<'a> Words<'a> {
         T: FromStr + PartialOrd + fmt::Display,
     {
         let what = format!("{what} from {} to {}", range.start(), range.end());
-        self.value(&what, |text| text.parse().ok().filter(|number| range.contains(number)))
+        self.value(&what, |text| {
+            text.parse().ok().filter(|number| range.contains(number))
+        })
     }
 
     /// Parses the name of a server.
@@ -191,15 +241,25 @@ impl<'a> Words<'a> {
     /// Parses at least one server up to a word in `ends`, separated by spaces or commas.
     pub fn list<T>(&mut self, ends: &[&str], parse: fn(Word<'a>) -> Parsed<T>) -> Parsed<Vec<T>> {
         let mut servers = Vec::new();
-        while self.peek().is_some_and(|word| !ends.contains(&word.text.trim_start_matches("--"))) {
+        while self
+            .peek()
+            .is_some_and(|word| !ends.contains(&word.text.trim_start_matches("--")))
+        {
             let Word { text, mut column } = self.rest.remove(0);
             for text in text.split(',') {
-                servers.extend((!text.is_empty()).then(|| parse(Word { text, column })).transpose()?);
+                servers.extend(
+                    (!text.is_empty())
+                        .then(|| parse(Word { text, column }))
+                        .transpose()?,
+                );
                 column += text.chars().count() + 1;
             }
         }
         if servers.is_empty() {
-            return Err(Mistake::new(self.end, format!("no server is named: `{}`", self.usage)));
+            return Err(Mistake::new(
+                self.end,
+                format!("no server is named: `{}`", self.usage),
+            ));
         }
         Ok(servers)
     }
@@ -238,7 +298,11 @@ pub fn option(keyword: &str, value: Option<impl fmt::Display>) -> String {
 
 /// Formats servers, separated by commas.
 pub fn list(servers: &[impl ToString]) -> String {
-    servers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+    servers
+        .iter()
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(",")
 }
 
 /// A duration as the parser reads it, in the largest unit that gives a whole number.

@@ -8,9 +8,15 @@ use raftlab_scenario::{Fault, Injection, Target};
 fn isolating_a_server_cuts_all_its_links_in_both_directions() {
     let all = [1, 2, 3].map(NodeId);
     let isolate = Fault::Isolate(Target::Server(NodeId(2)));
-    let cut = LinkFault { cut: true, ..LinkFault::default() };
+    let cut = LinkFault {
+        cut: true,
+        ..LinkFault::default()
+    };
     let link = |from, to| Injection::Link(NodeId(from), NodeId(to), cut);
-    assert_eq!(isolate.injections(&all), [link(2, 1), link(2, 3), link(1, 2), link(3, 2)]);
+    assert_eq!(
+        isolate.injections(&all),
+        [link(2, 1), link(2, 3), link(1, 2), link(3, 2)]
+    );
 }
 
 #[test]

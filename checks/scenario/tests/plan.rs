@@ -13,7 +13,11 @@ fn on_real_processes_faults_last_for_some_time_before_they_are_healed() {
     let steps = Plan::real(1, SOAK, 3).scenario().steps;
     for (before, step) in steps.iter().zip(&steps[1..]) {
         let is_repair = step.command.fault() == Some(&Fault::Heal);
-        assert!(!is_repair || matches!(before.command, Command::Wait(_)), "line {}", step.line);
+        assert!(
+            !is_repair || matches!(before.command, Command::Wait(_)),
+            "line {}",
+            step.line
+        );
     }
 }
 
@@ -22,12 +26,18 @@ fn a_seed_always_gives_the_same_scenario_with_every_kind_of_fault() {
     let text = |seed| Plan::real(seed, SOAK, 3).text();
     assert_eq!(text(1), text(1));
     assert_ne!(text(1), text(2));
-    let kinds =
-        "kill leader,pause,isolate,partition,link,slow-disk,stall-disk,skew,jump,add n4,remove n4,expect";
+    let kinds = "kill leader,pause,isolate,partition,link,slow-disk,stall-disk,skew,jump,add n4,remove n4,expect";
     for kind in kinds.split(',') {
-        assert!((1..=3).any(|seed| text(seed).contains(kind)), "{kind} is missing");
+        assert!(
+            (1..=3).any(|seed| text(seed).contains(kind)),
+            "{kind} is missing"
+        );
     }
-    assert!(!text(1).contains("rot-disk") && !text(1).contains("cut-power"), "{}", text(1));
+    assert!(
+        !text(1).contains("rot-disk") && !text(1).contains("cut-power"),
+        "{}",
+        text(1)
+    );
 }
 
 #[test]
@@ -52,21 +62,27 @@ fn a_plan_with_procedures_is_a_valid_scenario_and_stays_one_without_some_tasks()
 
 #[test]
 fn random_plans_have_every_procedure() {
-    let text: String =
-        (0..50).map(|seed| Plan::with_procedures(seed, Duration::from_secs(20)).text()).collect();
+    let text: String = (0..50)
+        .map(|seed| Plan::with_procedures(seed, Duration::from_secs(20)).text())
+        .collect();
     let [_, _, (_, procedures), _] = syntax();
     for (usage, _) in procedures {
         let verb = usage.split(' ').next();
-        assert!(text.lines().any(|line| line.split(' ').next() == verb), "no plan has `{usage}`");
+        assert!(
+            text.lines().any(|line| line.split(' ').next() == verb),
+            "no plan has `{usage}`"
+        );
     }
 }
 
 #[test]
 fn a_hundred_seeds_check_every_property() {
-    let properties = (0..100).map(|seed| Plan::simulated(seed, Duration::from_secs(20))).flat_map(|plan| {
-        assert_eq!(plan.properties().len(), plan.scenario().steps.len());
-        plan.properties()
-    });
+    let properties = (0..100)
+        .map(|seed| Plan::simulated(seed, Duration::from_secs(20)))
+        .flat_map(|plan| {
+            assert_eq!(plan.properties().len(), plan.scenario().steps.len());
+            plan.properties()
+        });
     // Recovery, idleness, fifteen checks after it, and three about lost data.
     assert_eq!(properties.collect::<BTreeSet<_>>().len(), 20);
 }

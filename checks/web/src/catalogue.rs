@@ -59,35 +59,87 @@ pub struct Rule {
 pub fn catalogue() -> Catalogue {
     let short = SCENARIOS.iter().filter(|(name, _)| !LONG.contains(name));
     let stories = short.filter_map(|(name, text)| story(name, text)).collect();
-    let title = |text: &'static str| text.lines().next().unwrap_or_default().trim_start_matches("# ");
-    let course = crate::lesson::COURSE.iter().map(|(name, text)| (*name, title(text))).collect();
+    let title = |text: &'static str| {
+        text.lines()
+            .next()
+            .unwrap_or_default()
+            .trim_start_matches("# ")
+    };
+    let course = crate::lesson::COURSE
+        .iter()
+        .map(|(name, text)| (*name, title(text)))
+        .collect();
     let mut syntax = raftlab_scenario::syntax().to_vec();
-    syntax.push(("Lessons", lesson::LINES.map(|(_, usage, help)| (usage, help)).to_vec()));
-    syntax.push(("Facts of `goal`", crate::goal::facts().map(|fact| (fact, "")).collect()));
-    Catalogue { course, syntax, stories, rules: gallery::all().map(rule).collect() }
+    syntax.push((
+        "Lessons",
+        lesson::LINES.map(|(_, usage, help)| (usage, help)).to_vec(),
+    ));
+    syntax.push((
+        "Facts of `goal`",
+        crate::goal::facts().map(|fact| (fact, "")).collect(),
+    ));
+    Catalogue {
+        course,
+        syntax,
+        stories,
+        rules: gallery::all().map(rule).collect(),
+    }
 }
 
 fn story(name: &'static str, text: &str) -> Option<Story> {
     let Scenario { about, steps, .. } = Scenario::parse(name, text).ok()?;
     let mut lines: Vec<_> = text.lines().map(String::from).collect();
     for step in steps {
-        if let Command::Load(load @ Load { rate: Some(rate), .. }) = step.command {
-            let lighter = Command::Load(Load { rate: Some(RATE), ..load });
+        if let Command::Load(
+            load @ Load {
+                rate: Some(rate), ..
+            },
+        ) = step.command
+        {
+            let lighter = Command::Load(Load {
+                rate: Some(RATE),
+                ..load
+            });
             lines[step.line - 1] = format!("{lighter}  # {rate} outside the web lab");
         }
     }
     // With fewer requests, logs grow more slowly, so take snapshots after fewer entries.
-    let scenario = lines.join("\n").replace("--snapshot-count 200", "--snapshot-count 20") + "\n";
+    let scenario = lines
+        .join("\n")
+        .replace("--snapshot-count 200", "--snapshot-count 20")
+        + "\n";
     let (title, about) = about.split_once("\n\n").unwrap_or((&about, ""));
-    Some(Story { name, title: title.replace('\n', " "), about: about.replace('\n', " "), scenario })
+    Some(Story {
+        name,
+        title: title.replace('\n', " "),
+        about: about.replace('\n', " "),
+        scenario,
+    })
 }
 
 fn rule(entry: &'static Counterexample) -> Rule {
-    let Counterexample { name, section, statement, property, title, weakening, .. } = *entry;
+    let Counterexample {
+        name,
+        section,
+        statement,
+        property,
+        title,
+        weakening,
+        ..
+    } = *entry;
     let (consequence, code, is_variant) = match weakening {
         Weakening::Rule(rule) => (rule.consequence(), gallery::code(rule), rule.name() != name),
         Weakening::HostBug(bug) => (title, crate::code::preventing(bug), false),
     };
     let is_simulated = simulated(entry).is_ok();
-    Rule { name, section, statement, consequence, property, is_simulated, is_variant, code }
+    Rule {
+        name,
+        section,
+        statement,
+        consequence,
+        property,
+        is_simulated,
+        is_variant,
+        code,
+    }
 }

@@ -6,7 +6,10 @@ use raftlab_model::HostBug;
 
 macro_rules! source {
     ($name:literal) => {
-        (concat!("impl/", $name), include_str!(concat!("../../../impl/", $name)))
+        (
+            concat!("impl/", $name),
+            include_str!(concat!("../../../impl/", $name)),
+        )
     };
 }
 

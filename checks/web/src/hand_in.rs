@@ -15,11 +15,26 @@ const SESSIONS: &str = "<script type=\"application/json\" id=\"sessions\">";
 
 /// The ideas to which a hand-in maps each behaviour.
 const GUARANTEES: [(&str, &str); 5] = [
-    ("quorum overlap", "Any two majorities share a server (§5.2)."),
-    ("Log Matching", "Logs with the same index and term are equal up to there (§5.3)."),
-    ("Leader Completeness", "Every later leader has every committed entry (§5.4)."),
-    ("the current-term commit rule", "A leader counts copies only of entries of its own term (§5.4.2)."),
-    ("the CP trade-off", "Without a timely majority, Raft stays consistent and stops answering."),
+    (
+        "quorum overlap",
+        "Any two majorities share a server (§5.2).",
+    ),
+    (
+        "Log Matching",
+        "Logs with the same index and term are equal up to there (§5.3).",
+    ),
+    (
+        "Leader Completeness",
+        "Every later leader has every committed entry (§5.4).",
+    ),
+    (
+        "the current-term commit rule",
+        "A leader counts copies only of entries of its own term (§5.4.2).",
+    ),
+    (
+        "the CP trade-off",
+        "Without a timely majority, Raft stays consistent and stops answering.",
+    ),
 ];
 
 /// A session in which a learner claims to have solved a task.
@@ -54,10 +69,17 @@ impl Solution {
     pub fn repeat(&self, cancel: &Cancel) -> Result<Repeated, Refused> {
         let lesson = Lesson::open(&self.lesson)?;
         if lesson.goals.is_empty() {
-            return Err(Refused::new(format!("the lesson “{}” has no task", lesson.title)));
+            return Err(Refused::new(format!(
+                "the lesson “{}” has no task",
+                lesson.title
+            )));
         }
         let reached = lesson.reached(&session::play(&self.scenario, cancel)?);
-        Ok(Repeated { lesson, servers: session::parse(&self.scenario)?.founding().0, reached })
+        Ok(Repeated {
+            lesson,
+            servers: session::parse(&self.scenario)?.founding().0,
+            reached,
+        })
     }
 }
 
@@ -69,10 +91,13 @@ impl Repeated {
 
     /// Returns a line for each goal.
     pub fn evidence(&self) -> impl Iterator<Item = String> {
-        self.reached.iter().zip(&self.lesson.goals).map(|(reached, goal)| match reached {
-            Some(Reached { at, evidence }) => format!("{:.1} s: {evidence}", float(*at) / 1e6),
-            None => format!("not shown: {}", goal.text),
-        })
+        self.reached
+            .iter()
+            .zip(&self.lesson.goals)
+            .map(|(reached, goal)| match reached {
+                Some(Reached { at, evidence }) => format!("{:.1} s: {evidence}", float(*at) / 1e6),
+                None => format!("not shown: {}", goal.text),
+            })
     }
 }
 
@@ -82,12 +107,25 @@ impl Repeated {
 ///
 /// Those of [`Solution::repeat`].
 pub fn page(name: &str, solutions: &[Solution], cancel: &Cancel) -> Result<String, Refused> {
-    let all: Vec<_> = solutions.iter().map(|solution| solution.repeat(cancel)).collect::<Result<_, _>>()?;
+    let all: Vec<_> = solutions
+        .iter()
+        .map(|solution| solution.repeat(cancel))
+        .collect::<Result<_, _>>()?;
     let row = |(number, (repeated, solution)): (usize, (&Repeated, &Solution))| {
-        let Repeated { lesson, servers, .. } = repeated;
-        let evidence = repeated.evidence().map(|line| escape(&line)).collect::<Vec<_>>().join("<br>");
-        let [title, guarantees, words] =
-            [&lesson.title, &lesson.guarantees.join(", "), &solution.words].map(|text| escape(text));
+        let Repeated {
+            lesson, servers, ..
+        } = repeated;
+        let evidence = repeated
+            .evidence()
+            .map(|line| escape(&line))
+            .collect::<Vec<_>>()
+            .join("<br>");
+        let [title, guarantees, words] = [
+            &lesson.title,
+            &lesson.guarantees.join(", "),
+            &solution.words,
+        ]
+        .map(|text| escape(text));
         format!(
             "<tr><td>{number}<td><b>{title}</b><br>{servers} servers<td>{guarantees}<td>{evidence}<td>{words}\n"
         )
@@ -96,17 +134,29 @@ pub fn page(name: &str, solutions: &[Solution], cancel: &Cancel) -> Result<Strin
         let shows = |repeated: &Repeated| {
             repeated.is_solved() && repeated.lesson.guarantees.iter().any(|named| named == name)
         };
-        let rows: Vec<_> =
-            (1..).zip(&all).filter(|(_, row)| shows(row)).map(|(number, _)| format!("{number}")).collect();
-        let rows = if rows.is_empty() { "not shown".into() } else { rows.join(", ") };
+        let rows: Vec<_> = (1..)
+            .zip(&all)
+            .filter(|(_, row)| shows(row))
+            .map(|(number, _)| format!("{number}"))
+            .collect();
+        let rows = if rows.is_empty() {
+            "not shown".into()
+        } else {
+            rows.join(", ")
+        };
         format!("<tr><td><b>{name}</b><td>{meaning}<td>{rows}\n")
     };
-    let sessions = serde_json::to_string(solutions).map_err(Refused::new)?.replace('<', "\\u003c");
+    let sessions = serde_json::to_string(solutions)
+        .map_err(Refused::new)?
+        .replace('<', "\\u003c");
     let parts = [
         ("{{name}}", escape(name)),
         ("{{version}}", env!("CARGO_PKG_VERSION").into()),
         ("{{guarantees}}", GUARANTEES.map(summary).concat()),
-        ("{{rows}}", (1..).zip(all.iter().zip(solutions)).map(row).collect()),
+        (
+            "{{rows}}",
+            (1..).zip(all.iter().zip(solutions)).map(row).collect(),
+        ),
         ("{{sessions}}", format!("{SESSIONS}{sessions}</script>")),
     ];
     Ok(fill(include_str!("page/hand-in.html"), &parts))

@@ -92,11 +92,17 @@ impl Lesson {
             None if source.contains('\n') => source,
             None => {
                 let names = COURSE.iter().map(|(name, _)| *name);
-                return Err(Refused::new(raftlab_units::suggest::unknown("lesson", source, names)));
+                return Err(Refused::new(raftlab_units::suggest::unknown(
+                    "lesson", source, names,
+                )));
             }
         };
         let title = session::parse(text)?.title().to_string();
-        let mut lesson = Lesson { title, text: text.into(), ..Lesson::default() };
+        let mut lesson = Lesson {
+            title,
+            text: text.into(),
+            ..Lesson::default()
+        };
         let (mut commands, mut marked, mut is_rewound) = (Vec::new(), 0, false);
         for (line, text) in (1..).zip(text.lines()) {
             match Line::parse(text) {
@@ -106,7 +112,9 @@ impl Lesson {
                     is_rewound = true;
                 }
                 Some((kind, text)) => {
-                    lesson.add(kind, text, line, commands.len()).map_err(|why| Refused::at(line, &why))?;
+                    lesson
+                        .add(kind, text, line, commands.len())
+                        .map_err(|why| Refused::at(line, &why))?;
                     is_rewound &= lesson.slides.last().is_some_and(|slide| slide.line < line);
                 }
                 None => match Command::parse_line(text) {
@@ -124,7 +132,10 @@ impl Lesson {
 
     /// Adds a line that comes after `earlier` commands.
     fn add(&mut self, kind: Line, text: &str, line: usize, earlier: usize) -> Result<(), String> {
-        let (is_full, last) = (self.slides.len() >= SLIDES_MAX, self.slides.last().map(|slide| slide.kind));
+        let (is_full, last) = (
+            self.slides.len() >= SLIDES_MAX,
+            self.slides.last().map(|slide| slide.kind),
+        );
         let slide = |kind| Slide {
             kind,
             text: text.into(),
@@ -135,10 +146,19 @@ impl Lesson {
         };
         match (kind, last) {
             _ if text.is_empty() => return Err("the text after this word is missing".into()),
-            _ if is_full => return Err(format!("a lesson has fewer than {SLIDES_MAX} captions: split it")),
-            (Line::Guarantee, _) => self.guarantees.extend(text.split(',').map(|name| name.trim().into())),
+            _ if is_full => {
+                return Err(format!(
+                    "a lesson has fewer than {SLIDES_MAX} captions: split it"
+                ));
+            }
+            (Line::Guarantee, _) => self
+                .guarantees
+                .extend(text.split(',').map(|name| name.trim().into())),
             (Line::Goal | Line::Also, Some(SlideKind::Task)) => {
-                let rank = self.goals.last().map_or(1, |last| last.rank + usize::from(kind == Line::Goal));
+                let rank = self
+                    .goals
+                    .last()
+                    .map_or(1, |last| last.rank + usize::from(kind == Line::Goal));
                 self.goals.push(Goal::parse(text, rank)?);
             }
             (Line::Hint, Some(SlideKind::Task)) => self.hint = text.into(),
@@ -153,14 +173,20 @@ impl Lesson {
             (Line::Conclude, _) => self.slides.push(slide(SlideKind::Conclude)),
             (Line::Task, _) => self.slides.push(slide(SlideKind::Task)),
             _ => {
-                let question = self.slides.last_mut().filter(|slide| slide.kind == SlideKind::Ask);
+                let question = self
+                    .slides
+                    .last_mut()
+                    .filter(|slide| slide.kind == SlideKind::Ask);
                 let (text, reason) = text.split_once('|').unwrap_or((text, ""));
                 let answer = Answer {
                     text: text.trim().into(),
                     is_right: kind == Line::Right,
                     reason: reason.trim().into(),
                 };
-                question.ok_or("an answer belongs below an `ask`")?.answers.push(answer);
+                question
+                    .ok_or("an answer belongs below an `ask`")?
+                    .answers
+                    .push(answer);
             }
         }
         Ok(())
@@ -169,9 +195,18 @@ impl Lesson {
     /// Returns an error if a part is missing, as in a link that was cut off.
     fn validate(&self) -> Result<(), Refused> {
         if self.slides.is_empty() {
-            return Err(Refused::new("a lesson needs a caption: add a line that starts with `say`"));
+            return Err(Refused::new(
+                "a lesson needs a caption: add a line that starts with `say`",
+            ));
         }
-        for Slide { kind, answers, scenario, line, .. } in &self.slides {
+        for Slide {
+            kind,
+            answers,
+            scenario,
+            line,
+            ..
+        } in &self.slides
+        {
             let why = match kind {
                 _ if scenario.is_empty() => "this caption has no cluster: put `up 3` below it",
                 SlideKind::Ask if !answers.iter().any(|answer| answer.is_right) => {
@@ -187,29 +222,42 @@ impl Lesson {
 
     /// Returns for each goal when the learner's part of a session reaches it.
     pub fn reached(&self, session: &Session) -> Vec<Option<Reached>> {
-        goal::reached(&self.goals, session, self.first_action_us(session).unwrap_or(u64::MAX))
+        goal::reached(
+            &self.goals,
+            session,
+            self.first_action_us(session).unwrap_or(u64::MAX),
+        )
     }
 
     /// Returns the time of the first action in a session that is not the lesson's own. `None` if there is none, or if the
     /// session disables another rule than the lesson does.
     fn first_action_us(&self, session: &Session) -> Option<u64> {
         let task = Scenario::parse("task", &self.slides.last()?.scenario).ok()?;
-        let Command::Up { flags, .. } = &session.lines.first()?.step.command else { return None };
+        let Command::Up { flags, .. } = &session.lines.first()?.step.command else {
+            return None;
+        };
         if spec::weakening(flags) != spec::weakening(&task.founding().1) {
             return None;
         }
         let is_action = |command: &&Command| {
-            !matches!(command, Command::Up { .. } | Command::Seed(_) | Command::Wait(_) | Command::Expect(_))
+            !matches!(
+                command,
+                Command::Up { .. } | Command::Seed(_) | Command::Wait(_) | Command::Expect(_)
+            )
         };
         let given = task.steps.iter().map(|step| &step.command);
         let played = session.lines.iter().map(|line| &line.step.command);
         let mut scripted = given.clone().filter(is_action).count();
-        if !played.clone().filter(is_action).take(scripted).eq(given.clone().filter(is_action)) {
+        if !played
+            .clone()
+            .filter(is_action)
+            .take(scripted)
+            .eq(given.clone().filter(is_action))
+        {
             // The learner has acted in the past, or on a new cluster. The page turns expectations into waits.
-            let common = played
-                .zip(given)
-                .skip(1)
-                .take_while(|(played, given)| played == given || matches!(given, Command::Expect(_)));
+            let common = played.zip(given).skip(1).take_while(|(played, given)| {
+                played == given || matches!(given, Command::Expect(_))
+            });
             scripted = common.filter(|(_, given)| is_action(given)).count();
         }
         session

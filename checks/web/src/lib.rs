@@ -110,7 +110,10 @@ pub struct Refused {
 pub fn page() -> String {
     let parts = [
         ("{{version}}", env!("CARGO_PKG_VERSION").into()),
-        ("{{style}}", [viewer::STYLE, include_str!("page/lab.css")].concat()),
+        (
+            "{{style}}",
+            [viewer::STYLE, include_str!("page/lab.css")].concat(),
+        ),
         ("{{worker}}", include_str!("page/worker.js").into()),
         ("{{script}}", viewer::script(&SCRIPTS)),
     ];
@@ -128,7 +131,14 @@ pub fn answer(
     cancel: &Cancel,
     progress: Progress,
 ) -> Result<String, Refused> {
-    let Question { scenario, rule, path, lesson, name, solutions } = question;
+    let Question {
+        scenario,
+        rule,
+        path,
+        lesson,
+        name,
+        solutions,
+    } = question;
     // `to_string` reuses the viewer's code, which is optimized even in debug builds.
     let json = match call {
         Call::Catalogue => serde_json::to_string(&catalogue::catalogue()),
@@ -153,19 +163,27 @@ impl Refused {
     /// Creates a refusal with this message.
     #[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
     pub fn new(error: impl ToString) -> Refused {
-        Refused { error: error.to_string(), ..Refused::default() }
+        Refused {
+            error: error.to_string(),
+            ..Refused::default()
+        }
     }
 
     /// Creates the refusal of a line.
     fn at(line: usize, why: &str) -> Refused {
-        Refused { line: Some(line), ..Refused::new(format!("Line {line}: {why}")) }
+        Refused {
+            line: Some(line),
+            ..Refused::new(format!("Line {line}: {why}"))
+        }
     }
 
     /// Creates the refusal of a call that has reached a limit.
     pub fn too_large() -> Refused {
-        let error =
-            "this session is too large for the web lab: go back in time, or save it and use `raftlab run`";
-        Refused { is_too_large: true, ..Refused::new(error) }
+        let error = "this session is too large for the web lab: go back in time, or save it and use `raftlab run`";
+        Refused {
+            is_too_large: true,
+            ..Refused::new(error)
+        }
     }
 }
 

@@ -65,7 +65,9 @@ pub struct Searched {
 /// If there is none with this name.
 pub fn counterexample(rule: &str) -> Result<ShownExecution, Refused> {
     let entry = gallery::find(rule)?;
-    let execution = Trace::parse(entry.trace).and_then(|trace| trace.replay()).map_err(Refused::new)?;
+    let execution = Trace::parse(entry.trace)
+        .and_then(|trace| trace.replay())
+        .map_err(Refused::new)?;
     Ok(show(Some(entry), &browse::model(entry.setup()), &execution))
 }
 
@@ -83,15 +85,32 @@ pub fn violation(
     let entry = gallery::find(rule)?;
     let setup = on_stage(scenario, entry.setup(), cancel)?;
     let (timeout, max_memory) = (Some(DURATION_MAX), Some(bytes_max(&setup)));
-    let plan = Plan { timeout, max_memory, interrupt: Some(cancel.clone()), ..Plan::default() };
-    let result = search(entry.name, setup.clone(), &plan, &|now| progress(now.states))?;
+    let plan = Plan {
+        timeout,
+        max_memory,
+        interrupt: Some(cancel.clone()),
+        ..Plan::default()
+    };
+    let result = search(entry.name, setup.clone(), &plan, &|now| {
+        progress(now.states)
+    })?;
     let execution = match &result.violation {
         Some(violation) => show(Some(entry), &browse::model(setup), &violation.execution),
-        None => ShownExecution { path: None, ..counterexample(rule)? },
+        None => ShownExecution {
+            path: None,
+            ..counterexample(rule)?
+        },
     };
-    let (states, is_out_of_memory) =
-        (result.report.progress.states, result.report.limit == Some(Limit::Memory));
-    Ok(Searched { execution, holds: result.is_complete(), states, is_out_of_memory })
+    let (states, is_out_of_memory) = (
+        result.report.progress.states,
+        result.report.limit == Some(Limit::Memory),
+    );
+    Ok(Searched {
+        execution,
+        holds: result.is_complete(),
+        states,
+        is_out_of_memory,
+    })
 }
 
 /// Takes the steps of a [path](browse::path) in the [`model`].
@@ -99,13 +118,18 @@ pub fn violation(
 /// # Errors
 ///
 /// If there is no such rule, the scenario cannot be played, or the path is too long or not possible.
-pub fn follow(scenario: &str, rule: &str, path: &str, cancel: &Cancel) -> Result<ShownExecution, Refused> {
+pub fn follow(
+    scenario: &str,
+    rule: &str,
+    path: &str,
+    cancel: &Cancel,
+) -> Result<ShownExecution, Refused> {
     if path.len() > PATH_BYTES_MAX {
         return Err(Refused::too_large());
     }
     let model = model(scenario, rule, cancel)?;
-    let execution =
-        browse::follow(&model, path).ok_or_else(|| Refused::new(format!("{path} is not possible")))?;
+    let execution = browse::follow(&model, path)
+        .ok_or_else(|| Refused::new(format!("{path} is not possible")))?;
     Ok(show(gallery::find(rule).ok(), &model, &execution))
 }
 
@@ -118,8 +142,17 @@ pub fn follow(scenario: &str, rule: &str, path: &str, cancel: &Cancel) -> Result
 pub fn model(scenario: &str, rule: &str, cancel: &Cancel) -> Result<RaftModel, Refused> {
     let setup = if rule.is_empty() {
         // The model starts without the messages that were in flight, so allow a retry.
-        let bounds = Bounds { max_term: 2, max_proposals: 1, max_heartbeats: 1, ..Bounds::default() };
-        Setup::new(Bounds { max_retries: 1, max_crashes: 1, ..bounds })
+        let bounds = Bounds {
+            max_term: 2,
+            max_proposals: 1,
+            max_heartbeats: 1,
+            ..Bounds::default()
+        };
+        Setup::new(Bounds {
+            max_retries: 1,
+            max_crashes: 1,
+            ..bounds
+        })
     } else {
         gallery::find(rule)?.setup()
     };
@@ -134,17 +167,36 @@ pub fn bytes_max(setup: &Setup) -> u64 {
 
 /// Returns the number of entries in the longest history of a server, compacted or not.
 fn entries(servers: &[Server]) -> usize {
-    let entries = |server: &Server| server.ghosts.applied.len().max(server.raft().log().entries().len());
+    let entries = |server: &Server| {
+        server
+            .ghosts
+            .applied
+            .len()
+            .max(server.raft().log().entries().len())
+    };
     servers.iter().map(entries).max().unwrap_or(0)
 }
 
-fn show(entry: Option<&Counterexample>, model: &RaftModel, execution: &Execution) -> ShownExecution {
-    let readable = Execution { describe: describe_command, ..execution.clone() };
-    let mut stream =
-        entry.map_or_else(|| readable.stream("Steps that you choose", None), |entry| entry.stream(&readable));
+fn show(
+    entry: Option<&Counterexample>,
+    model: &RaftModel,
+    execution: &Execution,
+) -> ShownExecution {
+    let readable = Execution {
+        describe: describe_command,
+        ..execution.clone()
+    };
+    let mut stream = entry.map_or_else(
+        || readable.stream("Steps that you choose", None),
+        |entry| entry.stream(&readable),
+    );
     decode_commands(&mut stream);
     let path = browse::path(model, execution.steps.iter().map(|step| step.label.clone())).ok();
-    let next = model.successors(execution.last()).iter().map(|(action, _)| describe(action)).collect();
+    let next = model
+        .successors(execution.last())
+        .iter()
+        .map(|(action, _)| describe(action))
+        .collect();
     ShownExecution { stream, path, next }
 }
 
@@ -153,7 +205,10 @@ fn describe(action: &Action) -> (String, String) {
     match (action, at(action)) {
         (_, Some((id, Event::Deliver { from, message }))) => {
             let Message { kind, label, .. } = stream::message(0, from, id, &message);
-            (id.to_string(), format!("{id} receives {kind} from {from}: {label}"))
+            (
+                id.to_string(),
+                format!("{id} receives {kind} from {from}: {label}"),
+            )
         }
         (_, Some((id, event))) => (id.to_string(), explain::describe(id, &event).1),
         (Action::Drop(lost), None) => (node(lost.dst).to_string(), label(action)),
@@ -167,37 +222,63 @@ fn on_stage(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refu
         return Ok(setup);
     }
     let mut running = Vec::new();
-    let run = session::simulate(&session::parse(scenario)?, Samples::None, cancel, async |cluster| {
-        running.extend(cluster.running());
-        cluster.finish()
-    })?;
+    let run = session::simulate(
+        &session::parse(scenario)?,
+        Samples::None,
+        cancel,
+        async |cluster| {
+            running.extend(cluster.running());
+            cluster.finish()
+        },
+    )?;
     if matches!(run.journals, Journals::Clusters(_)) {
         return Err(Refused::new(
             "a search cannot start from a cluster that `restore` or `new-cluster` has begun",
         ));
     }
-    let Journals::Inputs(inputs) = run.journals else { return Ok(setup) };
+    let Journals::Inputs(inputs) = run.journals else {
+        return Ok(setup);
+    };
     let options = replay::options(&run.record);
     let mut servers = journals::last_servers(&inputs, &options, &running).map_err(Refused::new)?;
     if entries(&servers) > ENTRIES_MAX {
         return Err(Refused::too_large());
     }
-    if setup.bounds.max_compactions > 0 || servers.iter().any(|server| server.raft().snapshot().is_some()) {
+    if setup.bounds.max_compactions > 0
+        || servers
+            .iter()
+            .any(|server| server.raft().snapshot().is_some())
+    {
         servers = snapshots::in_model_format(&servers).ok_or_else(Refused::too_large)?;
     }
-    Ok(Setup { bounds: bounds(&setup, &servers), start: Arc::from(servers), ..setup })
+    Ok(Setup {
+        bounds: bounds(&setup, &servers),
+        start: Arc::from(servers),
+        ..setup
+    })
 }
 
 /// Returns the bounds of `setup`, adapted to `servers`: the term limit counts from their highest term.
 fn bounds(setup: &Setup, servers: &[Server]) -> Bounds {
-    let term = servers.iter().map(|server| server.raft().term().0).max().unwrap_or(0);
+    let term = servers
+        .iter()
+        .map(|server| server.raft().term().0)
+        .max()
+        .unwrap_or(0);
     // Allow one extra term: the current leader can campaign again only after a newer term has deposed it.
     let max_term = term + 1 + setup.bounds.max_term;
-    let mut bounds = Bounds { servers: servers.len(), max_term, ..setup.bounds.clone() };
+    let mut bounds = Bounds {
+        servers: servers.len(),
+        max_term,
+        ..setup.bounds.clone()
+    };
     // Use the servers' features only if no rule is disabled: a counterexample needs those of `setup`.
     if let Some(server) = servers.first().filter(|_| setup.weakening.is_none()) {
         // Do not copy the read mode: no clocks run in this search, so leases would never expire.
-        bounds.features = Features { reads: bounds.features.reads, ..server.raft().config().features() };
+        bounds.features = Features {
+            reads: bounds.features.reads,
+            ..server.raft().config().features()
+        };
     }
     bounds
 }

@@ -68,26 +68,47 @@ pub struct PlayedStep {
 pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
     let scenario = parse(text)?;
     let has_load = has_load(&scenario);
-    let is_final = scenario.steps.iter().any(|step| step.command == Command::Down);
+    let is_final = scenario
+        .steps
+        .iter()
+        .any(|step| step.command == Command::Down);
     // Metrics take most of the time of a simulation, and only the checks of a report need them.
-    let samples = if has_load { Samples::Status } else { Samples::None };
-    let Run { record, journals, .. } = simulate(&scenario, samples, cancel, async |cluster| {
+    let samples = if has_load {
+        Samples::Status
+    } else {
+        Samples::None
+    };
+    let Run {
+        record, journals, ..
+    } = simulate(&scenario, samples, cancel, async |cluster| {
         // Advance the clock, so that the shutdown comes after the session's end and can be cut from its events.
         cluster.backend.sleep(Duration::from_micros(1)).await;
         cluster.shut_down().await
     })?;
-    let end =
-        record.steps.last().filter(|_| record.panics.is_empty()).map_or(record.end_us, |last| last.until_us);
-    let lines = scenario.steps.into_iter().zip(&record.steps).map(|(step, &span)| PlayedStep { step, span });
+    let end = record
+        .steps
+        .last()
+        .filter(|_| record.panics.is_empty())
+        .map_or(record.end_us, |last| last.until_us);
+    let lines = scenario
+        .steps
+        .into_iter()
+        .zip(&record.steps)
+        .map(|(step, &span)| PlayedStep { step, span });
     let lines = lines.collect();
     // Round down so that this time changes rarely: after each change, the page draws all events again.
-    let all_events_from = if has_load { NEVER_US } else { (end / RECENT_US).saturating_sub(1) * RECENT_US };
+    let all_events_from = if has_load {
+        NEVER_US
+    } else {
+        (end / RECENT_US).saturating_sub(1) * RECENT_US
+    };
     let options = Options {
         all_events_from: Some(all_events_from),
         keeps_changes: !has_load,
         ..replay::options(&record)
     };
-    let has_failed = !record.panics.is_empty() || record.expectations.last().is_some_and(|last| !last.holds);
+    let has_failed =
+        !record.panics.is_empty() || record.expectations.last().is_some_and(|last| !last.holds);
     let mut stream = Report::with(record, &journals, &options).stream();
     // Other verdicts are about checks that need metrics, or faults that have had no time to fire.
     stream.verdict.take_if(|badge| {
@@ -97,7 +118,14 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
     stream.summary.truncate(1);
     stream.details.clear();
     cut(&mut stream, end);
-    Ok(Session { stream, lines, is_final, end, all_events_from, reached: Vec::new() })
+    Ok(Session {
+        stream,
+        lines,
+        is_final,
+        end,
+        all_events_from,
+        reached: Vec::new(),
+    })
 }
 
 /// Plays a scenario exactly as `raftlab run` does, and returns its report, for a page that can be shared.
@@ -106,20 +134,33 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
 ///
 /// Those of [`play`].
 pub fn report(text: &str, cancel: &Cancel) -> Result<Stream, Refused> {
-    let run = simulate(&parse(text)?, Samples::All, cancel, async |cluster| cluster.shut_down().await)?;
+    let run = simulate(&parse(text)?, Samples::All, cancel, async |cluster| {
+        cluster.shut_down().await
+    })?;
     let mut stream = Report::new(run.record, &run.journals).stream();
     // A session without clients is fine.
-    stream.verdict.take_if(|badge| badge.name == Verdict::Vacuous);
+    stream
+        .verdict
+        .take_if(|badge| badge.name == Verdict::Vacuous);
     // Readers of the page do not have the file of the scenario.
-    stream.details.push(Detail::new("session.scenario", text.lines().map(String::from).collect()));
+    stream.details.push(Detail::new(
+        "session.scenario",
+        text.lines().map(String::from).collect(),
+    ));
     Ok(stream)
 }
 
 /// Parses the text of a session, and gives it a title if it has none.
 pub(crate) fn parse(text: &str) -> Result<Scenario, Refused> {
     let refused = |error: ScenarioError| {
-        let lines = error.mistakes.iter().map(|(line, mistake)| format!("Line {line}: {}", mistake.message));
-        Refused { line: error.line(), ..Refused::new(lines.collect::<Vec<_>>().join("\n")) }
+        let lines = error
+            .mistakes
+            .iter()
+            .map(|(line, mistake)| format!("Line {line}: {}", mistake.message));
+        Refused {
+            line: error.line(),
+            ..Refused::new(lines.collect::<Vec<_>>().join("\n"))
+        }
     };
     if text.len() > crate::QUESTION_BYTES_MAX {
         return Err(Refused::too_large());
@@ -138,12 +179,28 @@ pub(crate) fn simulate(
     cancel: &Cancel,
     end: impl AsyncFnOnce(&Cluster) -> Result<Run, Failure>,
 ) -> Result<Run, Refused> {
-    let setup =
-        Setup { command: "raftlab run session.scenario".into(), samples, ..Setup::new(scenario.clone()) };
-    let bytes = setup.requests().map(|request| request.key.len() + request.action.value_bytes());
-    let steps_max = if has_load(scenario) { LOADED_STEPS_MAX } else { STEPS_MAX };
+    let setup = Setup {
+        command: "raftlab run session.scenario".into(),
+        samples,
+        ..Setup::new(scenario.clone())
+    };
+    let bytes = setup
+        .requests()
+        .map(|request| request.key.len() + request.action.value_bytes());
+    let steps_max = if has_load(scenario) {
+        LOADED_STEPS_MAX
+    } else {
+        STEPS_MAX
+    };
     let steps_max = steps_max / (1 + bytes.sum::<usize>() / BYTES_PER_STEP) as u64;
-    let cluster = simulated::cluster(setup, Box::new(|_| {}), Limits { steps_max, cancel: cancel.clone() })?;
+    let cluster = simulated::cluster(
+        setup,
+        Box::new(|_| {}),
+        Limits {
+            steps_max,
+            cancel: cancel.clone(),
+        },
+    )?;
     let run = simulated::complete(&cluster, async {
         // Continue even if no leader is elected: a disabled rule can cause that, and the user should see it.
         if let Err(failure) = cluster.bootstrap().await
@@ -155,22 +212,34 @@ pub(crate) fn simulate(
         end(&cluster).await
     });
     let line = |record: &Record| scenario.steps.get(record.steps.len()).map(|step| step.line);
-    let run = run.ok_or_else(|| Refused { line: line(&cluster.run.record()), ..Refused::too_large() })??;
+    let run = run.ok_or_else(|| Refused {
+        line: line(&cluster.run.record()),
+        ..Refused::too_large()
+    })??;
     match run.record.stopped.clone() {
-        Some(failure) => Err(Refused { line: line(&run.record), ..failure.into() }),
+        Some(failure) => Err(Refused {
+            line: line(&run.record),
+            ..failure.into()
+        }),
         None => Ok(run),
     }
 }
 
 fn has_load(scenario: &Scenario) -> bool {
-    scenario.steps.iter().any(|step| matches!(step.command, Command::Load(_)))
+    scenario
+        .steps
+        .iter()
+        .any(|step| matches!(step.command, Command::Load(_)))
 }
 
 /// Removes what happened after the end of the scenario, when its servers were stopped.
 fn cut(stream: &mut Stream, end: u64) {
     stream.events.retain(|event| event.at <= end);
     // Drop the explanations of faults: they name later consequences, which change with each new scenario line.
-    let faults = stream.events.iter_mut().filter(|event| matches!(event.kind, Kind::Fault | Kind::Crash));
+    let faults = stream
+        .events
+        .iter_mut()
+        .filter(|event| matches!(event.kind, Kind::Fault | Kind::Crash));
     faults.for_each(|event| event.because.clear());
     stream.faults.retain(|fault| fault.from <= end);
     for fault in &mut stream.faults {

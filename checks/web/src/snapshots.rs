@@ -17,17 +17,36 @@ const TERM_MAX: u64 = 240;
 /// Returns `None` if a term is too high for that.
 pub fn in_model_format(servers: &[Server]) -> Option<Vec<Server>> {
     let numbers = RefCell::default();
-    let applied = servers.iter().map(|server| &server.ghosts.applied).max_by_key(|applied| applied.len());
-    let commands = Translation { numbers: &numbers, snapshot: None };
-    let applied: Vec<_> = applied.into_iter().flatten().map(|entry| entry.renamed(&commands)).collect();
+    let applied = servers
+        .iter()
+        .map(|server| &server.ghosts.applied)
+        .max_by_key(|applied| applied.len());
+    let commands = Translation {
+        numbers: &numbers,
+        snapshot: None,
+    };
+    let applied: Vec<_> = applied
+        .into_iter()
+        .flatten()
+        .map(|entry| entry.renamed(&commands))
+        .collect();
     let translate = |server: &Server| {
         let snapshot = server.raft().snapshot().map(|real| {
             let covered = applied.partition_point(|entry| entry.id.index <= real.last.index);
             (&**real, encode_state(&applied[..covered]).into())
         });
-        server.renamed(Arc::new(server.raft().config().clone()), &Translation { numbers: &numbers, snapshot })
+        server.renamed(
+            Arc::new(server.raft().config().clone()),
+            &Translation {
+                numbers: &numbers,
+                snapshot,
+            },
+        )
     };
-    servers.iter().map(|server| (server.raft().term().0 <= TERM_MAX).then(|| translate(server))).collect()
+    servers
+        .iter()
+        .map(|server| (server.raft().term().0 <= TERM_MAX).then(|| translate(server)))
+        .collect()
 }
 
 /// Replacements for the commands and the snapshot of one server.
@@ -48,12 +67,18 @@ impl Names for Translation<'_> {
         let next = numbers.len() + 1;
         let number = *numbers.entry(command.clone()).or_insert(next);
         // Four hexadecimal digits are enough for the longest session.
-        let name = if number < 1000 { format!("#{number}") } else { format!("{number:04X}") };
+        let name = if number < 1000 {
+            format!("#{number}")
+        } else {
+            format!("{number:04X}")
+        };
         Command::new(name.as_bytes())
     }
 
     fn snapshot_length(&self, length: u64) -> u64 {
-        self.snapshot.as_ref().map_or(length, |(_, encoded)| encoded.len() as u64)
+        self.snapshot
+            .as_ref()
+            .map_or(length, |(_, encoded)| encoded.len() as u64)
     }
 
     fn state(&self, state: &[u8]) -> Arc<[u8]> {

@@ -41,7 +41,9 @@ extern "C" fn answer(length: usize) {
     let json = serde_json::from_slice::<(Call, Question)>(&bytes)
         .map_err(Refused::new)
         .and_then(|(call, question)| {
-            crate::answer(call, &question, &Cancel::default(), &|states| progress(states))
+            crate::answer(call, &question, &Cancel::default(), &|states| {
+                progress(states)
+            })
         })
         .unwrap_or_else(|refused| serde_json::json!(refused).to_string());
     respond(json.as_ptr(), json.len());
@@ -75,7 +77,11 @@ unsafe extern "Rust" fn __getrandom_v03_custom(
 ) -> Result<(), getrandom::Error> {
     for at in 0..length {
         // SAFETY: the caller has room for `length` bytes.
-        unsafe { bytes.add(at).write((at as u8).wrapping_mul(167).wrapping_add(13)) };
+        unsafe {
+            bytes
+                .add(at)
+                .write((at as u8).wrapping_mul(167).wrapping_add(13))
+        };
     }
     Ok(())
 }

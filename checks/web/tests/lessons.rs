@@ -10,26 +10,44 @@ use crate::play;
 fn every_lesson_meets_its_expectations_and_does_not_solve_its_own_task() {
     for (name, _) in COURSE {
         let lesson = Lesson::open(name).expect(name);
-        let kinds = lesson.slides.iter().map(|slide| slide.kind).filter(|kind| *kind != SlideKind::Say);
+        let kinds = lesson
+            .slides
+            .iter()
+            .map(|slide| slide.kind)
+            .filter(|kind| *kind != SlideKind::Say);
         assert!(
-            kinds.eq([SlideKind::Ask, SlideKind::Conclude, SlideKind::Task]) && !lesson.guarantees.is_empty(),
+            kinds.eq([SlideKind::Ask, SlideKind::Conclude, SlideKind::Task])
+                && !lesson.guarantees.is_empty(),
             "{name}"
         );
         for slide in &lesson.slides {
             let verdict = play(&slide.scenario).stream.verdict.map(|badge| badge.name);
-            let expected = slide.scenario.contains("violates").then_some(Verdict::ViolatedAsExpected);
+            let expected = slide
+                .scenario
+                .contains("violates")
+                .then_some(Verdict::ViolatedAsExpected);
             assert_eq!(verdict, expected, "{name}: {}", slide.text);
         }
         let task = &lesson.slides.last().expect("a task").scenario;
-        for (from, to) in [("--pre-vote", "--without persist-vote --pre-vote"), ("wait 100ms", "wait 101ms")]
-        {
+        for (from, to) in [
+            ("--pre-vote", "--without persist-vote --pre-vote"),
+            ("wait 100ms", "wait 101ms"),
+        ] {
             assert!(
-                lesson.reached(&play(&task.replacen(from, to, 1))).iter().all(Option::is_none),
+                lesson
+                    .reached(&play(&task.replacen(from, to, 1)))
+                    .iter()
+                    .all(Option::is_none),
                 "{name}: {to}"
             );
         }
         for idle in ["wait 9s", "get y\nwait 9s", "put y 1\nwait 9s"] {
-            assert!(lesson.reached(&play(&format!("{task}\n{idle}"))).contains(&None), "{name}: {idle}");
+            assert!(
+                lesson
+                    .reached(&play(&format!("{task}\n{idle}")))
+                    .contains(&None),
+                "{name}: {idle}"
+            );
         }
     }
 }
@@ -38,7 +56,13 @@ fn every_lesson_meets_its_expectations_and_does_not_solve_its_own_task() {
 #[test]
 fn figure_8_has_the_logs_of_the_paper() {
     let slides = Lesson::open("figure-8").expect("a lesson").slides;
-    let terms = |state: ServerState| state.log.iter().map(|entry| entry.term.to_string()).collect::<String>();
+    let terms = |state: ServerState| {
+        state
+            .log
+            .iter()
+            .map(|entry| entry.term.to_string())
+            .collect::<String>()
+    };
     for (part, logs) in [
         ("(a)", "11 11 1 1 1"),
         ("(b)", "11 11 1 1 12"),
@@ -46,28 +70,51 @@ fn figure_8_has_the_logs_of_the_paper() {
         ("(d)", "124 124 124 124 124"),
         ("(e)", "113 113 113 1 12"),
     ] {
-        let mut stream =
-            play(&slides.iter().find(|slide| slide.text.starts_with(part)).expect(part).scenario).stream;
-        stream.initial.extend(stream.events.into_iter().flat_map(|event| event.after));
-        assert_eq!(stream.initial.into_values().map(terms).collect::<Vec<_>>().join(" "), logs, "{part}");
+        let mut stream = play(
+            &slides
+                .iter()
+                .find(|slide| slide.text.starts_with(part))
+                .expect(part)
+                .scenario,
+        )
+        .stream;
+        stream
+            .initial
+            .extend(stream.events.into_iter().flat_map(|event| event.after));
+        assert_eq!(
+            stream
+                .initial
+                .into_values()
+                .map(terms)
+                .collect::<Vec<_>>()
+                .join(" "),
+            logs,
+            "{part}"
+        );
     }
 }
 
 #[test]
 fn the_latencies_of_reads_are_those_in_the_captions() {
     let lesson = Lesson::open("reads").expect("a lesson");
-    let events = play(&lesson.slides.last().expect("a task").scenario).stream.events;
-    let reads =
-        events.into_iter().filter_map(|event| event.request).filter(|read| read.is_done && !read.is_write);
-    assert_eq!(reads.map(|read| read.took_us / 1000).collect::<Vec<_>>(), [45, 40, 20]);
+    let events = play(&lesson.slides.last().expect("a task").scenario)
+        .stream
+        .events;
+    let reads = events
+        .into_iter()
+        .filter_map(|event| event.request)
+        .filter(|read| read.is_done && !read.is_write);
+    assert_eq!(
+        reads.map(|read| read.took_us / 1000).collect::<Vec<_>>(),
+        [45, 40, 20]
+    );
 }
 
 /// A long session leaves out its early heartbeats.
 #[test]
 fn a_goal_stays_reached_however_long_the_session_gets() {
     let lesson = Lesson::open("commit-index").expect("a lesson");
-    let text =
-        "up 5\nmove-leader n1\nkill n3\nkill n4\nkill n5\nput x 1 to n1\nwait 100ms\nstart n3\nwait 1s\n";
+    let text = "up 5\nmove-leader n1\nkill n3\nkill n4\nkill n5\nput x 1 to n1\nwait 100ms\nstart n3\nwait 1s\n";
     let reached = lesson.reached(&play(text));
     assert!(!reached.contains(&None));
     assert_eq!(lesson.reached(&play(&format!("{text}wait 60s"))), reached);
@@ -85,7 +132,9 @@ fn a_mistake_in_a_lesson_is_refused_with_its_line() {
         "rewind",
         "mark\nkil n1\nrewind",
     ] {
-        let line = Lesson::open(&format!("say Hello.\nup 3\n{rest}")).expect_err(rest).line;
+        let line = Lesson::open(&format!("say Hello.\nup 3\n{rest}"))
+            .expect_err(rest)
+            .line;
         assert_eq!(line, Some(3 + usize::from(rest.contains('\n'))), "{rest}");
     }
 }
@@ -94,24 +143,39 @@ fn a_mistake_in_a_lesson_is_refused_with_its_line() {
 fn without_its_rule_figure_8_loses_a_committed_command() {
     let slides = Lesson::open("figure-8").expect("a lesson").slides;
     let commit = |flags| {
-        let events = play(&slides[3].scenario.replacen("up 5", flags, 1)).stream.events;
-        events.iter().filter_map(|event| Some(event.after.get("n1")?.commit)).max()
+        let events = play(&slides[3].scenario.replacen("up 5", flags, 1))
+            .stream
+            .events;
+        events
+            .iter()
+            .filter_map(|event| Some(event.after.get("n1")?.commit))
+            .max()
     };
-    assert_eq!((commit("up 5"), commit("up 5 --without commit-own-term")), (Some(1), Some(2)));
+    assert_eq!(
+        (commit("up 5"), commit("up 5 --without commit-own-term")),
+        (Some(1), Some(2))
+    );
 }
 
 #[test]
 fn goals_have_an_order_unless_the_lesson_says_also() {
     let is_solved = |word, flags| {
-        let lesson =
-            Lesson::open(&format!("up 3\ntask Do it.\ngoal a read is answered\n{word} a write is confirmed"));
+        let lesson = Lesson::open(&format!(
+            "up 3\ntask Do it.\ngoal a read is answered\n{word} a write is confirmed"
+        ));
         !lesson
             .expect(word)
-            .reached(&play(&format!("up 3 {flags}\nput x 1\nwait 1s\nget x\nwait 1s")))
+            .reached(&play(&format!(
+                "up 3 {flags}\nput x 1\nwait 1s\nget x\nwait 1s"
+            )))
             .contains(&None)
     };
     assert_eq!(
-        [is_solved("goal", ""), is_solved("also", ""), is_solved("also", "--without persist-vote")],
+        [
+            is_solved("goal", ""),
+            is_solved("also", ""),
+            is_solved("also", "--without persist-vote")
+        ],
         [false, true, false]
     );
 }

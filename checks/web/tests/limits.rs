@@ -20,8 +20,14 @@ fn a_session_is_limited_by_its_steps_whatever_causes_them() {
     for (call, scenario) in [
         (Call::Play, "up 9 --heartbeat-interval 1us\nwait 900s"),
         (Call::Page, "up 1\nkill n1\nwait 24h"),
-        (Call::Break, "up 1\nrestart all --heartbeat-interval 1us\nexpect no leader within 10s"),
-        (Call::Follow, "up 1 --heartbeat-interval 10us\nmeasure m: 1 clients for 1h"),
+        (
+            Call::Break,
+            "up 1\nrestart all --heartbeat-interval 1us\nexpect no leader within 10s",
+        ),
+        (
+            Call::Follow,
+            "up 1 --heartbeat-interval 10us\nmeasure m: 1 clients for 1h",
+        ),
     ] {
         assert!(is_too_large(call, scenario), "{scenario}");
     }
@@ -33,11 +39,17 @@ fn a_session_is_limited_by_the_size_of_its_messages() {
     let up = "up 3 --heartbeat-interval 5ms --check-quorum false";
     let start = format!("{up}\nmove-leader n1\npartition n2,n3 | n1 one-way\n");
     let writes = |count, bytes| {
-        format!("{start}{}wait 30s", format!("put x {} to n1\n", "v".repeat(bytes)).repeat(count))
+        format!(
+            "{start}{}wait 30s",
+            format!("put x {} to n1\n", "v".repeat(bytes)).repeat(count)
+        )
     };
     assert!(!is_too_large(Call::Play, &writes(1, 1)));
     assert!(is_too_large(Call::Play, &writes(1, 50_000)));
-    assert!(!is_too_large(Call::Play, &writes(100, 1)), "entries are not sent again with each heartbeat");
+    assert!(
+        !is_too_large(Call::Play, &writes(100, 1)),
+        "entries are not sent again with each heartbeat"
+    );
 }
 
 /// Each start of a server puts a copy of its log into its journal.
@@ -52,7 +64,10 @@ fn a_session_is_limited_by_the_size_of_its_journals() {
 
 #[test]
 fn the_model_takes_no_long_log_and_no_long_path() {
-    assert!(is_too_large(Call::Break, "up 1\nload 8 clients rate 1000 reads 0:1\nwait 5s"));
+    assert!(is_too_large(
+        Call::Break,
+        "up 1\nload 8 clients rate 1000 reads 0:1\nwait 5s"
+    ));
     let followed = search::follow("", "persist-vote", &"/0".repeat(10_000), &Cancel::default());
     assert!(followed.is_err_and(|refused| refused.is_too_large));
 }
@@ -60,7 +75,8 @@ fn the_model_takes_no_long_log_and_no_long_path() {
 #[test]
 fn a_cancelled_session_ends() {
     assert!(
-        session::play("up 3\nwait 1s", &Arc::new(true.into())).is_err_and(|refused| refused.is_too_large)
+        session::play("up 3\nwait 1s", &Arc::new(true.into()))
+            .is_err_and(|refused| refused.is_too_large)
     );
 }
 
@@ -92,17 +108,36 @@ fn extreme_numbers_cause_no_panic() {
         "restart all --read-mode lease --max-clock-drift N%",
         "restart all --election-timeout Nus",
     ];
-    let numbers = [0, 1, 100, 200, u32::MAX.into(), 86_400_000_000, u64::MAX - 1, u64::MAX];
+    let numbers = [
+        0,
+        1,
+        100,
+        200,
+        u32::MAX.into(),
+        86_400_000_000,
+        u64::MAX - 1,
+        u64::MAX,
+    ];
     let mut played = 0;
     for line in lines {
         // A long measurement would only run into the limit of steps.
-        for number in
-            numbers.into_iter().filter(|number| *number <= 200 || !line.contains("measure m: 1 clients"))
+        for number in numbers
+            .into_iter()
+            .filter(|number| *number <= 200 || !line.contains("measure m: 1 clients"))
         {
-            let text = format!("up 3\n{}\nput x 1\nwait 200ms", line.replace('N', &number.to_string()));
-            let Ok(session) = session::play(&text, &Cancel::default()) else { continue };
+            let text = format!(
+                "up 3\n{}\nput x 1\nwait 200ms",
+                line.replace('N', &number.to_string())
+            );
+            let Ok(session) = session::play(&text, &Cancel::default()) else {
+                continue;
+            };
             // A session shows a panic as the verdict ERROR.
-            assert_ne!(session.stream.verdict.map(|badge| badge.name), Some(Verdict::Error), "{text}");
+            assert_ne!(
+                session.stream.verdict.map(|badge| badge.name),
+                Some(Verdict::Error),
+                "{text}"
+            );
             played += 1;
         }
     }

@@ -11,13 +11,23 @@ fn violated(execution: &ShownExecution) -> Option<&str> {
 }
 
 fn search(scenario: &str, rule: &str) -> ShownExecution {
-    violation(scenario, rule, &Cancel::default(), &|_| ()).expect(scenario).execution
+    violation(scenario, rule, &Cancel::default(), &|_| ())
+        .expect(scenario)
+        .execution
 }
 
 #[test]
 fn every_counterexample_opens() {
     for entry in gallery::all() {
-        assert!(counterexample(entry.name).expect(entry.name).stream.verdict.is_some(), "{}", entry.name);
+        assert!(
+            counterexample(entry.name)
+                .expect(entry.name)
+                .stream
+                .verdict
+                .is_some(),
+            "{}",
+            entry.name
+        );
     }
 }
 
@@ -30,20 +40,30 @@ fn a_running_cluster_breaks_without_a_rule() {
     // Without the newest entry, n2 cannot win an election. So the leader must campaign again, two terms later.
     let lagging = "isolate n2\nput x 1 as w1\nwait 100ms\n";
     // The indexes are higher than in any new cluster.
-    let writes: Vec<_> = (1..=8).map(|at| format!("put x {at} as w{at}\nwait 50ms\n")).collect();
+    let writes: Vec<_> = (1..=8)
+        .map(|at| format!("put x {at} as w{at}\nwait 50ms\n"))
+        .collect();
     let writes = writes.concat();
     for ((rule, property), leader, rest) in [
         (one_vote, "n1", "wait 1s\n"),
         (one_vote, "n3", "wait 1s\n"),
         (("majority-elects", "Election Safety"), "n2", "wait 1s\n"),
-        (("truncate-only-on-conflict", "committed on a quorum"), "n3", "wait 1s\n"),
+        (
+            ("truncate-only-on-conflict", "committed on a quorum"),
+            "n3",
+            "wait 1s\n",
+        ),
         (stale_read, "n2", "wait 1s\n"),
         (("persist-vote", "Election Safety"), "n2", "wait 1s\n"),
         (one_vote, "n1", lagging),
         (stale_read, "n1", &*writes),
     ] {
         let scenario = format!("up 3 --without {rule}\nmove-leader {leader}\n{rest}");
-        assert_eq!(violated(&search(&scenario, rule)), Some(property), "{scenario}");
+        assert_eq!(
+            violated(&search(&scenario, rule)),
+            Some(property),
+            "{scenario}"
+        );
     }
 }
 
@@ -51,9 +71,16 @@ fn a_running_cluster_breaks_without_a_rule() {
 fn a_running_cluster_breaks_without_a_rule_for_client_sessions() {
     for rule in gallery::all().filter(|rule| rule.bounds.max_resends > 0) {
         // With snapshots, a search of three servers reaches the web lab's memory limit.
-        let servers = if rule.bounds.max_compactions > 0 { 1 } else { 3 };
+        let servers = if rule.bounds.max_compactions > 0 {
+            1
+        } else {
+            3
+        };
         // Without steps, the cluster would have been wrong before the search began.
-        let execution = search(&format!("up {servers}\nput x 1 as w1\nwait 1s\n"), rule.name);
+        let execution = search(
+            &format!("up {servers}\nput x 1 as w1\nwait 1s\n"),
+            rule.name,
+        );
         assert_eq!(violated(&execution), Some(rule.property), "{}", rule.name);
     }
 }
@@ -64,7 +91,10 @@ fn a_snapshot_on_the_stage_is_no_violation() {
     let scenario = "up 3 --snapshot-count 5\nload 1 clients rate 20\nwait 1s\nstop-load\nwait 1s\n";
     for rule in ["majority-commits", "chunks-in-order"] {
         assert_eq!(
-            follow(scenario, rule, "/0", &Cancel::default()).expect(rule).stream.verdict,
+            follow(scenario, rule, "/0", &Cancel::default())
+                .expect(rule)
+                .stream
+                .verdict,
             None,
             "{rule}"
         );

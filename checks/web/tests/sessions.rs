@@ -16,15 +16,27 @@ fn a_story_plays_to_its_end() {
     for Story { name, scenario, .. } in catalogue().stories {
         // This line is reached only if the last expectation holds.
         let text = scenario.replace("\ndown", "\nwait 1ms");
-        let (steps, lines) = (Scenario::parse(name, &text).expect(name).steps, play(&text).lines);
-        assert_eq!(lines.len(), steps.len(), "{name} ends after {:?}", lines.last());
+        let (steps, lines) = (
+            Scenario::parse(name, &text).expect(name).steps,
+            play(&text).lines,
+        );
+        assert_eq!(
+            lines.len(),
+            steps.len(),
+            "{name} ends after {:?}",
+            lines.last()
+        );
     }
 }
 
 #[test]
 fn every_rule_has_a_line_of_code() {
     let rules = catalogue().rules;
-    assert!(raftlab_core::Rule::ALL.iter().all(|rule| rules.iter().any(|listed| listed.name == rule.name())));
+    assert!(
+        raftlab_core::Rule::ALL
+            .iter()
+            .all(|rule| rules.iter().any(|listed| listed.name == rule.name()))
+    );
     for rule in rules {
         assert!(rule.code.is_some(), "{}", rule.name);
     }
@@ -41,11 +53,22 @@ fn a_failure_of_random_repeats_exactly() {
     };
     // Seed 1 is the default.
     let (text, expected) = (2..50).find_map(failure).expect("a failure");
-    assert_eq!(session::report(&text, &Cancel::default()).expect("it can be played").events, expected.events);
+    assert_eq!(
+        session::report(&text, &Cancel::default())
+            .expect("it can be played")
+            .events,
+        expected.events
+    );
     let on_stage = play(&text).stream;
-    assert_eq!(on_stage.verdict.map(|badge| badge.name), Some(Verdict::Violated));
+    assert_eq!(
+        on_stage.verdict.map(|badge| badge.name),
+        Some(Verdict::Violated)
+    );
     let [shown, expected] = [on_stage.events, expected.events].map(|events| {
-        events.into_iter().find_map(|event| Some((event.at, event.violation?))).expect("a violation")
+        events
+            .into_iter()
+            .find_map(|event| Some((event.at, event.violation?)))
+            .expect("a violation")
     });
     assert_eq!(shown, expected);
 }
@@ -53,23 +76,39 @@ fn a_failure_of_random_repeats_exactly() {
 #[test]
 fn a_request_has_no_answer_before_the_end_of_a_session() {
     let answers = |rest| {
-        let events = play(&format!("up 3\nmove-leader n1\nput x 1 to n1\n{rest}")).stream.events;
-        events.into_iter().filter_map(|event| Some(event.request?.is_done)).collect::<Vec<_>>()
+        let events = play(&format!("up 3\nmove-leader n1\nput x 1 to n1\n{rest}"))
+            .stream
+            .events;
+        events
+            .into_iter()
+            .filter_map(|event| Some(event.request?.is_done))
+            .collect::<Vec<_>>()
     };
-    assert_eq!((answers(""), answers("wait 1s")), (vec![false], vec![false, true]));
+    assert_eq!(
+        (answers(""), answers("wait 1s")),
+        (vec![false], vec![false, true])
+    );
 }
 
 #[test]
 fn a_request_names_only_its_own_server() {
     let events = play("up 3\nput x 1 to n1\nget x\n").stream.events;
-    let servers: Vec<_> = events.into_iter().filter_map(|event| Some(event.request?.server)).collect();
+    let servers: Vec<_> = events
+        .into_iter()
+        .filter_map(|event| Some(event.request?.server))
+        .collect();
     assert_eq!(servers, [Some("n1".into()), None]);
 }
 
 #[test]
 fn a_mistake_is_refused_with_its_line() {
     for text in ["up 3\nwait 1s\nkil n1", "up 3\nkill n1\nkill n1"] {
-        assert_eq!(session::play(text, &Cancel::default()).expect_err(text).line, Some(3));
+        assert_eq!(
+            session::play(text, &Cancel::default())
+                .expect_err(text)
+                .line,
+            Some(3)
+        );
     }
 }
 
@@ -78,8 +117,14 @@ fn a_mistake_is_refused_with_its_line() {
 fn an_election_under_load_says_how_long_the_timer_ran() {
     let text = "up 3\nload 1 clients rate 20\nwait 5s\nkill leader\nwait 3s\n";
     let events = play(text).stream.events;
-    let timeout = events.iter().filter(|event| event.at > 5_000_000).find_map(|event| event.timeout);
-    assert!(matches!(timeout, Some(1_000_000..=2_000_000)), "{timeout:?}");
+    let timeout = events
+        .iter()
+        .filter(|event| event.at > 5_000_000)
+        .find_map(|event| event.timeout);
+    assert!(
+        matches!(timeout, Some(1_000_000..=2_000_000)),
+        "{timeout:?}"
+    );
 }
 
 #[test]
@@ -93,19 +138,35 @@ fn a_cluster_without_a_leader_can_be_watched() {
 #[test]
 fn a_shared_page_contains_the_scenario_and_no_path() {
     let text = "up 3\nput x 1 as w1\nwait 100ms\n";
-    let details = session::report(text, &Cancel::default()).expect("it can be played").details;
-    assert!(details.iter().any(|detail| detail.lines.iter().eq(text.lines())), "{details:?}");
+    let details = session::report(text, &Cancel::default())
+        .expect("it can be played")
+        .details;
+    assert!(
+        details
+            .iter()
+            .any(|detail| detail.lines.iter().eq(text.lines())),
+        "{details:?}"
+    );
     let dir = std::env::temp_dir().display().to_string();
     let lines = details.iter().flat_map(|detail| &detail.lines);
-    assert_eq!(lines.filter(|line| line.contains(&dir)).count(), 0, "{details:?}");
+    assert_eq!(
+        lines.filter(|line| line.contains(&dir)).count(),
+        0,
+        "{details:?}"
+    );
 }
 
 #[test]
 fn a_server_forgets_its_vote_without_a_rule_of_the_host() {
     for (flags, vote) in [("", Some("n1")), ("--without persist-vote", None)] {
-        let scenario = format!("up 3 {flags}\nmove-leader n1\nwait 1s\nkill n3\nstart n3\nwait 1ms\n");
+        let scenario =
+            format!("up 3 {flags}\nmove-leader n1\nwait 1s\nkill n3\nstart n3\nwait 1ms\n");
         let events = play(&scenario).stream.events;
-        let state = events.iter().rev().find_map(|event| event.after.get("n3")).expect("n3 restarts");
+        let state = events
+            .iter()
+            .rev()
+            .find_map(|event| event.after.get("n3"))
+            .expect("n3 restarts");
         assert_eq!(state.vote.as_deref(), vote, "{scenario}");
     }
 }
@@ -113,10 +174,16 @@ fn a_server_forgets_its_vote_without_a_rule_of_the_host() {
 #[test]
 fn a_long_session_shows_its_latest_heartbeats() {
     let session = play("up 3\nwait 60s\n");
-    let events =
-        session.stream.events.iter().filter(|event| event.sent.iter().any(|message| message.is_heartbeat));
+    let events = session
+        .stream
+        .events
+        .iter()
+        .filter(|event| event.sent.iter().any(|message| message.is_heartbeat));
     let seconds: Vec<_> = events.map(|event| event.at / 1_000_000).collect();
-    assert!(seconds.contains(&60) && !seconds.contains(&30), "{seconds:?}");
+    assert!(
+        seconds.contains(&60) && !seconds.contains(&30),
+        "{seconds:?}"
+    );
 }
 
 /// Votes wait for the disk, so the step that sends them changes no role.
@@ -125,15 +192,34 @@ fn an_outage_under_load_shows_votes_and_no_latency() {
     let scenario = "up 3\nload 8 clients rate 400\nwait 2s\nkill follower\nkill leader\nwait 3s\n";
     let stream = play(scenario).stream;
     assert!(!stream.notes.is_empty(), "only key steps are shown");
-    assert!(stream.events.iter().flat_map(|event| &event.sent).any(|message| message.kind == "VoteReply"));
-    let median = stream.curves.iter().find(|curve| curve.name == "median").expect("a curve");
-    assert!(median.points.iter().any(|(_, ms)| ms.is_none()), "{median:?}");
+    assert!(
+        stream
+            .events
+            .iter()
+            .flat_map(|event| &event.sent)
+            .any(|message| message.kind == "VoteReply")
+    );
+    let median = stream
+        .curves
+        .iter()
+        .find(|curve| curve.name == "median")
+        .expect("a curve");
+    assert!(
+        median.points.iter().any(|(_, ms)| ms.is_none()),
+        "{median:?}"
+    );
 }
 
 #[test]
 fn a_failed_expectation_is_the_last_line_of_a_session() {
     let session = play("up 3\nexpect no leader within 1s\nwait 1s\n");
-    assert_eq!(session.lines.last().map(|last| (last.step.line, last.span.until_us)), Some((2, session.end)));
+    assert_eq!(
+        session
+            .lines
+            .last()
+            .map(|last| (last.step.line, last.span.until_us)),
+        Some((2, session.end))
+    );
 }
 
 /// Heartbeats are equal, so their content does not tell which one has arrived.
@@ -141,10 +227,14 @@ fn a_failed_expectation_is_the_last_line_of_a_session() {
 fn no_message_is_shown_to_cross_a_partition() {
     let stream = play("up 3\nmove-leader n1\nisolate n3\nwait 800ms\nheal\nwait 1s").stream;
     for event in &stream.events {
-        let sent = stream
-            .events
-            .iter()
-            .find(|sent| sent.sent.iter().any(|message| Some(message.id) == event.delivered));
-        assert!(sent.is_none_or(|sent| event.at - sent.at < 10_000), "{event:?}");
+        let sent = stream.events.iter().find(|sent| {
+            sent.sent
+                .iter()
+                .any(|message| Some(message.id) == event.delivered)
+        });
+        assert!(
+            sent.is_none_or(|sent| event.at - sent.at < 10_000),
+            "{event:?}"
+        );
     }
 }

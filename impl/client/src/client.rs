@@ -31,7 +31,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raftlab_node::api::{Code, Consistency, KvRequest, MemberRequest, Members, Opened, SessionRequest};
+use raftlab_node::api::{
+    Code, Consistency, KvRequest, MemberRequest, Members, Opened, SessionRequest,
+};
 use raftlab_node::api::{Swapped, Value, Written};
 use raftlab_node::retry::Retry;
 use rand_chacha::ChaCha8Rng;
@@ -116,9 +118,17 @@ impl Client {
             return Err(EndpointError::Empty);
         }
         let servers = servers.iter().take(SERVERS_MAX);
-        let servers = servers.map(|server| Connection::new(*server, options.read_error)).collect();
+        let servers = servers
+            .map(|server| Connection::new(*server, options.read_error))
+            .collect();
         let rng = ChaCha8Rng::seed_from_u64(options.seed);
-        Ok(Client { options, servers, retry: Retry::default(), session: None, rng })
+        Ok(Client {
+            options,
+            servers,
+            retry: Retry::default(),
+            session: None,
+            rng,
+        })
     }
 
     /// Returns the server that gets the next request: the last one that responded, or that was named as the leader.
@@ -147,7 +157,11 @@ impl Client {
     ///
     /// Returns an error if the key was not deleted, or the outcome is unknown.
     pub async fn delete(&mut self, key: &str) -> Result<Written, RequestError> {
-        let make = |session, timeout_ms| KvRequest::Delete { key: key.to_string(), session, timeout_ms };
+        let make = |session, timeout_ms| KvRequest::Delete {
+            key: key.to_string(),
+            session,
+            timeout_ms,
+        };
         self.command(make).await
     }
 
@@ -179,8 +193,16 @@ impl Client {
     ///
     /// Returns an error if no server answered the read.
     pub async fn get(&mut self, key: &str, consistency: Consistency) -> Result<Value, Reason> {
-        let request = KvRequest::Get { key: key.to_string(), consistency, timeout_ms: self.attempt_ms() };
-        self.read(&Request::read(HttpRequest::post("/v1/kv", &request)), self.deadline()).await
+        let request = KvRequest::Get {
+            key: key.to_string(),
+            consistency,
+            timeout_ms: self.attempt_ms(),
+        };
+        self.read(
+            &Request::read(HttpRequest::post("/v1/kv", &request)),
+            self.deadline(),
+        )
+        .await
     }
 
     /// Changes the membership, or transfers leadership. Such requests are not part of a session, so they are not
@@ -192,8 +214,10 @@ impl Client {
     pub async fn change(&mut self, request: &MemberRequest) -> Result<Members, RequestError> {
         // One attempt gets the whole timeout: a change can need two log entries, and only the leader can make it.
         let attempt = Some(self.options.timeout);
-        let request =
-            Request { attempt, ..Request::change(HttpRequest::post("/v1/members", request), false) };
+        let request = Request {
+            attempt,
+            ..Request::change(HttpRequest::post("/v1/members", request), false)
+        };
         let answer = self.send(&request, self.deadline()).await?;
         self.parse(&answer).map_err(RequestError::Unknown)
     }
@@ -210,7 +234,12 @@ impl Client {
         is_change: bool,
     ) -> Result<hyper::body::Bytes, RequestError> {
         let attempt = is_change.then_some(self.options.timeout);
-        let request = Request { attempt, is_change, can_retry: !is_change, ..Request::read(http) };
+        let request = Request {
+            attempt,
+            is_change,
+            can_retry: !is_change,
+            ..Request::read(http)
+        };
         self.send(&request, self.deadline()).await
     }
 
@@ -226,7 +255,9 @@ impl Client {
         // the leader.
         self.get("", Consistency::Linearizable).await?;
         let leader = Connection::new(self.server(), self.options.read_error);
-        let stream = leader.stream(&HttpRequest::get("/v1/snapshot"), self.deadline()).await;
+        let stream = leader
+            .stream(&HttpRequest::get("/v1/snapshot"), self.deadline())
+            .await;
         stream.inspect_err(|reason| self.observe(reason))
     }
 
@@ -238,10 +269,15 @@ impl Client {
         let deadline = self.deadline();
         let mut is_session_new = self.session.is_none();
         loop {
-            let session = self.next_in_session(deadline).await.map_err(RequestError::NotDone)?;
+            let session = self
+                .next_in_session(deadline)
+                .await
+                .map_err(RequestError::NotDone)?;
             // Every attempt sends the same bytes, and so the same sequence number.
             let http = HttpRequest::post("/v1/kv", &make(session, self.attempt_ms()));
-            let done = self.send(&Request::change(http, session.is_some()), deadline).await;
+            let done = self
+                .send(&Request::change(http, session.is_some()), deadline)
+                .await;
             let failure = match done {
                 Ok(answer) => return self.parse(&answer).map_err(RequestError::Unknown),
                 Err(failure) => failure,
@@ -261,7 +297,10 @@ impl Client {
 
     /// Returns the session and the sequence number for the next command, or `None` if the client uses no session. Opens
     /// a session if there is none.
-    async fn next_in_session(&mut self, deadline: Instant) -> Result<Option<SessionRequest>, Reason> {
+    async fn next_in_session(
+        &mut self,
+        deadline: Instant,
+    ) -> Result<Option<SessionRequest>, Reason> {
         if !self.options.in_session {
             return Ok(None);
         }
@@ -269,15 +308,36 @@ impl Client {
             (id, last + 1)
         } else {
             // This can be retried like a read, because a session whose response was lost is never used.
-            let open = HttpRequest::post("/v1/kv", &KvRequest::Open { timeout_ms: self.attempt_ms() });
-            (self.read::<Opened>(&Request::read(open), deadline).await?.session, 1)
+            let open = HttpRequest::post(
+                "/v1/kv",
+                &KvRequest::Open {
+                    timeout_ms: self.attempt_ms(),
+                },
+            );
+            (
+                self.read::<Opened>(&Request::read(open), deadline)
+                    .await?
+                    .session,
+                1,
+            )
         };
         self.session = Some((id, sequence));
-        Ok(Some(SessionRequest { id, sequence, unanswered: sequence }))
+        Ok(Some(SessionRequest {
+            id,
+            sequence,
+            unanswered: sequence,
+        }))
     }
 
-    async fn read<T: DeserializeOwned>(&mut self, request: &Request, deadline: Instant) -> Result<T, Reason> {
-        let answer = self.send(request, deadline).await.map_err(RequestError::into_reason)?;
+    async fn read<T: DeserializeOwned>(
+        &mut self,
+        request: &Request,
+        deadline: Instant,
+    ) -> Result<T, Reason> {
+        let answer = self
+            .send(request, deadline)
+            .await
+            .map_err(RequestError::into_reason)?;
         self.parse(&answer)
     }
 
@@ -303,5 +363,8 @@ impl Client {
 
 /// Parses the body of a response with status 200.
 fn read<T: DeserializeOwned>(answer: &[u8], server: SocketAddr) -> Result<T, Reason> {
-    serde_json::from_slice(answer).map_err(|_| Reason::InvalidResponse { server, status: 200 })
+    serde_json::from_slice(answer).map_err(|_| Reason::InvalidResponse {
+        server,
+        status: 200,
+    })
 }

@@ -51,7 +51,12 @@ pub fn run(
     arguments: impl IntoIterator<Item = OsString>,
     default_endpoints: impl FnOnce() -> Option<String>,
 ) -> ExitCode {
-    match execute(Cli::parse_from(arguments), default_endpoints, &mut io::stdout(), &mut io::stderr()) {
+    match execute(
+        Cli::parse_from(arguments),
+        default_endpoints,
+        &mut io::stdout(),
+        &mut io::stderr(),
+    ) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             eprintln!("error: {}", printable(&failure.message));
@@ -66,17 +71,29 @@ pub fn run(
 ///
 /// Returns why the command failed. It is no error if the reader of `stdout` closes it, as `head` does.
 pub fn execute(
-    Cli { command, common: flags }: Cli,
+    Cli {
+        command,
+        common: flags,
+    }: Cli,
     default_endpoints: impl FnOnce() -> Option<String>,
     stdout: &mut dyn Write,
     stderr: &mut dyn Write,
 ) -> Result<(), Failure> {
-    let mut context = Context { flags, endpoints: Vec::new(), stdout, stderr };
+    let mut context = Context {
+        flags,
+        endpoints: Vec::new(),
+        stdout,
+        stderr,
+    };
     let is_offline = matches!(
         command,
         Command::Wal(_)
             | Command::Snapshot(
-                SnapshotCommand::Restore(_) | SnapshotCommand::Save { data_dir: Some(_), .. }
+                SnapshotCommand::Restore(_)
+                    | SnapshotCommand::Save {
+                        data_dir: Some(_),
+                        ..
+                    }
             )
     );
     if !is_offline {
@@ -84,8 +101,11 @@ pub fn execute(
         context.endpoints = endpoints(list.as_deref().unwrap_or(DEFAULT_ENDPOINT))?;
     }
     // One thread is enough for a program that mostly waits.
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| Failure::io(format!("cannot start the runtime: {error}")))?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build();
+    let runtime =
+        runtime.map_err(|error| Failure::io(format!("cannot start the runtime: {error}")))?;
     let result = runtime.block_on(context.dispatch(command));
     // Do not wait for a lookup of a host name that has timed out.
     runtime.shutdown_background();
@@ -100,18 +120,25 @@ impl Context<'_> {
         match command {
             Command::Put { key, value } => self.put(&key, &value).await,
             Command::Get { key, consistency } => self.get(&key, consistency).await,
-            Command::Cas { key, value, expected, .. } => self.cas(&key, expected, value).await,
+            Command::Cas {
+                key,
+                value,
+                expected,
+                ..
+            } => self.cas(&key, expected, value).await,
             Command::Del { key } => self.delete(&key).await,
             Command::Endpoint(EndpointCommand::Status) => self.status().await,
             Command::Endpoint(EndpointCommand::Health) => self.health().await,
             Command::Member(command) => self.member(command).await,
             Command::MoveLeader { to } => self.move_leader(to).await,
-            Command::Snapshot(SnapshotCommand::Save { file, data_dir: None }) => {
-                self.save_snapshot(&file).await
-            }
-            Command::Snapshot(SnapshotCommand::Save { file, data_dir: Some(dir) }) => {
-                self.salvage_snapshot(&file, &dir)
-            }
+            Command::Snapshot(SnapshotCommand::Save {
+                file,
+                data_dir: None,
+            }) => self.save_snapshot(&file).await,
+            Command::Snapshot(SnapshotCommand::Save {
+                file,
+                data_dir: Some(dir),
+            }) => self.salvage_snapshot(&file, &dir),
             Command::Snapshot(SnapshotCommand::Restore(args)) => self.restore_snapshot(&args),
             Command::Wal(WalCommand::Dump { dir }) => self.dump(&dir),
             Command::Wal(WalCommand::Verify { dir }) => self.verify(&dir),
@@ -148,9 +175,17 @@ impl Context<'_> {
     /// Prints a result on stdout, as text or as JSON on one line. It may come from other clients or from a damaged log,
     /// so control characters are escaped.
     fn print(&mut self, json: impl Serialize, text: &str) -> Result<(), Failure> {
-        let text = if self.is_json() { serde_json::json!(json).to_string() } else { text.to_string() };
+        let text = if self.is_json() {
+            serde_json::json!(json).to_string()
+        } else {
+            text.to_string()
+        };
         writeln!(self.stdout, "{}", printable(&text)).map_err(|error| Failure {
-            exit: if error.kind() == ErrorKind::BrokenPipe { exit::OK } else { exit::IO },
+            exit: if error.kind() == ErrorKind::BrokenPipe {
+                exit::OK
+            } else {
+                exit::IO
+            },
             message: format!("cannot print the result: {error}"),
         })
     }
@@ -170,7 +205,10 @@ impl Context<'_> {
                 .add_rows(rows)
                 .to_string()
         } else {
-            rows.iter().map(|row| row.join("\t")).collect::<Vec<_>>().join("\n")
+            rows.iter()
+                .map(|row| row.join("\t"))
+                .collect::<Vec<_>>()
+                .join("\n")
         };
         self.print(json, &text)
     }
@@ -186,7 +224,10 @@ impl Context<'_> {
 
 /// Returns an error that may be temporary.
 fn try_again(message: String) -> Failure {
-    Failure { exit: exit::TRY_AGAIN, message }
+    Failure {
+        exit: exit::TRY_AGAIN,
+        message,
+    }
 }
 
 impl From<EndpointError> for Failure {
@@ -203,7 +244,10 @@ impl From<Reason> for Failure {
             Some(_) if reason.is_final() => exit::DATA,
             Some(_) => exit::TRY_AGAIN,
         };
-        Failure { exit, message: reason.to_string() }
+        Failure {
+            exit,
+            message: reason.to_string(),
+        }
     }
 }
 
@@ -211,7 +255,10 @@ impl From<RequestError> for Failure {
     fn from(failure: RequestError) -> Failure {
         let message = failure.to_string();
         match failure {
-            RequestError::NotDone(reason) => Failure { message, ..reason.into() },
+            RequestError::NotDone(reason) => Failure {
+                message,
+                ..reason.into()
+            },
             RequestError::Unknown(_) => try_again(message),
         }
     }

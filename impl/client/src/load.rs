@@ -61,24 +61,40 @@ pub fn start<T: Target, E>(
     connect: impl FnMut(u64) -> Result<T, E>,
     record: impl Fn(&Operation) + Send + Sync + 'static,
 ) -> Result<Running, E> {
-    let targets = plan.clients.clone().map(connect).collect::<Result<Vec<T>, E>>()?;
+    let targets = plan
+        .clients
+        .clone()
+        .map(connect)
+        .collect::<Result<Vec<T>, E>>()?;
     let (now_us, record) = (monotonic_micros(), Arc::new(record));
     let counts_from_us = now_us + micros(limits.warm_up);
-    let ends_at_us = limits.duration.map_or(u64::MAX, |duration| counts_from_us + micros(duration));
+    let ends_at_us = limits
+        .duration
+        .map_or(u64::MAX, |duration| counts_from_us + micros(duration));
     let report = Arc::new(Mutex::new(Report::new(counts_from_us)));
     let stop = watch::Sender::new(false);
     let clients = plan.workers(now_us).zip(targets).map(|(worker, target)| {
-        let mut client = Connected { worker, target, stop: stop.subscribe() };
+        let mut client = Connected {
+            worker,
+            target,
+            stop: stop.subscribe(),
+        };
         let (report, record) = (Arc::clone(&report), Arc::clone(&record));
         async move {
             for _ in 0..limits.operations.unwrap_or(u64::MAX) {
-                let Some((operation, error)) = client.next(ends_at_us).await else { break };
+                let Some((operation, error)) = client.next(ends_at_us).await else {
+                    break;
+                };
                 record(&operation);
                 report.lock().count(&operation, error);
             }
         }
     });
-    Ok(Running { clients: clients.collect(), report, stop })
+    Ok(Running {
+        clients: clients.collect(),
+        report,
+        stop,
+    })
 }
 
 impl Running {
@@ -112,7 +128,11 @@ impl<T: Target> Connected<T> {
     /// Carries out the next operation when it is due. Returns it, and the short name of its error if it had one.
     /// Returns `None` if the load is over.
     async fn next(&mut self, ends_at_us: u64) -> Option<(Operation, Option<&'static str>)> {
-        let Connected { worker, target, stop } = self;
+        let Connected {
+            worker,
+            target,
+            stop,
+        } = self;
         let due_at_us = worker.due_at_us()?;
         let wait_us = due_at_us.min(ends_at_us).saturating_sub(monotonic_micros());
         // A timer fires up to one tick late. That would lower high rates, so requests are sent a tick early.
@@ -134,7 +154,9 @@ impl<T: Target> Connected<T> {
             result = target.operate(key, action) => Some(result),
             () = give_up => None,
         };
-        let error = result.as_ref().and_then(|result| Some(result.as_ref().err()?.reason().kind()));
+        let error = result
+            .as_ref()
+            .and_then(|result| Some(result.as_ref().err()?.reason().kind()));
         let (outcome, reason) = result.map_or((Outcome::Unknown, None), outcome);
         Some((worker.end(monotonic_micros(), outcome, reason)?, error))
     }

@@ -14,7 +14,11 @@ use crate::stub::{Cluster, Fault};
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 fn options() -> Options {
-    Options { timeout: TIMEOUT, attempt_timeout: TIMEOUT, ..Options::default() }
+    Options {
+        timeout: TIMEOUT,
+        attempt_timeout: TIMEOUT,
+        ..Options::default()
+    }
 }
 
 fn client(cluster: &Cluster) -> Client {
@@ -23,7 +27,10 @@ fn client(cluster: &Cluster) -> Client {
 
 /// Returns an address on which no server listens.
 fn unused_address() -> SocketAddr {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
+    TcpListener::bind("127.0.0.1:0")
+        .unwrap()
+        .local_addr()
+        .unwrap()
 }
 
 fn session(request: &KvRequest) -> Option<SessionRequest> {
@@ -42,11 +49,35 @@ async fn a_session_numbers_its_commands_and_uses_one_connection() {
     assert!(!client.put("a", "1").await.unwrap().existed);
     assert!(client.put("a", "2").await.unwrap().existed);
     assert!(client.cas("a", Some("2"), Some("3")).await.unwrap().swapped);
-    assert_eq!(client.cas("a", None, Some("4")).await.unwrap().value.as_deref(), Some("3"));
-    assert_eq!(client.get("a", Consistency::Linearizable).await.unwrap().value.as_deref(), Some("3"));
+    assert_eq!(
+        client
+            .cas("a", None, Some("4"))
+            .await
+            .unwrap()
+            .value
+            .as_deref(),
+        Some("3")
+    );
+    assert_eq!(
+        client
+            .get("a", Consistency::Linearizable)
+            .await
+            .unwrap()
+            .value
+            .as_deref(),
+        Some("3")
+    );
     assert_eq!(client.delete("a").await.unwrap().revision, 4);
-    let sessions: Vec<_> = cluster.commands().iter().filter_map(|(_, request)| session(request)).collect();
-    let numbered = |sequence| SessionRequest { id: 1, sequence, unanswered: sequence };
+    let sessions: Vec<_> = cluster
+        .commands()
+        .iter()
+        .filter_map(|(_, request)| session(request))
+        .collect();
+    let numbered = |sequence| SessionRequest {
+        id: 1,
+        sequence,
+        unanswered: sequence,
+    };
     assert_eq!(sessions, [1, 2, 3, 4, 5].map(numbered));
     assert_eq!(cluster.state().connections, 1);
 }
@@ -59,8 +90,17 @@ async fn a_client_follows_redirects_to_the_leader() {
     let mut client = Client::new(&cluster.addresses()[..1], options()).unwrap();
     client.put("a", "1").await.unwrap();
     assert_eq!(client.server(), cluster.addresses()[2]);
-    let received: Vec<_> = cluster.state().received.iter().map(|(server, _)| *server).collect();
-    assert_eq!(received, [0, 2, 2], "after one redirect, all requests go to the leader");
+    let received: Vec<_> = cluster
+        .state()
+        .received
+        .iter()
+        .map(|(server, _)| *server)
+        .collect();
+    assert_eq!(
+        received,
+        [0, 2, 2],
+        "after one redirect, all requests go to the leader"
+    );
 }
 
 #[tokio::test]
@@ -80,9 +120,16 @@ async fn a_client_follows_a_leader_that_changes_twice() {
     let cluster = Cluster::start(3);
     let mut client = client(&cluster);
     client.put("a", "1").await.unwrap();
-    cluster.state().failures.extend([Fault::LeaderMovesTo(2), Fault::LeaderMovesTo(1)]);
+    cluster
+        .state()
+        .failures
+        .extend([Fault::LeaderMovesTo(2), Fault::LeaderMovesTo(1)]);
     client.put("a", "2").await.unwrap();
-    let servers: Vec<_> = cluster.commands().iter().map(|(server, _)| *server).collect();
+    let servers: Vec<_> = cluster
+        .commands()
+        .iter()
+        .map(|(server, _)| *server)
+        .collect();
     assert_eq!(servers, [0, 0, 2, 1]);
 }
 
@@ -90,8 +137,13 @@ async fn a_client_follows_a_leader_that_changes_twice() {
 async fn an_observer_sees_a_failure_that_a_retry_hides() {
     let cluster = Cluster::start(1);
     let (sender, failures) = std::sync::mpsc::channel();
-    let observer = FailureObserver(std::sync::Arc::new(move |reason| sender.send(reason.kind()).unwrap()));
-    let options = Options { on_failure: Some(observer), ..options() };
+    let observer = FailureObserver(std::sync::Arc::new(move |reason| {
+        sender.send(reason.kind()).unwrap()
+    }));
+    let options = Options {
+        on_failure: Some(observer),
+        ..options()
+    };
     let mut client = Client::new(&cluster.addresses(), options).unwrap();
     client.put("a", "1").await.unwrap();
 
@@ -119,7 +171,12 @@ async fn a_client_waits_for_an_election() {
 
 #[tokio::test]
 async fn a_retry_in_a_session_keeps_its_number_and_takes_effect_once() {
-    for fault in [Fault::BreakDone, Fault::BreakUndone, Fault::HalfAnswer, Fault::Error(Code::Unknown)] {
+    for fault in [
+        Fault::BreakDone,
+        Fault::BreakUndone,
+        Fault::HalfAnswer,
+        Fault::Error(Code::Unknown),
+    ] {
         let cluster = Cluster::start(1);
         let mut client = client(&cluster);
         client.put("a", "1").await.unwrap();
@@ -142,8 +199,14 @@ async fn a_retry_in_a_session_keeps_its_number_and_takes_effect_once() {
 async fn after_a_timeout_the_client_tries_another_server() {
     let cluster = Cluster::start(2);
     let attempt = Duration::from_millis(50);
-    let mut client =
-        Client::new(&cluster.addresses(), Options { attempt_timeout: attempt, ..options() }).unwrap();
+    let mut client = Client::new(
+        &cluster.addresses(),
+        Options {
+            attempt_timeout: attempt,
+            ..options()
+        },
+    )
+    .unwrap();
     client.put("a", "1").await.unwrap();
     cluster.state().failures.extend([Fault::Hang]);
     let (after, write) = (cluster.clone(), client.put("a", "2"));
@@ -170,12 +233,21 @@ async fn without_a_session_an_unknown_outcome_is_not_retried() {
     ];
     for fault in unknown {
         let cluster = Cluster::start(1);
-        let mut client =
-            Client::new(&cluster.addresses(), Options { in_session: false, ..options() }).unwrap();
+        let mut client = Client::new(
+            &cluster.addresses(),
+            Options {
+                in_session: false,
+                ..options()
+            },
+        )
+        .unwrap();
         client.put("a", "1").await.unwrap();
         cluster.state().failures.push_back(fault.clone());
         let failure = client.put("a", "2").await.unwrap_err();
-        assert!(matches!(failure, RequestError::Unknown(_)), "{fault:?}: {failure}");
+        assert!(
+            matches!(failure, RequestError::Unknown(_)),
+            "{fault:?}: {failure}"
+        );
         let message = failure.to_string();
         assert!(
             message.starts_with(
@@ -184,7 +256,12 @@ async fn without_a_session_an_unknown_outcome_is_not_retried() {
             "{message}"
         );
         assert_eq!(cluster.commands().len(), 2, "{fault:?}");
-        assert!(cluster.commands().iter().all(|(_, request)| session(request).is_none()));
+        assert!(
+            cluster
+                .commands()
+                .iter()
+                .all(|(_, request)| session(request).is_none())
+        );
     }
 }
 
@@ -192,8 +269,14 @@ async fn without_a_session_an_unknown_outcome_is_not_retried() {
 async fn without_a_session_a_request_without_effect_is_retried() {
     for code in [Code::Busy, Code::Replaced, Code::Stopping, Code::TimedOut] {
         let cluster = Cluster::start(1);
-        let mut client =
-            Client::new(&cluster.addresses(), Options { in_session: false, ..options() }).unwrap();
+        let mut client = Client::new(
+            &cluster.addresses(),
+            Options {
+                in_session: false,
+                ..options()
+            },
+        )
+        .unwrap();
         cluster.state().failures.push_back(Fault::Error(code));
         client.put("a", "1").await.unwrap();
         assert_eq!(cluster.commands().len(), 2, "{code:?}");
@@ -203,7 +286,14 @@ async fn without_a_session_a_request_without_effect_is_retried() {
 #[tokio::test]
 async fn a_closed_idle_connection_is_replaced_without_an_unknown_outcome() {
     let cluster = Cluster::start(1);
-    let mut client = Client::new(&cluster.addresses(), Options { in_session: false, ..options() }).unwrap();
+    let mut client = Client::new(
+        &cluster.addresses(),
+        Options {
+            in_session: false,
+            ..options()
+        },
+    )
+    .unwrap();
     for connections in 1..=20 {
         cluster.state().failures.push_back(Fault::CloseAfter);
         client.put("a", "1").await.unwrap();
@@ -220,10 +310,29 @@ async fn a_closed_idle_connection_is_replaced_without_an_unknown_outcome() {
 #[tokio::test]
 async fn reads_are_retried_after_every_error() {
     let cluster = Cluster::start(1);
-    let mut client = Client::new(&cluster.addresses(), Options { in_session: false, ..options() }).unwrap();
+    let mut client = Client::new(
+        &cluster.addresses(),
+        Options {
+            in_session: false,
+            ..options()
+        },
+    )
+    .unwrap();
     client.put("a", "1").await.unwrap();
-    cluster.state().failures.extend([Fault::BreakDone, Fault::Error(Code::TimedOut), Fault::HalfAnswer]);
-    assert_eq!(client.get("a", Consistency::Linearizable).await.unwrap().value.as_deref(), Some("1"));
+    cluster.state().failures.extend([
+        Fault::BreakDone,
+        Fault::Error(Code::TimedOut),
+        Fault::HalfAnswer,
+    ]);
+    assert_eq!(
+        client
+            .get("a", Consistency::Linearizable)
+            .await
+            .unwrap()
+            .value
+            .as_deref(),
+        Some("1")
+    );
 }
 
 #[tokio::test]
@@ -232,13 +341,24 @@ async fn any_server_answers_a_stale_read() {
     cluster.state().leader = Some(1);
     let mut client = client(&cluster);
     client.get("a", Consistency::Stale).await.unwrap();
-    assert_eq!(cluster.commands().iter().map(|(server, _)| *server).collect::<Vec<_>>(), [0]);
+    assert_eq!(
+        cluster
+            .commands()
+            .iter()
+            .map(|(server, _)| *server)
+            .collect::<Vec<_>>(),
+        [0]
+    );
 }
 
 #[tokio::test]
 async fn after_the_deadline_the_most_useful_error_is_returned() {
     let timeout = Duration::from_millis(150);
-    let short = Options { timeout, attempt_timeout: Duration::from_millis(20), ..options() };
+    let short = Options {
+        timeout,
+        attempt_timeout: Duration::from_millis(20),
+        ..options()
+    };
     let unused_address = unused_address();
     let mut client = Client::new(&[unused_address], short.clone()).unwrap();
     let failure = client.put("a", "1").await.unwrap_err();
@@ -260,21 +380,42 @@ async fn after_the_deadline_the_most_useful_error_is_returned() {
     let mut client = Client::new(&cluster.addresses(), short).unwrap();
     client.put("a", "1").await.unwrap();
     cluster.state().failures.push_back(Fault::BreakDone);
-    cluster.state().failures.extend(std::iter::repeat_n(Fault::Error(Code::Busy), 1000));
+    cluster
+        .state()
+        .failures
+        .extend(std::iter::repeat_n(Fault::Error(Code::Busy), 1000));
     let failure = client.put("a", "2").await.unwrap_err();
     // The last errors mean that these attempts had no effect. The first attempt may have had one.
-    assert!(matches!(failure, RequestError::Unknown(Reason::ConnectionLost { .. })), "{failure}");
+    assert!(
+        matches!(
+            failure,
+            RequestError::Unknown(Reason::ConnectionLost { .. })
+        ),
+        "{failure}"
+    );
 }
 
 #[tokio::test]
 async fn after_an_unknown_outcome_the_next_command_gets_a_new_number() {
     let cluster = Cluster::start(1);
     let (timeout, attempt) = (Duration::from_millis(100), Duration::from_millis(20));
-    let mut client =
-        Client::new(&cluster.addresses(), Options { timeout, attempt_timeout: attempt, ..options() })
-            .unwrap();
-    cluster.state().failures.extend(std::iter::repeat_n(Fault::Error(Code::Unknown), 1000));
-    assert!(matches!(client.put("a", "1").await, Err(RequestError::Unknown(_))));
+    let mut client = Client::new(
+        &cluster.addresses(),
+        Options {
+            timeout,
+            attempt_timeout: attempt,
+            ..options()
+        },
+    )
+    .unwrap();
+    cluster
+        .state()
+        .failures
+        .extend(std::iter::repeat_n(Fault::Error(Code::Unknown), 1000));
+    assert!(matches!(
+        client.put("a", "1").await,
+        Err(RequestError::Unknown(_))
+    ));
     cluster.state().failures.clear();
     client.put("a", "2").await.unwrap();
     let last = session(&cluster.commands().last().unwrap().1).unwrap();
@@ -298,7 +439,10 @@ async fn a_session_that_expires_between_attempts_leaves_the_outcome_unknown() {
     let cluster = Cluster::start(1);
     let mut client = client(&cluster);
     client.put("a", "1").await.unwrap();
-    cluster.state().failures.extend([Fault::BreakDone, Fault::Error(Code::Expired)]);
+    cluster
+        .state()
+        .failures
+        .extend([Fault::BreakDone, Fault::Error(Code::Expired)]);
     let failure = client.put("a", "2").await.unwrap_err();
     assert!(matches!(failure, RequestError::Unknown(_)), "{failure}");
     assert_eq!(failure.reason().code(), Some(Code::Expired));
@@ -308,7 +452,12 @@ async fn a_session_that_expires_between_attempts_leaves_the_outcome_unknown() {
 
 #[tokio::test]
 async fn permanent_errors_are_not_retried() {
-    for code in [Code::Malformed, Code::TooLarge, Code::Refused, Code::NotFound] {
+    for code in [
+        Code::Malformed,
+        Code::TooLarge,
+        Code::Refused,
+        Code::NotFound,
+    ] {
         let cluster = Cluster::start(2);
         let mut client = client(&cluster);
         cluster.state().failures.push_back(Fault::Error(code));
@@ -325,9 +474,14 @@ async fn permanent_errors_are_not_retried() {
 async fn a_membership_change_with_an_unknown_outcome_is_not_retried() {
     let cluster = Cluster::start(3);
     let mut client = client(&cluster);
-    let remove = MemberRequest::Remove { server: "n3".into() };
+    let remove = MemberRequest::Remove {
+        server: "n3".into(),
+    };
     cluster.state().failures.push_back(Fault::BreakDone);
-    assert!(matches!(client.change(&remove).await, Err(RequestError::Unknown(_))));
+    assert!(matches!(
+        client.change(&remove).await,
+        Err(RequestError::Unknown(_))
+    ));
     assert_eq!(cluster.state().received.len(), 1);
     cluster.state().failures.push_back(Fault::Error(Code::Busy));
     assert_eq!(client.change(&remove).await.unwrap().members.len(), 2);
@@ -337,15 +491,20 @@ async fn a_membership_change_with_an_unknown_outcome_is_not_retried() {
 async fn a_large_response_is_complete() {
     let cluster = Cluster::start(2);
     cluster.state().leader = Some(1);
-    let bytes: Vec<u8> =
-        (0..3_000_000_u32).map(|at| at.wrapping_mul(2_654_435_761).to_le_bytes()[3]).collect();
+    let bytes: Vec<u8> = (0..3_000_000_u32)
+        .map(|at| at.wrapping_mul(2_654_435_761).to_le_bytes()[3])
+        .collect();
     cluster.state().snapshot.clone_from(&bytes);
     let (mut stream, mut read) = (client(&cluster).snapshot().await.unwrap(), Vec::new());
     while let Some(piece) = stream.next().await.unwrap() {
         read.extend(piece);
     }
     assert!(read == bytes);
-    assert_eq!(cluster.state().snapshots_by, [1], "the leader sends the snapshot");
+    assert_eq!(
+        cluster.state().snapshots_by,
+        [1],
+        "the leader sends the snapshot"
+    );
 }
 
 #[tokio::test]
@@ -357,11 +516,20 @@ async fn a_server_reports_status_metrics_and_events() {
     assert_eq!(server.metrics().await.unwrap(), "raftlab_has_leader 1\n");
     assert_eq!(server.ready().await, Ok(Ok(())));
     cluster.state().leader = None;
-    assert_eq!(server.ready().await, Ok(Err("no leader is known".to_string())));
-    assert_eq!(server.chaos().await.unwrap_err().code(), Some(Code::NotFound));
+    assert_eq!(
+        server.ready().await,
+        Ok(Err("no leader is known".to_string()))
+    );
+    assert_eq!(
+        server.chaos().await.unwrap_err().code(),
+        Some(Code::NotFound)
+    );
     let mut events = server.events().await.unwrap();
     let event = events.next().await.unwrap().unwrap();
-    assert_eq!((event.server.as_str(), event.kind.name(), event.term), ("n2", "leader", 4));
+    assert_eq!(
+        (event.server.as_str(), event.kind.name(), event.term),
+        ("n2", "leader", 4)
+    );
     assert_eq!(events.next().await.unwrap(), None);
 }
 
@@ -376,7 +544,10 @@ async fn a_request_that_was_not_sent_had_no_effect() {
     };
     let (status, ()) = tokio::join!(server.status(), close);
     let reason = status.unwrap_err();
-    assert!(matches!(reason, Reason::Unreachable { .. }) && !reason.may_be_done(), "{reason}");
+    assert!(
+        matches!(reason, Reason::Unreachable { .. }) && !reason.may_be_done(),
+        "{reason}"
+    );
 }
 
 #[tokio::test]
@@ -399,7 +570,11 @@ async fn events_are_complete_wherever_the_stream_is_split() {
     });
     let mut events = server.events().await.unwrap();
     for at in 0..2 * (text.len() - 1) {
-        let event = events.next().await.unwrap().unwrap_or_else(|| panic!("event {at} is missing"));
+        let event = events
+            .next()
+            .await
+            .unwrap()
+            .unwrap_or_else(|| panic!("event {at} is missing"));
         assert_eq!((event.server.as_str(), event.leader()), ("n1", Some("n1")));
     }
     assert_eq!(events.next().await.unwrap(), None);

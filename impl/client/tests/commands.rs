@@ -33,7 +33,11 @@ pub fn run(endpoints: &str, arguments: &[&str]) -> Finished {
         Err(error) => (error.exit_code(), error.to_string()),
     };
     let text = |bytes| String::from_utf8(bytes).unwrap();
-    Finished { exit: Some(exit), stdout: text(stdout), stderr: text(stderr) + &error }
+    Finished {
+        exit: Some(exit),
+        stdout: text(stdout),
+        stderr: text(stderr) + &error,
+    }
 }
 
 /// Runs a command that must succeed, and returns its output.
@@ -48,7 +52,11 @@ fn document(cluster: &Cluster, arguments: &[&str]) -> Value {
 }
 
 fn unused_address() -> String {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
+    TcpListener::bind("127.0.0.1:0")
+        .unwrap()
+        .local_addr()
+        .unwrap()
+        .to_string()
 }
 
 fn fresh_dir(name: &str) -> PathBuf {
@@ -64,14 +72,29 @@ fn put_get_cas_and_del_work() {
     cluster.state().leader = Some(1);
     assert_eq!(done(&cluster, &["put", "a", "1"]), "OK\n");
     assert_eq!(done(&cluster, &["get", "a"]), "1\n");
-    assert_eq!(done(&cluster, &["cas", "a", "-2", "--expected", "1"]), "swapped\n");
-    assert_eq!(done(&cluster, &["cas", "a", "3", "--absent"]), "not swapped: the value is -2\n");
-    assert_eq!(done(&cluster, &["get", "a", "--consistency", "stale"]), "-2\n");
-    assert_eq!(done(&cluster, &["cas", "a", "--expected=-2", "--delete"]), "swapped\n");
+    assert_eq!(
+        done(&cluster, &["cas", "a", "-2", "--expected", "1"]),
+        "swapped\n"
+    );
+    assert_eq!(
+        done(&cluster, &["cas", "a", "3", "--absent"]),
+        "not swapped: the value is -2\n"
+    );
+    assert_eq!(
+        done(&cluster, &["get", "a", "--consistency", "stale"]),
+        "-2\n"
+    );
+    assert_eq!(
+        done(&cluster, &["cas", "a", "--expected=-2", "--delete"]),
+        "swapped\n"
+    );
     assert_eq!(done(&cluster, &["del", "a"]), "0\n");
     assert_eq!(done(&cluster, &["get", "a"]), "");
     let put = document(&cluster, &["put", "a", "4"]);
-    assert_eq!(put, json!({"revision": 5, "existed": false, "repeated": false}));
+    assert_eq!(
+        put,
+        json!({"revision": 5, "existed": false, "repeated": false})
+    );
     let get = document(&cluster, &["get", "a"]);
     assert_eq!(get, json!({"value": "4", "revision": 5}));
 }
@@ -91,7 +114,11 @@ fn an_unknown_outcome_is_reported_in_one_line() {
     );
     // In a session, a retry settles the outcome.
     cluster.state().failures.push_back(Fault::BreakDone);
-    assert!(document(&cluster, &["put", "a", "2"])["repeated"].as_bool().unwrap());
+    assert!(
+        document(&cluster, &["put", "a", "2"])["repeated"]
+            .as_bool()
+            .unwrap()
+    );
 }
 
 #[test]
@@ -105,29 +132,64 @@ fn each_error_has_its_exit_code() {
             "{arguments:?}: {}",
             finished.stderr
         );
-        assert!(finished.stderr.contains(message), "{arguments:?}: {}", finished.stderr);
+        assert!(
+            finished.stderr.contains(message),
+            "{arguments:?}: {}",
+            finished.stderr
+        );
     };
-    check_exit(&unused_address(), &[&["get", "a"], &short[..]].concat(), 69, "cannot reach ");
+    check_exit(
+        &unused_address(),
+        &[&["get", "a"], &short[..]].concat(),
+        69,
+        "cannot reach ",
+    );
     check_exit("nonsense", &["get", "a"], 2, "invalid endpoint `nonsense`");
-    check_exit("127.0.0.1:1", &["gett", "a"], 2, "a similar subcommand exists: 'get'");
+    check_exit(
+        "127.0.0.1:1",
+        &["gett", "a"],
+        2,
+        "a similar subcommand exists: 'get'",
+    );
     check_exit("127.0.0.1:1", &["cas", "a", "1"], 2, "--expected");
-    check_exit("127.0.0.1:1", &["member", "add", "four", "--peer", "127.0.0.1:7004"], 2, "not a server name");
+    check_exit(
+        "127.0.0.1:1",
+        &["member", "add", "four", "--peer", "127.0.0.1:7004"],
+        2,
+        "not a server name",
+    );
     let cluster = Cluster::start(2);
     cluster.state().leader = None;
-    check_exit(&cluster.endpoints(), &[&["put", "a", "1"], &short[..]].concat(), 69, "is not the leader");
+    check_exit(
+        &cluster.endpoints(),
+        &[&["put", "a", "1"], &short[..]].concat(),
+        69,
+        "is not the leader",
+    );
     cluster.state().leader = Some(0);
     let leader = cluster.addresses()[0].to_string();
     for code in [Code::Busy, Code::TimedOut] {
         // The client tries again until its timeout, which may end the last attempt.
-        cluster.state().failures.extend(vec![Fault::Error(code); 1000]);
+        cluster
+            .state()
+            .failures
+            .extend(vec![Fault::Error(code); 1000]);
         check_exit(&leader, &[&["put", "a", "1"], &short[..]].concat(), 75, "");
         cluster.state().failures.clear();
     }
-    for (code, exit) in
-        [(Code::Malformed, 65), (Code::TooLarge, 65), (Code::NoLease, 65), (Code::Refused, 75)]
-    {
+    for (code, exit) in [
+        (Code::Malformed, 65),
+        (Code::TooLarge, 65),
+        (Code::NoLease, 65),
+        (Code::Refused, 75),
+    ] {
         cluster.state().failures.push_back(Fault::Error(code));
-        check_exit(&cluster.endpoints(), &["put", "a", "1"], exit, "responded: planned failure");
+        check_exit(
+            &cluster.endpoints(),
+            &["put", "a", "1"],
+            exit,
+            "responded: planned failure",
+        );
     }
 }
 
@@ -149,18 +211,73 @@ fn a_closed_stdout_is_not_an_error() {
 fn a_new_server_is_promoted_when_it_has_caught_up() {
     let cluster = Cluster::start(3);
     cluster.state().behind = 2;
-    let add = ["member", "add", "n4", "--peer", "127.0.0.1:7004", "-w", "simple"];
+    let add = [
+        "member",
+        "add",
+        "n4",
+        "--peer",
+        "127.0.0.1:7004",
+        "-w",
+        "simple",
+    ];
     let stdout = done(&cluster, &add);
-    assert!(stdout.lines().any(|line| line.starts_with("n4\tvoter\t127.0.0.1:7004\t")), "{stdout}");
-    let requests: Vec<_> = cluster.state().received.iter().map(|(_, body)| body.clone()).collect();
-    assert_eq!(requests.iter().filter(|body| body.contains("add-learner")).count(), 1, "{requests:?}");
-    assert_eq!(requests.iter().filter(|body| body.contains("promote")).count(), 3, "{requests:?}");
+    assert!(
+        stdout
+            .lines()
+            .any(|line| line.starts_with("n4\tvoter\t127.0.0.1:7004\t")),
+        "{stdout}"
+    );
+    let requests: Vec<_> = cluster
+        .state()
+        .received
+        .iter()
+        .map(|(_, body)| body.clone())
+        .collect();
+    assert_eq!(
+        requests
+            .iter()
+            .filter(|body| body.contains("add-learner"))
+            .count(),
+        1,
+        "{requests:?}"
+    );
+    assert_eq!(
+        requests
+            .iter()
+            .filter(|body| body.contains("promote"))
+            .count(),
+        3,
+        "{requests:?}"
+    );
 
-    let stdout =
-        done(&cluster, &["member", "add", "n5", "--peer", "127.0.0.1:7005", "--learner", "-w", "simple"]);
-    assert!(stdout.lines().any(|line| line.starts_with("n5\tlearner\t")), "{stdout}");
-    assert_eq!(document(&cluster, &["member", "promote", "n5"])["quorum"], 3);
-    assert_eq!(document(&cluster, &["member", "remove", "n5"])["members"].as_array().unwrap().len(), 4);
+    let stdout = done(
+        &cluster,
+        &[
+            "member",
+            "add",
+            "n5",
+            "--peer",
+            "127.0.0.1:7005",
+            "--learner",
+            "-w",
+            "simple",
+        ],
+    );
+    assert!(
+        stdout.lines().any(|line| line.starts_with("n5\tlearner\t")),
+        "{stdout}"
+    );
+    assert_eq!(
+        document(&cluster, &["member", "promote", "n5"])["quorum"],
+        3
+    );
+    assert_eq!(
+        document(&cluster, &["member", "remove", "n5"])["members"]
+            .as_array()
+            .unwrap()
+            .len(),
+        4
+    );
     assert!(done(&cluster, &["member", "list"]).contains("n4"));
 }
 
@@ -168,7 +285,15 @@ fn a_new_server_is_promoted_when_it_has_caught_up() {
 fn a_server_that_does_not_catch_up_stays_a_learner() {
     let cluster = Cluster::start(3);
     cluster.state().behind = usize::MAX;
-    let add = ["member", "add", "n4", "--peer", "127.0.0.1:7004", "--wait", "50ms"];
+    let add = [
+        "member",
+        "add",
+        "n4",
+        "--peer",
+        "127.0.0.1:7004",
+        "--wait",
+        "50ms",
+    ];
     let finished = run(&cluster.endpoints(), &add);
     assert_eq!(finished.exit, Some(75));
     wording(&finished.stderr);
@@ -176,7 +301,10 @@ fn a_server_that_does_not_catch_up_stays_a_learner() {
     // The same command continues where the first one stopped.
     cluster.state().behind = 0;
     assert!(done(&cluster, &add).contains("voter"));
-    assert_eq!(cluster.state().members.last().unwrap(), &("n4".to_string(), "voter"));
+    assert_eq!(
+        cluster.state().members.last().unwrap(),
+        &("n4".to_string(), "voter")
+    );
     let finished = run(&cluster.endpoints(), &add);
     assert_eq!(finished.exit, Some(75));
     wording(&finished.stderr);
@@ -185,11 +313,17 @@ fn a_server_that_does_not_catch_up_stays_a_learner() {
 #[test]
 fn move_leader_waits_for_the_new_leader() {
     let cluster = Cluster::start(3);
-    assert_eq!(done(&cluster, &["move-leader", "n3"]), "n3 leads in term 4\n");
+    assert_eq!(
+        done(&cluster, &["move-leader", "n3"]),
+        "n3 leads in term 4\n"
+    );
     assert_eq!(cluster.state().leader, Some(2));
     wording(run(&cluster.endpoints(), &["move-leader", "n3"]).stderr);
     cluster.state().is_transfer_lost = true;
-    let finished = run(&cluster.endpoints(), &["move-leader", "n1", "--timeout", "300ms"]);
+    let finished = run(
+        &cluster.endpoints(),
+        &["move-leader", "n1", "--timeout", "300ms"],
+    );
     assert_eq!((finished.exit, finished.stdout.as_str()), (Some(75), ""));
     wording(&finished.stderr);
 }
@@ -198,29 +332,55 @@ fn move_leader_waits_for_the_new_leader() {
 fn endpoint_status_and_health_work() {
     let cluster = Cluster::start(3);
     let all = document(&cluster, &["endpoint", "status"]);
-    let roles: Vec<_> =
-        all["servers"].as_array().unwrap().iter().map(|server| server["status"]["role"].clone()).collect();
+    let roles: Vec<_> = all["servers"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|server| server["status"]["role"].clone())
+        .collect();
     assert_eq!(roles, ["leader", "follower", "follower"]);
     // One endpoint is enough to find all members.
     let one = cluster.addresses()[1].to_string();
     let finished = run(&one, &["endpoint", "health", "--cluster", "-w", "simple"]);
-    assert_eq!((finished.exit, finished.stdout.lines().count()), (Some(0), 3), "{finished:?}");
-    assert!(finished.stdout.lines().all(|line| line.contains("\thealthy\t")));
+    assert_eq!(
+        (finished.exit, finished.stdout.lines().count()),
+        (Some(0), 3),
+        "{finished:?}"
+    );
+    assert!(
+        finished
+            .stdout
+            .lines()
+            .all(|line| line.contains("\thealthy\t"))
+    );
     // If the other servers do not know the client address of a member, it must be among the endpoints.
     cluster.state().are_addresses_unknown = true;
     let two = format!("{one},{}", cluster.addresses()[2]);
     let finished = run(&two, &["endpoint", "health", "--cluster", "-w", "simple"]);
     assert_eq!(
-        (finished.exit, finished.stdout.matches("\thealthy\t").count()),
+        (
+            finished.exit,
+            finished.stdout.matches("\thealthy\t").count()
+        ),
         (Some(69), 2),
         "{finished:?}"
     );
-    assert!(finished.stdout.starts_with("n1\tunhealthy\t"), "{finished:?}");
+    assert!(
+        finished.stdout.starts_with("n1\tunhealthy\t"),
+        "{finished:?}"
+    );
     cluster.state().leader = None;
     let finished = run(&one, &["endpoint", "health"]);
     assert_eq!(finished.exit, Some(69));
-    assert!(finished.stdout.contains("no leader is known"), "{}", finished.stdout);
-    let finished = run(&format!("{one},{}", unused_address()), &["endpoint", "status"]);
+    assert!(
+        finished.stdout.contains("no leader is known"),
+        "{}",
+        finished.stdout
+    );
+    let finished = run(
+        &format!("{one},{}", unused_address()),
+        &["endpoint", "status"],
+    );
     assert_eq!(finished.exit, Some(69));
     assert!(
         finished.stdout.contains("n2") && finished.stdout.contains("cannot reach"),
@@ -236,16 +396,30 @@ fn a_snapshot_is_saved_completely_or_not_at_all() {
     let file = dir.join("saved");
     let path = file.to_str().unwrap();
     let finished = run(&cluster.endpoints(), &["snapshot", "save", path]);
-    assert_eq!(finished.exit, Some(65), "an invalid snapshot is not saved: {finished:?}");
+    assert_eq!(
+        finished.exit,
+        Some(65),
+        "an invalid snapshot is not saved: {finished:?}"
+    );
     assert!(!file.exists());
     let bytes = kv::Store::default().snapshot();
     cluster.state().snapshot.clone_from(&bytes);
     let saved = document(&cluster, &["snapshot", "save", path]);
-    assert_eq!((&saved["keys"], &saved["bytes"]), (&json!(0), &json!(bytes.len())));
+    assert_eq!(
+        (&saved["keys"], &saved["bytes"]),
+        (&json!(0), &json!(bytes.len()))
+    );
     assert_eq!(std::fs::read(&file).unwrap(), bytes);
     assert_eq!(std::fs::read_dir(&dir).unwrap().count(), 1);
-    assert_eq!(cluster.state().snapshots_by.last(), Some(&1), "the leader sends the snapshot");
-    let finished = run(&cluster.endpoints(), &["snapshot", "save", "/nowhere/at/all"]);
+    assert_eq!(
+        cluster.state().snapshots_by.last(),
+        Some(&1),
+        "the leader sends the snapshot"
+    );
+    let finished = run(
+        &cluster.endpoints(),
+        &["snapshot", "save", "/nowhere/at/all"],
+    );
     assert_eq!(finished.exit, Some(74), "{finished:?}");
     std::fs::remove_dir_all(dir).unwrap();
 }
@@ -253,7 +427,11 @@ fn a_snapshot_is_saved_completely_or_not_at_all() {
 #[test]
 fn a_damaged_backup_or_a_used_directory_is_refused_before_anything_is_written() {
     let dir = fresh_dir("restore");
-    let (file, data_dir, bytes) = (dir.join("saved"), dir.join("n1"), kv::Store::default().snapshot());
+    let (file, data_dir, bytes) = (
+        dir.join("saved"),
+        dir.join("n1"),
+        kv::Store::default().snapshot(),
+    );
     let restore = |bytes: &[u8], name| {
         std::fs::write(&file, bytes).unwrap();
         let [file, data_dir] = [&file, &data_dir].map(|path| path.to_str().unwrap());
@@ -287,7 +465,9 @@ fn a_damaged_backup_or_a_used_directory_is_refused_before_anything_is_written() 
     wording(stranger.stderr);
     let [restored, again] = [(); 2].map(|()| restore(&bytes, "n1"));
     assert_eq!((restored.exit, again.exit), (Some(0), Some(2)));
-    [restored.stderr, restored.stdout, again.stderr].into_iter().for_each(wording);
+    [restored.stderr, restored.stdout, again.stderr]
+        .into_iter()
+        .for_each(wording);
     std::fs::remove_dir_all(dir).unwrap();
 }
 
@@ -295,17 +475,45 @@ fn a_damaged_backup_or_a_used_directory_is_refused_before_anything_is_written() 
 fn wal_verify_and_dump_find_damage() {
     let dir = fresh_dir("wal");
     let log = dir.join("log");
-    let identity = Identity { cluster: 0xc1, server: NodeId(3) };
-    let put = |value: &str| {
-        let operation = Operation::Put { key: "a".into(), value: value.into() };
-        Payload::Command(kv::Command::Execute { request: None, operation }.encode())
+    let identity = Identity {
+        cluster: 0xc1,
+        server: NodeId(3),
     };
-    let entry = |index, payload| Entry { id: LogId::new(Term(2), Index(index)), payload };
-    let mut wal = Wal::open(Directory::open(&log).unwrap(), identity, 1 << 16).unwrap().wal;
-    wal.write(&[Write::Vote { term: Term(2), voted_for: Some(NodeId(3)) }]).unwrap();
-    wal.write(&[Write::Log { after: Index(0), entries: vec![entry(1, Payload::Noop), entry(2, put("b"))] }])
-        .unwrap();
-    wal.write(&[Write::Log { after: Index(2), entries: vec![entry(3, put(&"long".repeat(100)))] }]).unwrap();
+    let put = |value: &str| {
+        let operation = Operation::Put {
+            key: "a".into(),
+            value: value.into(),
+        };
+        Payload::Command(
+            kv::Command::Execute {
+                request: None,
+                operation,
+            }
+            .encode(),
+        )
+    };
+    let entry = |index, payload| Entry {
+        id: LogId::new(Term(2), Index(index)),
+        payload,
+    };
+    let mut wal = Wal::open(Directory::open(&log).unwrap(), identity, 1 << 16)
+        .unwrap()
+        .wal;
+    wal.write(&[Write::Vote {
+        term: Term(2),
+        voted_for: Some(NodeId(3)),
+    }])
+    .unwrap();
+    wal.write(&[Write::Log {
+        after: Index(0),
+        entries: vec![entry(1, Payload::Noop), entry(2, put("b"))],
+    }])
+    .unwrap();
+    wal.write(&[Write::Log {
+        after: Index(2),
+        entries: vec![entry(3, put(&"long".repeat(100)))],
+    }])
+    .unwrap();
     let data_dir = dir.to_str().unwrap();
     let in_use = run("", &["wal", "verify", data_dir]);
     assert_eq!(in_use.exit, Some(75), "{in_use:?}");
@@ -314,13 +522,24 @@ fn wal_verify_and_dump_find_damage() {
 
     let good = run("", &["wal", "verify", data_dir]);
     assert_eq!(good.exit, Some(0), "{good:?}");
-    assert!(good.stdout.starts_with("good: n3 of cluster 000000000000000000000000000000c1; "), "{good:?}");
-    assert!(good.stdout.ends_with("; term 2, last entry 3@2\n"), "{good:?}");
+    assert!(
+        good.stdout
+            .starts_with("good: n3 of cluster 000000000000000000000000000000c1; "),
+        "{good:?}"
+    );
+    assert!(
+        good.stdout.ends_with("; term 2, last entry 3@2\n"),
+        "{good:?}"
+    );
     let dump = run("", &["wal", "dump", log.to_str().unwrap()]);
     let lines: Vec<_> = dump.stdout.lines().collect();
     assert_eq!(lines.len(), 4, "{dump:?}");
     assert!(lines[1].ends_with("\t#2\tterm 2 vote n3"), "{}", lines[1]);
-    assert!(lines[2].ends_with("\t#3\tafter 0: 1@2 no-op, 2@2 put \"a\" = \"b\""), "{}", lines[2]);
+    assert!(
+        lines[2].ends_with("\t#3\tafter 0: 1@2 no-op, 2@2 put \"a\" = \"b\""),
+        "{}",
+        lines[2]
+    );
     assert!(lines[3].contains("longlong…\" (400 bytes)"), "{}", lines[3]);
 
     let [file, offset] = [0, 1].map(|column| lines[2].split('\t').nth(column).unwrap().to_string());
@@ -333,7 +552,10 @@ fn wal_verify_and_dump_find_damage() {
     wording(&bad.stderr);
     let bad = run("", &["wal", "verify", data_dir, "-w", "json"]);
     let document: Value = serde_json::from_str(&bad.stdout).unwrap();
-    assert_eq!((&document["good"], &document["record"]), (&json!(false), &json!(3)));
+    assert_eq!(
+        (&document["good"], &document["record"]),
+        (&json!(false), &json!(3))
+    );
     assert_eq!(document["offset"].to_string(), offset);
     let dump = run("", &["wal", "dump", data_dir]);
     assert_eq!(

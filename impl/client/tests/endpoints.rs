@@ -7,7 +7,10 @@ use crate::wording::wording;
 #[test]
 fn endpoints_may_have_a_scheme_and_duplicates_are_removed() {
     let read = endpoints("127.0.0.1:9001, http://127.0.0.1:9002/,127.0.0.1:9001").unwrap();
-    assert_eq!(read, ["127.0.0.1:9001", "127.0.0.1:9002"].map(|address| address.parse().unwrap()));
+    assert_eq!(
+        read,
+        ["127.0.0.1:9001", "127.0.0.1:9002"].map(|address| address.parse().unwrap())
+    );
 }
 
 #[test]

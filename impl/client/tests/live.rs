@@ -16,12 +16,28 @@ use raftlab_node::load::{Mix, Plan};
 use raftlab_node::operation::{Action, Operation, Outcome};
 
 fn run(cluster: &Cluster, arguments: &[&str]) -> Finished {
-    let endpoints: Vec<_> = cluster.http.iter().take(3).map(ToString::to_string).collect();
-    commands::run("", &[arguments, &["--timeout", "20s", "--endpoints", &endpoints.join(",")]].concat())
+    let endpoints: Vec<_> = cluster
+        .http
+        .iter()
+        .take(3)
+        .map(ToString::to_string)
+        .collect();
+    commands::run(
+        "",
+        &[
+            arguments,
+            &["--timeout", "20s", "--endpoints", &endpoints.join(",")],
+        ]
+        .concat(),
+    )
 }
 
 fn done(cluster: &Cluster, arguments: &[&str]) -> String {
-    let Finished { exit, stdout, stderr } = run(cluster, arguments);
+    let Finished {
+        exit,
+        stdout,
+        stderr,
+    } = run(cluster, arguments);
     assert_eq!(exit, Some(0), "{arguments:?}: {stdout}{stderr}");
     stdout
 }
@@ -31,7 +47,12 @@ fn commands_work_with_host_names() {
     let mut cluster = Cluster::stopped("ctl-names", &[]);
     let named = |address: std::net::SocketAddr| format!("localhost:{}", address.port());
     for at in 0..3 {
-        cluster.start_with(at, cluster.command(at).args(["--advertise-http", &named(cluster.http[at])]));
+        cluster.start_with(
+            at,
+            cluster
+                .command(at)
+                .args(["--advertise-http", &named(cluster.http[at])]),
+        );
     }
     let follower = named(cluster.http[(cluster.wait_for_leader() + 1) % 3]);
     let put = commands::run(&follower, &["put", "a", "1", "--timeout", "20s"]);
@@ -40,10 +61,25 @@ fn commands_work_with_host_names() {
     cluster.peers.push(free_udp());
     cluster.http.push(free_tcp());
     let (peer, http) = (named(cluster.peers[3]), named(cluster.http[3]));
-    let flags = ["--initial-cluster-state", "existing", "--advertise-peer", &peer, "--advertise-http", &http];
+    let flags = [
+        "--initial-cluster-state",
+        "existing",
+        "--advertise-peer",
+        &peer,
+        "--advertise-http",
+        &http,
+    ];
     cluster.start_with(3, cluster.command(3).args(flags));
-    let members = done(&cluster, &["member", "add", "n4", "--peer", &peer, "--http", &http, "-w", "simple"]);
-    assert!(members.contains(&format!("n4\tvoter\t{peer}\t{http}\n")), "{members}");
+    let members = done(
+        &cluster,
+        &[
+            "member", "add", "n4", "--peer", &peer, "--http", &http, "-w", "simple",
+        ],
+    );
+    assert!(
+        members.contains(&format!("n4\tvoter\t{peer}\t{http}\n")),
+        "{members}"
+    );
     assert!(done(&cluster, &["move-leader", "n4"]).starts_with("n4 leads in term "));
     assert_eq!(done(&cluster, &["get", "a"]), "1\n");
 }
@@ -68,18 +104,36 @@ fn all_commands_work_while_a_leader_is_killed() {
     new_server.args(["--initial-cluster-state", "existing"]);
     cluster.start_with(3, &mut new_server);
     let [peer, http] = [peer, http].map(|address| address.to_string());
-    let members = done(&cluster, &["member", "add", "n4", "--peer", &peer, "--http", &http, "-w", "simple"]);
-    assert!(members.contains(&format!("n4\tvoter\t{peer}\t{http}\n")), "{members}");
+    let members = done(
+        &cluster,
+        &[
+            "member", "add", "n4", "--peer", &peer, "--http", &http, "-w", "simple",
+        ],
+    );
+    assert!(
+        members.contains(&format!("n4\tvoter\t{peer}\t{http}\n")),
+        "{members}"
+    );
     assert!(done(&cluster, &["move-leader", "n4"]).starts_with("n4 leads in term "));
 
     let file = cluster.dir.join("saved");
     done(&cluster, &["snapshot", "save", file.to_str().unwrap()]);
-    let (store, _) = Store::restore(std::fs::File::open(&file).unwrap(), &Store::default()).unwrap();
-    assert_eq!((store.len(), &*store.get(b"a").unwrap().value.0), (1, &b"2"[..]));
+    let (store, _) =
+        Store::restore(std::fs::File::open(&file).unwrap(), &Store::default()).unwrap();
+    assert_eq!(
+        (store.len(), &*store.get(b"a").unwrap().value.0),
+        (1, &b"2"[..])
+    );
     (0..4).for_each(|at| assert_eq!(cluster.terminate(at), Some(0)));
     for at in 0..4 {
-        let verified = done(&cluster, &["wal", "verify", cluster.data_dir(at).to_str().unwrap()]);
-        assert!(verified.starts_with(&format!("good: n{} of cluster ", at + 1)), "{verified}");
+        let verified = done(
+            &cluster,
+            &["wal", "verify", cluster.data_dir(at).to_str().unwrap()],
+        );
+        assert!(
+            verified.starts_with(&format!("good: n{} of cluster ", at + 1)),
+            "{verified}"
+        );
     }
 }
 
@@ -93,27 +147,55 @@ fn a_restored_cluster_has_the_saved_data_and_ignores_the_old_servers() {
     // The new servers get the names, the addresses and the key of the old ones.
     let start_restored = |cluster: &mut Cluster, at: usize| {
         let (name, members) = (format!("n{}", at + 1), cluster.initial_cluster());
-        let dir = cluster.dir.join(format!("new-{name}")).display().to_string();
-        let flags = ["--name", &name, "--data-dir", &dir, "--initial-cluster", &members];
-        let printed = done(cluster, &[&["snapshot", "restore", &file], &flags[..]].concat());
+        let dir = cluster
+            .dir
+            .join(format!("new-{name}"))
+            .display()
+            .to_string();
+        let flags = [
+            "--name",
+            &name,
+            "--data-dir",
+            &dir,
+            "--initial-cluster",
+            &members,
+        ];
+        let printed = done(
+            cluster,
+            &[&["snapshot", "restore", &file], &flags[..]].concat(),
+        );
         let mut command = node();
-        command.args(printed.split_whitespace().skip(1)).arg("--cluster-key-file").arg(cluster.key_file());
-        cluster.start_with(at, command.args(["--listen-http", &cluster.http[at].to_string()]));
+        command
+            .args(printed.split_whitespace().skip(1))
+            .arg("--cluster-key-file")
+            .arg(cluster.key_file());
+        cluster.start_with(
+            at,
+            command.args(["--listen-http", &cluster.http[at].to_string()]),
+        );
     };
     (0..2).for_each(|at| cluster.kill(at));
     (0..2).for_each(|at| start_restored(&mut cluster, at));
     wait_for("the old server to be refused", || {
         let dropped = "raftlab_datagrams_dropped_total{reason=\"other_cluster\"} ";
         let metrics = cluster.get(0, "/metrics")?.body;
-        metrics.lines().find_map(|line| line.strip_prefix(dropped)).filter(|count| *count != "0").map(drop)
+        metrics
+            .lines()
+            .find_map(|line| line.strip_prefix(dropped))
+            .filter(|count| *count != "0")
+            .map(drop)
     });
-    wait_for("the old server to step down", || (cluster.status(2)?["leader"] == Value::Null).then_some(()));
+    wait_for("the old server to step down", || {
+        (cluster.status(2)?["leader"] == Value::Null).then_some(())
+    });
     assert_eq!(done(&cluster, &["get", "a"]), "saved\n");
     done(&cluster, &["put", "b", "new"]);
 
     cluster.kill(2);
     start_restored(&mut cluster, 2);
-    wait_for("both keys at the third server", || (cluster.status(2)?["keys"] == 2).then_some(()));
+    wait_for("both keys at the third server", || {
+        (cluster.status(2)?["keys"] == 2).then_some(())
+    });
 }
 
 #[tokio::test]
@@ -123,8 +205,19 @@ async fn faults_are_injected_with_the_key_of_the_cluster() {
     let token = Key::read(&cluster.key_file()).unwrap().fault_token();
     let mut server = Server::new(cluster.http[0], Duration::from_secs(20));
     let cut = serde_json::from_str(r#"{"fault":"link","cut":true}"#).unwrap();
-    assert_eq!(server.set_chaos(&cut, &token).await.unwrap().active.len(), 4, "two peers, two directions");
-    assert!(server.set_chaos(&ChaosRequest::Heal, &token).await.unwrap().active.is_empty());
+    assert_eq!(
+        server.set_chaos(&cut, &token).await.unwrap().active.len(),
+        4,
+        "two peers, two directions"
+    );
+    assert!(
+        server
+            .set_chaos(&ChaosRequest::Heal, &token)
+            .await
+            .unwrap()
+            .active
+            .is_empty()
+    );
 }
 
 #[test]
@@ -145,15 +238,26 @@ fn no_write_is_lost_when_the_leader_is_killed_under_load() {
         rate: None,
         seed: 0,
     };
-    let limits = Limits { operations: Some(375), ..Limits::default() };
+    let limits = Limits {
+        operations: Some(375),
+        ..Limits::default()
+    };
     let addresses = cluster.http.clone();
     let loading = std::thread::spawn(move || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let options = Options { timeout: Duration::from_secs(20), ..Options::default() };
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .unwrap();
+        let options = Options {
+            timeout: Duration::from_secs(20),
+            ..Options::default()
+        };
         let connect = |_| Client::new(&addresses, options.clone());
         runtime.block_on(async { start(&plan, limits, connect, record).unwrap().wait().await })
     });
-    wait_for("a third of the operations", || (history.lock().unwrap().len() > 1000).then_some(()));
+    wait_for("a third of the operations", || {
+        (history.lock().unwrap().len() > 1000).then_some(())
+    });
     cluster.kill(leader);
     let report = loading.join().unwrap();
     assert_eq!((report.done(), report.failed()), (3000, 0), "{report:?}");
@@ -168,11 +272,21 @@ fn no_write_is_lost_when_the_leader_is_killed_under_load() {
             .filter(|operation| operation.key == key && operation.action != Action::Get)
             .collect();
         writes.sort_by_key(|write| write.end_us);
-        let Some((last, before)) = writes.split_last() else { continue };
-        if before.iter().all(|write| write.end_us < Some(last.start_us)) {
-            let Action::Put(value) = &last.action else { unreachable!("the list contains only writes") };
+        let Some((last, before)) = writes.split_last() else {
+            continue;
+        };
+        if before
+            .iter()
+            .all(|write| write.end_us < Some(last.start_us))
+        {
+            let Action::Put(value) = &last.action else {
+                unreachable!("the list contains only writes")
+            };
             let request = format!(r#"{{"op":"get","key":"{key}"}}"#);
-            assert_eq!(cluster.request("/v1/kv", &request)["value"], Value::String(value.clone()));
+            assert_eq!(
+                cluster.request("/v1/kv", &request)["value"],
+                Value::String(value.clone())
+            );
             checked += 1;
         }
     }
@@ -183,22 +297,50 @@ fn no_write_is_lost_when_the_leader_is_killed_under_load() {
 async fn a_retry_without_the_long_value_is_not_taken_for_a_missing_key() {
     let cluster = Cluster::start("long-value", &[]);
     let long = "v".repeat(60_000);
-    let options = Options { timeout: Duration::from_secs(20), ..Options::default() };
+    let options = Options {
+        timeout: Duration::from_secs(20),
+        ..Options::default()
+    };
     let mut client = Client::new(&cluster.http, options).unwrap();
     client.put("k", &long).await.unwrap();
     // The client's session was opened a few entries before this one. Send the client's next two commands ahead of it.
-    let later_session = cluster.request("/v1/kv", r#"{"op":"open"}"#)["session"].as_u64().unwrap();
+    let later_session = cluster.request("/v1/kv", r#"{"op":"open"}"#)["session"]
+        .as_u64()
+        .unwrap();
     let send_ahead = |id: u64, sequence: u64| {
         let session = serde_json::json!({"id": id, "sequence": sequence, "unanswered": 1});
         let cas = serde_json::json!({"op": "cas", "key": "k", "session": session}).to_string();
         let is_settled = |answer: &crate::support::Answer| [200, 410].contains(&answer.status);
-        wait_for("a response", || cluster.post(cluster.leader()?, "/v1/kv", &cas).filter(is_settled)).json()
+        wait_for("a response", || {
+            cluster
+                .post(cluster.leader()?, "/v1/kv", &cas)
+                .filter(is_settled)
+        })
+        .json()
     };
-    let id = (1..later_session).rev().take(100).find(|id| send_ahead(*id, 2)["swapped"] == false).unwrap();
+    let id = (1..later_session)
+        .rev()
+        .take(100)
+        .find(|id| send_ahead(*id, 2)["swapped"] == false)
+        .unwrap();
     assert_eq!(send_ahead(id, 3)["value"], long);
     let retry = client.cas("k", None, None).await.unwrap();
-    assert_eq!((retry.swapped, retry.value, retry.value_omitted, retry.repeated), (false, None, true, true));
-    let cas = Action::Cas { expected: None, value: None };
+    assert_eq!(
+        (
+            retry.swapped,
+            retry.value,
+            retry.value_omitted,
+            retry.repeated
+        ),
+        (false, None, true, true)
+    );
+    let cas = Action::Cas {
+        expected: None,
+        value: None,
+    };
     assert_eq!(client.operate("k", &cas).await, Ok(Outcome::Failed));
-    assert_eq!(client.operate("k", &cas).await, Ok(Outcome::Unequal(Some(long))));
+    assert_eq!(
+        client.operate("k", &cas).await,
+        Ok(Outcome::Unequal(Some(long)))
+    );
 }

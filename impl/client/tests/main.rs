@@ -21,7 +21,10 @@ use std::process::{Command, ExitCode};
 /// runs only [`node_runs`].
 fn node_program() -> Command {
     let mut command = Command::new("sh");
-    command.args(["-c", r#"NODE_FLAGS="$*" exec "$0" --exact node_runs --ignored --nocapture"#]);
+    command.args([
+        "-c",
+        r#"NODE_FLAGS="$*" exec "$0" --exact node_runs --ignored --nocapture"#,
+    ]);
     command.arg(env::current_exe().unwrap());
     command
 }
@@ -29,7 +32,9 @@ fn node_program() -> Command {
 #[test]
 #[ignore = "this is the server program for other tests"]
 fn node_runs() {
-    let Ok(flags) = env::var("NODE_FLAGS") else { return };
+    let Ok(flags) = env::var("NODE_FLAGS") else {
+        return;
+    };
     let arguments = ["node"].into_iter().chain(flags.split(' ')).map(Into::into);
     assert_eq!(raftlab_server::program::main(arguments), ExitCode::SUCCESS);
 }

@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 
 use raftlab_node::api::{
-    Code, ErrorDocument, KvRequest, Member, MemberRequest, Members, PeerStatus, SessionRequest, Standing,
-    StatusDocument,
+    Code, ErrorDocument, KvRequest, Member, MemberRequest, Members, PeerStatus, SessionRequest,
+    Standing, StatusDocument,
 };
 use raftlab_node::event::{Event, EventKind};
 use raftlab_node::role::Role;
@@ -81,9 +81,16 @@ type Answer = (u16, Vec<u8>);
 impl Cluster {
     /// Starts this number of stubs. The first one is the leader.
     pub fn start(servers: usize) -> Cluster {
-        let listeners: Vec<_> = (0..servers).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-        let addresses = listeners.iter().map(|listener| listener.local_addr().unwrap()).collect();
-        let members = (1..=servers).map(|id| (format!("n{id}"), "voter")).collect();
+        let listeners: Vec<_> = (0..servers)
+            .map(|_| TcpListener::bind("127.0.0.1:0").unwrap())
+            .collect();
+        let addresses = listeners
+            .iter()
+            .map(|listener| listener.local_addr().unwrap())
+            .collect();
+        let members = (1..=servers)
+            .map(|id| (format!("n{id}"), "voter"))
+            .collect();
         let state = State {
             addresses,
             leader: Some(0),
@@ -110,7 +117,9 @@ impl Cluster {
     }
 
     pub fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+        self.0
+            .lock()
+            .unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 
     pub fn addresses(&self) -> Vec<SocketAddr> {
@@ -118,16 +127,27 @@ impl Cluster {
     }
 
     pub fn endpoints(&self) -> String {
-        self.addresses().iter().map(SocketAddr::to_string).collect::<Vec<_>>().join(",")
+        self.addresses()
+            .iter()
+            .map(SocketAddr::to_string)
+            .collect::<Vec<_>>()
+            .join(",")
     }
 
     /// Returns all received commands in order, except those that open sessions.
     pub fn commands(&self) -> Vec<(usize, KvRequest)> {
         let state = self.state();
-        let read =
-            |(server_index, body): &(usize, String)| Some((*server_index, serde_json::from_str(body).ok()?));
-        let is_command = |(_, request): &(usize, KvRequest)| !matches!(request, KvRequest::Open { .. });
-        state.received.iter().filter_map(read).filter(is_command).collect()
+        let read = |(server_index, body): &(usize, String)| {
+            Some((*server_index, serde_json::from_str(body).ok()?))
+        };
+        let is_command =
+            |(_, request): &(usize, KvRequest)| !matches!(request, KvRequest::Open { .. });
+        state
+            .received
+            .iter()
+            .filter_map(read)
+            .filter(is_command)
+            .collect()
     }
 
     /// Serves one connection until it ends.
@@ -144,8 +164,11 @@ impl Cluster {
                 _ => {}
             }
             let (status, body) = answer;
-            let mut text =
-                format!("HTTP/1.1 {status} Stub\r\ncontent-length: {}\r\n\r\n", body.len()).into_bytes();
+            let mut text = format!(
+                "HTTP/1.1 {status} Stub\r\ncontent-length: {}\r\n\r\n",
+                body.len()
+            )
+            .into_bytes();
             text.extend(body);
             if fault == Some(Fault::HalfAnswer) {
                 stream.write_all(&text[..text.len() - 3]).ok()?;
@@ -167,7 +190,11 @@ impl Cluster {
         state.received.push((server_index, body.to_string()));
         let is_open = body.contains(r#""op":"open""#);
         let leads = state.leader == Some(server_index);
-        let fault = if leads && !is_open { state.failures.pop_front() } else { None };
+        let fault = if leads && !is_open {
+            state.failures.pop_front()
+        } else {
+            None
+        };
         match &fault {
             Some(Fault::Error(code)) => return (fault.clone(), error(*code, "planned failure")),
             Some(Fault::NotJson(status)) => return (fault.clone(), (*status, "<html>".into())),
@@ -179,7 +206,11 @@ impl Cluster {
         if state.leader != Some(server_index) && !is_stale {
             return (fault, state.not_leader());
         }
-        let answer = if line.starts_with("POST /v1/kv") { state.kv(body) } else { state.change(body) };
+        let answer = if line.starts_with("POST /v1/kv") {
+            state.kv(body)
+        } else {
+            state.change(body)
+        };
         (fault, answer)
     }
 }
@@ -199,7 +230,12 @@ fn read_request(reader: &mut impl BufRead) -> Option<(String, String)> {
 }
 
 pub fn error(code: Code, message: &str) -> Answer {
-    let document = ErrorDocument { code, error: message.into(), leader: None, leader_http: None };
+    let document = ErrorDocument {
+        code,
+        error: message.into(),
+        leader: None,
+        leader_http: None,
+    };
     (code.status(), serde_json::to_vec(&document).unwrap())
 }
 
@@ -228,18 +264,33 @@ impl State {
             KvRequest::Open { .. } => {
                 self.opened += 1;
                 self.sessions.insert(self.opened, None);
-                ok(&KvResponse::Opened { session: self.opened })
+                ok(&KvResponse::Opened {
+                    session: self.opened,
+                })
             }
             KvRequest::Get { key, .. } => {
-                let (value, revision) =
-                    self.store.get(&key).map_or((None, 0), |(value, at)| (Some(value.clone()), *at));
+                let (value, revision) = self
+                    .store
+                    .get(&key)
+                    .map_or((None, 0), |(value, at)| (Some(value.clone()), *at));
                 ok(&KvResponse::Value { value, revision })
             }
-            KvRequest::Put { key, value, session, .. } => {
-                self.once(session, |state| state.write(key, Some(value)))
+            KvRequest::Put {
+                key,
+                value,
+                session,
+                ..
+            } => self.once(session, |state| state.write(key, Some(value))),
+            KvRequest::Delete { key, session, .. } => {
+                self.once(session, |state| state.write(key, None))
             }
-            KvRequest::Delete { key, session, .. } => self.once(session, |state| state.write(key, None)),
-            KvRequest::Cas { key, expected, value, session, .. } => self.once(session, |state| {
+            KvRequest::Cas {
+                key,
+                expected,
+                value,
+                session,
+                ..
+            } => self.once(session, |state| {
                 let present = state.store.get(&key).map(|(value, _)| value.clone());
                 if present != expected {
                     return KvResponse::Swapped {
@@ -251,7 +302,12 @@ impl State {
                 }
                 state.write(key, value);
                 let revision = state.revision;
-                KvResponse::Swapped { swapped: true, revision, value: None, repeated: false }
+                KvResponse::Swapped {
+                    swapped: true,
+                    revision,
+                    value: None,
+                    repeated: false,
+                }
             }),
         }
     }
@@ -262,7 +318,9 @@ impl State {
         session: Option<SessionRequest>,
         execute: impl FnOnce(&mut State) -> KvResponse,
     ) -> Answer {
-        let Some(SessionRequest { id, sequence, .. }) = session else { return ok(&execute(self)) };
+        let Some(SessionRequest { id, sequence, .. }) = session else {
+            return ok(&execute(self));
+        };
         match self.sessions.get(&id) {
             None => error(Code::Expired, "the session has expired"),
             Some(Some((last, _))) if sequence < *last => {
@@ -292,7 +350,11 @@ impl State {
             Some(value) => self.store.insert(key, (value, revision)).is_some(),
             None => self.store.remove(&key).is_some(),
         };
-        KvResponse::Written { revision, existed, repeated: false }
+        KvResponse::Written {
+            revision,
+            existed,
+            repeated: false,
+        }
     }
 
     /// Expires all sessions.
@@ -341,11 +403,26 @@ impl State {
     fn members(&self) -> Members {
         let member = |(at, (server, standing)): (usize, &(String, &str))| Member {
             server: server.clone(),
-            standing: if *standing == "voter" { Standing::Voter } else { Standing::Learner },
-            peer: Some(SocketAddr::from(([127, 0, 0, 1], 7001 + u16::try_from(at).unwrap())).into()),
-            http: self.addresses.get(at).copied().filter(|_| !self.are_addresses_unknown).map(Into::into),
+            standing: if *standing == "voter" {
+                Standing::Voter
+            } else {
+                Standing::Learner
+            },
+            peer: Some(
+                SocketAddr::from(([127, 0, 0, 1], 7001 + u16::try_from(at).unwrap())).into(),
+            ),
+            http: self
+                .addresses
+                .get(at)
+                .copied()
+                .filter(|_| !self.are_addresses_unknown)
+                .map(Into::into),
         };
-        let voters = self.members.iter().filter(|(_, standing)| *standing == "voter").count();
+        let voters = self
+            .members
+            .iter()
+            .filter(|(_, standing)| *standing == "voter")
+            .count();
         Members {
             quorum: voters / 2 + 1,
             tolerates: voters.saturating_sub(1) / 2,
@@ -371,9 +448,18 @@ impl State {
                     unix_us: 482_587_120_406,
                     server: format!("n{}", server_index + 1),
                     term: 4,
-                    kind: EventKind::Leader { leader: "n1".into() },
+                    kind: EventKind::Leader {
+                        leader: "n1".into(),
+                    },
                 };
-                (200, format!(": hello\n\ndata: {}\n\n", serde_json::to_string(&event).unwrap()).into())
+                (
+                    200,
+                    format!(
+                        ": hello\n\ndata: {}\n\n",
+                        serde_json::to_string(&event).unwrap()
+                    )
+                    .into(),
+                )
             }
             _ => error(Code::NotFound, "unknown path"),
         }
@@ -388,7 +474,11 @@ impl State {
             heard_ms_ago: Some(7),
             round_trip_us: Some(180 + at as u64),
         };
-        let others = self.members.iter().enumerate().filter(|(at, _)| leads && *at != server_index);
+        let others = self
+            .members
+            .iter()
+            .enumerate()
+            .filter(|(at, _)| leads && *at != server_index);
         StatusDocument {
             founding_id: None,
             server: format!("n{}", server_index + 1),
@@ -419,8 +509,22 @@ impl State {
 #[derive(Clone, Debug, serde::Serialize)]
 #[serde(untagged)]
 enum KvResponse {
-    Opened { session: u64 },
-    Swapped { swapped: bool, revision: u64, value: Option<String>, repeated: bool },
-    Written { revision: u64, existed: bool, repeated: bool },
-    Value { value: Option<String>, revision: u64 },
+    Opened {
+        session: u64,
+    },
+    Swapped {
+        swapped: bool,
+        revision: u64,
+        value: Option<String>,
+        repeated: bool,
+    },
+    Written {
+        revision: u64,
+        existed: bool,
+        repeated: bool,
+    },
+    Value {
+        value: Option<String>,
+        revision: u64,
+    },
 }

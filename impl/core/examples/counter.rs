@@ -21,8 +21,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use raftlab_core::{
-    Answer, Apply, Command, Compaction, Config, Driver, Durable, Index, Input, LogId, Message, NodeId,
-    Options, Output, Payload, Span, Time, Timing, Voters,
+    Answer, Apply, Command, Compaction, Config, Driver, Durable, Index, Input, LogId, Message,
+    NodeId, Options, Output, Payload, Span, Time, Timing, Voters,
 };
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -74,7 +74,8 @@ impl Server {
         let config = Config::new(id, Voters::new(SERVERS.map(|(id, _)| id)))?;
         let (socket, dir) = (UdpSocket::bind(address(id)?)?, dir.join(id.to_string()));
         fs::create_dir_all(&dir)?;
-        let (log, counter): (Durable, Counter) = (load(&dir.join("log"))?, load(&dir.join("counter"))?);
+        let (log, counter): (Durable, Counter) =
+            (load(&dir.join("log"))?, load(&dir.join("counter"))?);
         println!("{id} starts with {counter:?}");
         let options = Options {
             timing: Some(Timing::new(Span(50_000), Span(500_000))?),
@@ -84,11 +85,25 @@ impl Server {
             ..Options::default()
         };
         let driver = Driver::start(config, log.clone(), options, Time(0));
-        Ok(Server { driver, started: Instant::now(), socket, dir, log, counter, clients: BTreeMap::new() })
+        Ok(Server {
+            driver,
+            started: Instant::now(),
+            socket,
+            dir,
+            log,
+            counter,
+            clients: BTreeMap::new(),
+        })
     }
 
     fn now(&self) -> Time {
-        Time(self.started.elapsed().as_micros().try_into().unwrap_or(u64::MAX))
+        Time(
+            self.started
+                .elapsed()
+                .as_micros()
+                .try_into()
+                .unwrap_or(u64::MAX),
+        )
     }
 
     fn step(&mut self, input: Input) -> Option<Answer> {
@@ -97,24 +112,42 @@ impl Server {
 
     /// Handles the next datagram, unless a timer is due first.
     fn receive(&mut self) -> Result<()> {
-        let wait = self.driver.next_due().map(|due| due.0.saturating_sub(self.now().0).max(1));
-        self.socket.set_read_timeout(wait.map(Duration::from_micros))?;
+        let wait = self
+            .driver
+            .next_due()
+            .map(|due| due.0.saturating_sub(self.now().0).max(1));
+        self.socket
+            .set_read_timeout(wait.map(Duration::from_micros))?;
         let mut bytes = [0; 1500];
-        let Ok((length, source)) = self.socket.recv_from(&mut bytes) else { return Ok(()) };
+        let Ok((length, source)) = self.socket.recv_from(&mut bytes) else {
+            return Ok(());
+        };
         if let Some(&(from, _)) = SERVERS.iter().find(|(_, port)| *port == source.port()) {
-            let Ok(message) = postcard::from_bytes(&bytes[..length]) else { return Ok(()) };
+            let Ok(message) = postcard::from_bytes(&bytes[..length]) else {
+                return Ok(());
+            };
             self.step(Input::Receive { from, message });
-        } else if let Ok(number) = String::from_utf8_lossy(&bytes[..length]).trim().parse::<u64>() {
+        } else if let Ok(number) = String::from_utf8_lossy(&bytes[..length])
+            .trim()
+            .parse::<u64>()
+        {
             match self.step(Input::Propose(Command::new(&number.to_le_bytes()))) {
                 Some(Answer::Proposed(entry)) => _ = self.clients.insert(entry, source),
-                refusal => _ = self.socket.send_to(format!("{refusal:?}\n").as_bytes(), source),
+                refusal => {
+                    _ = self
+                        .socket
+                        .send_to(format!("{refusal:?}\n").as_bytes(), source)
+                }
             }
         }
         Ok(())
     }
 
     fn carry_out(&mut self, output: Output) -> Result<()> {
-        output.messages.iter().try_for_each(|(to, message)| self.send(*to, message))?;
+        output
+            .messages
+            .iter()
+            .try_for_each(|(to, message)| self.send(*to, message))?;
         if let Some(batch) = output.batch {
             let confirmation = batch.write(|writes| {
                 for write in writes {
@@ -126,13 +159,20 @@ impl Server {
         }
         // A snapshot has 8 bytes. So it is its own reference, which the log stores, and it needs only one chunk.
         for chunk in output.chunks_to_send {
-            let data = if chunk.length == 0 { [].into() } else { chunk.snapshot.reference.clone() };
+            let data = if chunk.length == 0 {
+                [].into()
+            } else {
+                chunk.snapshot.reference.clone()
+            };
             self.send(chunk.to, &chunk.message(data))?;
         }
         for chunk in output.chunks_to_store {
             self.step(chunk.completed(chunk.data.clone()));
         }
-        output.apply.into_iter().try_for_each(|work| self.apply(work))
+        output
+            .apply
+            .into_iter()
+            .try_for_each(|work| self.apply(work))
     }
 
     fn apply(&mut self, work: Apply) -> Result<()> {
@@ -149,7 +189,10 @@ impl Server {
             }
             Apply::Restore(snapshot) => {
                 println!("restores the snapshot {snapshot}");
-                self.counter = Counter { applied: snapshot.last.index, value: number(&snapshot.reference)? };
+                self.counter = Counter {
+                    applied: snapshot.last.index,
+                    value: number(&snapshot.reference)?,
+                };
             }
             Apply::TakeSnapshot(through) => {
                 self.step(Input::Compact {
@@ -164,20 +207,27 @@ impl Server {
         save(&self.dir.join("counter"), &self.counter)?;
         println!("{:?}", self.counter);
         if let Some(client) = client {
-            _ = self.socket.send_to(format!("{}\n", self.counter.value).as_bytes(), client);
+            _ = self
+                .socket
+                .send_to(format!("{}\n", self.counter.value).as_bytes(), client);
         }
         Ok(())
     }
 
     /// Sends a message. If that fails, it is lost, which Raft tolerates.
     fn send(&self, to: NodeId, message: &Message) -> Result<()> {
-        _ = self.socket.send_to(&postcard::to_stdvec(message)?, address(to)?);
+        _ = self
+            .socket
+            .send_to(&postcard::to_stdvec(message)?, address(to)?);
         Ok(())
     }
 }
 
 fn address(server: NodeId) -> Result<SocketAddr> {
-    let (_, port) = SERVERS.into_iter().find(|(id, _)| *id == server).ok_or("there is no such server")?;
+    let (_, port) = SERVERS
+        .into_iter()
+        .find(|(id, _)| *id == server)
+        .ok_or("there is no such server")?;
     Ok(([127, 0, 0, 1], port).into())
 }
 

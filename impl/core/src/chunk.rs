@@ -81,7 +81,12 @@ impl Chunk {
     /// Returns the input that confirms the last chunk, once the whole snapshot is durable under the name `reference`.
     pub fn completed(&self, reference: Arc<[u8]>) -> Input {
         let Chunk { last, length, .. } = *self;
-        let snapshot = Snapshot { last, membership: Arc::clone(&self.membership), length, reference };
+        let snapshot = Snapshot {
+            last,
+            membership: Arc::clone(&self.membership),
+            length,
+            reference,
+        };
         Input::Stored(Stored::Whole(snapshot.into()))
     }
 
@@ -94,16 +99,40 @@ impl Chunk {
 impl ChunkToSend {
     /// Returns the message that carries `data`, the requested bytes.
     pub fn message(&self, data: Arc<[u8]>) -> Message {
-        let Snapshot { last, ref membership, length, .. } = *self.snapshot;
-        let chunk = Chunk { last, membership: Arc::clone(membership), offset: self.offset, length, data };
-        Message { term: self.term, body: Body::InstallSnapshot(chunk) }
+        let Snapshot {
+            last,
+            ref membership,
+            length,
+            ..
+        } = *self.snapshot;
+        let chunk = Chunk {
+            last,
+            membership: Arc::clone(membership),
+            offset: self.offset,
+            length,
+            data,
+        };
+        Message {
+            term: self.term,
+            body: Body::InstallSnapshot(chunk),
+        }
     }
 }
 
 impl fmt::Display for Chunk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Chunk { last, membership, offset, length, .. } = self;
-        write!(f, "to {last} {membership} bytes {offset}..{} of {length}", self.end())
+        let Chunk {
+            last,
+            membership,
+            offset,
+            length,
+            ..
+        } = self;
+        write!(
+            f,
+            "to {last} {membership} bytes {offset}..{} of {length}",
+            self.end()
+        )
     }
 }
 

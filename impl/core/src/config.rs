@@ -74,7 +74,9 @@ pub enum ReadMode {
 /// leader's lease ends `drift` earlier, counted from the *sending* of the heartbeat. This is safe if two clocks never
 /// drift apart by more than `drift` while one of them advances by `promise`. Clocks that are always within k of each
 /// other need a drift of 2k. Clocks whose rates differ by up to 10 % need a tenth of `promise`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct Lease {
     /// Time for which a follower promises to elect no other leader, by its own clock. No election timeout may be
     /// shorter, and neither may [`Timer::LeaderContact`](crate::Timer::LeaderContact).
@@ -152,9 +154,15 @@ impl Config {
     /// Returns an error if `id` is not one of `voters`.
     pub fn new(id: NodeId, voters: Voters) -> Result<Config, ConfigError> {
         if !voters.contains(id) {
-            return Err(ConfigError(alloc::format!("{id} is not one of the {} voters", voters.len())));
+            return Err(ConfigError(alloc::format!(
+                "{id} is not one of the {} voters",
+                voters.len()
+            )));
         }
-        Ok(Config { members: Membership::of(voters).into(), ..Config::joining(id) })
+        Ok(Config {
+            members: Membership::of(voters).into(),
+            ..Config::joining(id)
+        })
     }
 
     /// Creates the settings of a server that will join an existing cluster (dissertation 4.2.1). It knows no other
@@ -183,10 +191,14 @@ impl Config {
     /// Returns an error if nothing could be sent within these limits.
     pub fn with_limits(self, limits: Limits) -> Result<Config, ConfigError> {
         if limits.message_entries == 0 || limits.chunk_bytes == 0 {
-            return Err(ConfigError("message_entries and chunk_bytes must be at least 1".into()));
+            return Err(ConfigError(
+                "message_entries and chunk_bytes must be at least 1".into(),
+            ));
         }
         if !(1..=limits.window_bytes_max).contains(&limits.window_bytes_min) {
-            return Err(ConfigError("window_bytes_min must be 1 to window_bytes_max".into()));
+            return Err(ConfigError(
+                "window_bytes_min must be 1 to window_bytes_max".into(),
+            ));
         }
         Ok(Config { limits, ..self })
     }

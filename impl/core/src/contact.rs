@@ -32,7 +32,9 @@ use crate::{guard, rule};
 impl Raft {
     /// Asks all other voters whether they would vote for this server in the next term. This server stays in its term.
     pub(crate) fn start_pre_vote(&mut self, effects: &mut Effects) {
-        self.role = Role::PreCandidate { votes: BTreeSet::new() };
+        self.role = Role::PreCandidate {
+            votes: BTreeSet::new(),
+        };
         effects.restart.push(Timer::Election);
         let last = self.last_log_id();
         for peer in self.other_voters() {
@@ -70,7 +72,9 @@ impl Raft {
 
     /// Adds a pre-vote. Starts a real election once a majority has granted one.
     fn count_pre_vote(&mut self, voter: NodeId, effects: &mut Effects) {
-        let Role::PreCandidate { votes } = &mut self.role else { return };
+        let Role::PreCandidate { votes } = &mut self.role else {
+            return;
+        };
         votes.insert(voter);
         if matches!(&self.role, Role::PreCandidate { votes } if self.is_majority(votes)) {
             self.start_election(false, effects);
@@ -91,7 +95,13 @@ impl Raft {
 
     /// Returns whether this server has heard from a leader recently, or is the leader.
     pub(crate) fn hears_from_leader(&self) -> bool {
-        matches!(self.role, Role::Follower { in_contact: true, .. } | Role::Leader { .. })
+        matches!(
+            self.role,
+            Role::Follower {
+                in_contact: true,
+                ..
+            } | Role::Leader { .. }
+        )
     }
 
     /// Returns whether to ignore the message and its term: it is a `RequestVote`, and this server hears from a leader
@@ -100,14 +110,26 @@ impl Raft {
     /// It does not ignore the request if the leader itself asked for the election (`transfer`), or if the request is from
     /// an earlier term: then its sender must learn the current one.
     pub(crate) fn disregards(&self, message: &Message) -> bool {
-        if message.term < self.term || !matches!(message.body, Body::RequestVote { transfer: false, .. }) {
+        if message.term < self.term
+            || !matches!(
+                message.body,
+                Body::RequestVote {
+                    transfer: false,
+                    ..
+                }
+            )
+        {
             return false;
         }
         if self.is_bound_by_promise() || self.config.lease().is_some() {
             rule!(self, PromiseBindsVotes, self.hears_from_leader())
         } else {
             let is_enabled = self.config.features().disregard_votes;
-            rule!(self, DisregardWhileLed, is_enabled && self.hears_from_leader())
+            rule!(
+                self,
+                DisregardWhileLed,
+                is_enabled && self.hears_from_leader()
+            )
         }
     }
 }
@@ -131,12 +153,23 @@ impl Raft {
         }
         let (id, last) = (self.id(), self.log.last().index);
         let voters = self.membership().voters().clone();
-        let Role::Leader { own_match, quorum, .. } = &mut self.role else { return };
-        let hears_majority = voters.majority_satisfies(|voter| voter == id || quorum.heard.contains(&voter));
+        let Role::Leader {
+            own_match, quorum, ..
+        } = &mut self.role
+        else {
+            return;
+        };
+        let hears_majority =
+            voters.majority_satisfies(|voter| voter == id || quorum.heard.contains(&voter));
         let disk_moves = quorum.awaited.is_none_or(|awaited| awaited <= *own_match);
-        *quorum = QuorumCheck { heard: BTreeSet::new(), awaited: (*own_match < last).then_some(last) };
+        *quorum = QuorumCheck {
+            heard: BTreeSet::new(),
+            awaited: (*own_match < last).then_some(last),
+        };
 
-        if guard!(self, LeaderHearsMajority, hears_majority) && guard!(self, LeaderDiskWorks, disk_moves) {
+        if guard!(self, LeaderHearsMajority, hears_majority)
+            && guard!(self, LeaderDiskWorks, disk_moves)
+        {
             effects.restart.push(Timer::Quorum);
         } else {
             self.step_down(effects);

@@ -96,7 +96,12 @@ pub enum DiskIo {
 impl Driver {
     /// Starts a server from the contents of its disk, at the time `now`. If there is a snapshot, the first
     /// [`output`](Driver::output) restores the state machine from it.
-    pub fn start(config: impl Into<Arc<Config>>, durable: Durable, options: Options, now: Time) -> Driver {
+    pub fn start(
+        config: impl Into<Arc<Config>>,
+        durable: Durable,
+        options: Options,
+        now: Time,
+    ) -> Driver {
         Driver::start_observed(config, durable, options, now, |_, _| {})
     }
 
@@ -117,7 +122,9 @@ impl Driver {
             waiting: None,
             applied_before: rule!(raft, AppliedEntriesSkipped, options.applied),
             growth: options.compaction.map(Growth::new),
-            timers: options.timing.map(|timing| Box::new(Timers::new(timing, options.seed))),
+            timers: options
+                .timing
+                .map(|timing| Box::new(Timers::new(timing, options.seed))),
             raft,
         };
         driver.sort(now, effects);
@@ -140,7 +147,9 @@ impl Driver {
         observer: impl FnOnce(&Raft, &Effects),
     ) -> Option<Answer> {
         if let Input::Persisted(persisted) = input
-            && let Some(batch) = self.writing.take_if(|batch| batch.confirmation() == Some(persisted))
+            && let Some(batch) = self
+                .writing
+                .take_if(|batch| batch.confirmation() == Some(persisted))
         {
             self.release(batch);
         }
@@ -181,8 +190,12 @@ impl Driver {
         effects.ignored = None;
         effects.restart.clear();
         self.ready.refused.append(&mut effects.refused);
-        self.ready.chunks_to_send.append(&mut effects.chunks_to_send);
-        self.ready.chunks_to_store.append(&mut effects.chunks_to_store);
+        self.ready
+            .chunks_to_send
+            .append(&mut effects.chunks_to_send);
+        self.ready
+            .chunks_to_store
+            .append(&mut effects.chunks_to_store);
         if self.disk_io == DiskIo::Parallel {
             for (to, message) in effects.take_at_once() {
                 self.ready.send(to, message, self.raft.config.limits());
@@ -198,8 +211,13 @@ impl Driver {
 
     /// Adds effects to the output whose writes are on disk.
     fn release(&mut self, effects: Effects) {
-        let Ok(Outbox { messages, restored, mut committed, reads, .. }) =
-            effects.persist(|_| Ok::<(), Infallible>(()));
+        let Ok(Outbox {
+            messages,
+            restored,
+            mut committed,
+            reads,
+            ..
+        }) = effects.persist(|_| Ok::<(), Infallible>(()));
         for (to, message) in messages {
             self.ready.send(to, message, self.raft.config.limits());
         }
@@ -211,7 +229,9 @@ impl Driver {
         }
         let restored = restored.filter(|snapshot| snapshot.last.index > self.applied_before);
         self.ready.apply.extend(restored.map(Apply::Restore));
-        self.ready.apply.extend(committed.into_iter().map(Apply::Entry));
+        self.ready
+            .apply
+            .extend(committed.into_iter().map(Apply::Entry));
         self.ready.apply.extend(reads.into_iter().map(Apply::Read));
     }
 

@@ -108,7 +108,10 @@ impl Durable {
 impl Persisted {
     /// Returns the confirmation for these records, or `None` if there are none.
     pub(crate) fn of(writes: &[Write]) -> Option<Persisted> {
-        let mut all = Persisted { vote: None, log: None };
+        let mut all = Persisted {
+            vote: None,
+            log: None,
+        };
         for write in writes {
             match write {
                 Write::Vote { term, .. } => all.vote = Some(*term),
@@ -124,8 +127,14 @@ impl Persisted {
 impl fmt::Display for Write {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Write::Vote { term, voted_for: Some(vote) } => write!(f, "term {term} vote {vote}"),
-            Write::Vote { term, voted_for: None } => write!(f, "term {term} no vote"),
+            Write::Vote {
+                term,
+                voted_for: Some(vote),
+            } => write!(f, "term {term} vote {vote}"),
+            Write::Vote {
+                term,
+                voted_for: None,
+            } => write!(f, "term {term} no vote"),
             Write::Log { after, entries } => write!(f, "log after {after} {}", bracketed(entries)),
             Write::Snapshot(snapshot) => write!(f, "snapshot {snapshot}"),
             Write::Promise(promise) => write!(f, "promise {promise}"),
@@ -135,7 +144,11 @@ impl fmt::Display for Write {
 
 impl fmt::Display for Snapshot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "to {} {} {} bytes", self.last, self.membership, self.length)
+        write!(
+            f,
+            "to {} {} {} bytes",
+            self.last, self.membership, self.length
+        )
     }
 }
 

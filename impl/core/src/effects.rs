@@ -252,8 +252,19 @@ impl Effects {
         let mut messages = self.at_once;
         messages.extend(self.after_writes);
         let persisted = Persisted::of(&self.writes);
-        let Effects { restored, committed, reads, .. } = self;
-        Ok(Outbox { messages, restored, committed, reads, persisted })
+        let Effects {
+            restored,
+            committed,
+            reads,
+            ..
+        } = self;
+        Ok(Outbox {
+            messages,
+            restored,
+            committed,
+            reads,
+            persisted,
+        })
     }
 
     /// Adds the effects of a later step, so that one disk write is enough for both (group commit).
@@ -263,7 +274,8 @@ impl Effects {
         self.writes.extend(later.writes);
         self.at_once.extend(later.at_once);
         for (to, message) in later.after_writes {
-            self.after_writes.retain(|(receiver, earlier)| *receiver != to || !supersedes(&message, earlier));
+            self.after_writes
+                .retain(|(receiver, earlier)| *receiver != to || !supersedes(&message, earlier));
             self.after_writes.insert((to, message));
         }
         self.chunks_to_send.extend(later.chunks_to_send);
@@ -291,16 +303,35 @@ impl Effects {
 fn supersedes(later: &Message, earlier: &Message) -> bool {
     let is_useless = match (&later.body, &earlier.body) {
         (
-            Body::AppendReply { answer: AppendResult::Accepted { matched }, round, .. },
-            Body::AppendReply { answer, round: earlier_round, .. },
+            Body::AppendReply {
+                answer: AppendResult::Accepted { matched },
+                round,
+                ..
+            },
+            Body::AppendReply {
+                answer,
+                round: earlier_round,
+                ..
+            },
         ) => {
             let (AppendResult::Accepted { matched: had }
-            | AppendResult::Rejected { hint: LogId { index: had, .. }, .. }) = answer;
+            | AppendResult::Rejected {
+                hint: LogId { index: had, .. },
+                ..
+            }) = answer;
             had < matched && earlier_round <= round
         }
         (
-            Body::SnapshotReply { last, held, refused: None },
-            Body::SnapshotReply { last: of, held: had, .. },
+            Body::SnapshotReply {
+                last,
+                held,
+                refused: None,
+            },
+            Body::SnapshotReply {
+                last: of,
+                held: had,
+                ..
+            },
         ) => last == of && had < held,
         _ => false,
     };

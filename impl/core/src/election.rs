@@ -56,7 +56,9 @@ impl Raft {
         // Drop a partly received snapshot: chunks from two leaders must not be mixed.
         self.incoming = None;
         // The candidate starts with no votes: its own counts only once it is on disk (`persisted`).
-        self.role = Role::Candidate { votes: rule!(self, PreVotesAreNoVotes, BTreeSet::new()) };
+        self.role = Role::Candidate {
+            votes: rule!(self, PreVotesAreNoVotes, BTreeSet::new()),
+        };
         effects.restart.push(Timer::Election);
         let last = self.last_log_id();
         for peer in self.other_voters() {
@@ -79,7 +81,9 @@ impl Raft {
 
     /// Adds a vote. Becomes leader once a majority has voted for this server (§5.2).
     pub(crate) fn count_vote(&mut self, voter: NodeId, effects: &mut Effects) {
-        let Role::Candidate { votes } = &mut self.role else { return };
+        let Role::Candidate { votes } = &mut self.role else {
+            return;
+        };
         votes.insert(voter);
         if guard!(self, MajorityElects, self.has_won()) {
             self.become_leader(effects);
@@ -101,7 +105,14 @@ impl Raft {
     fn become_leader(&mut self, effects: &mut Effects) {
         let (peers, quorum) = (BTreeMap::new(), QuorumCheck::default());
         let reads = Reads::at_election(self.config.lease().is_some(), self.commit);
-        self.role = Role::Leader { own_match: Index(0), peers, kept: None, quorum, transfer: None, reads };
+        self.role = Role::Leader {
+            own_match: Index(0),
+            peers,
+            kept: None,
+            quorum,
+            transfer: None,
+            reads,
+        };
         effects.restart.extend(self.timers());
         // Appending also sends the entry to each server that the leader has no nextIndex for yet, which is all.
         self.append(Payload::Noop, effects);
@@ -110,13 +121,19 @@ impl Raft {
     /// Returns whether `servers` contain a majority of the voters. Learners do not count (dissertation 4.2.1).
     pub(crate) fn is_majority(&self, servers: &BTreeSet<NodeId>) -> bool {
         let voters = self.membership().voters();
-        rule!(self, VotersElect(servers), voters.majority_satisfies(|voter| servers.contains(&voter)))
+        rule!(
+            self,
+            VotersElect(servers),
+            voters.majority_satisfies(|voter| servers.contains(&voter))
+        )
     }
 
     /// Returns all voters except this server. A candidate asks them for their votes.
     pub(crate) fn other_voters(&self) -> BTreeSet<NodeId> {
         let voters = self.membership().voters();
-        self.peers().filter(|peer| guard!(self, VotersElect, voters.contains(*peer))).collect()
+        self.peers()
+            .filter(|peer| guard!(self, VotersElect, voters.contains(*peer)))
+            .collect()
     }
 }
 
@@ -127,9 +144,22 @@ impl Raft {
     ///
     /// This server does not check whether it or the candidate is a voter, because its own list of members may be outdated
     /// (dissertation 4.1). That is the rule `NonVotersVote`.
-    pub(crate) fn handle_request_vote(&mut self, candidate: NodeId, last: LogId, effects: &mut Effects) {
-        let may_vote = guard!(self, OneVotePerTerm, self.voted_for.is_none_or(|vote| vote == candidate));
-        let granted = rule!(self, NonVotersVote, may_vote && self.is_candidate_up_to_date(last));
+    pub(crate) fn handle_request_vote(
+        &mut self,
+        candidate: NodeId,
+        last: LogId,
+        effects: &mut Effects,
+    ) {
+        let may_vote = guard!(
+            self,
+            OneVotePerTerm,
+            self.voted_for.is_none_or(|vote| vote == candidate)
+        );
+        let granted = rule!(
+            self,
+            NonVotersVote,
+            may_vote && self.is_candidate_up_to_date(last)
+        );
         if guard!(self, RefusalKeepsTimer, granted) {
             effects.restart.push(Timer::Election);
         }
@@ -146,7 +176,11 @@ impl Raft {
 
     /// Returns whether a candidate whose log ends in `last` is at least as up-to-date as this server (§5.4.1).
     pub(crate) fn is_candidate_up_to_date(&self, last: LogId) -> bool {
-        guard!(self, UpToDateLog, rule!(self, LaterTermWins(last), last >= self.last_log_id()))
+        guard!(
+            self,
+            UpToDateLog,
+            rule!(self, LaterTermWins(last), last >= self.last_log_id())
+        )
     }
 
     /// Returns lastLogTerm and lastLogIndex. If all entries are compacted, they come from the snapshot (§7).
@@ -172,7 +206,11 @@ impl Raft {
     /// granted votes restart (§5.2).
     pub(crate) fn step_down(&mut self, effects: &mut Effects) {
         if self.is_leader() {
-            rule!(self, DeposedLeaderStartsTimer, effects.restart.push(Timer::Election));
+            rule!(
+                self,
+                DeposedLeaderStartsTimer,
+                effects.restart.push(Timer::Election)
+            );
         }
         self.become_follower(None, effects);
     }
@@ -184,7 +222,9 @@ impl Raft {
     pub(crate) fn heard_from_leader(&mut self, leader: NodeId, effects: &mut Effects) {
         let old_promise_runs = self.is_bound_by_older_promise();
         self.become_follower(Some(leader), effects);
-        let timers = self.timers().filter(|timer| !(old_promise_runs && *timer == Timer::LeaderContact));
+        let timers = self
+            .timers()
+            .filter(|timer| !(old_promise_runs && *timer == Timer::LeaderContact));
         effects.restart.extend(timers);
     }
 

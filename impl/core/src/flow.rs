@@ -85,7 +85,10 @@ pub struct Window {
 impl Window {
     /// Returns the smallest window.
     pub(crate) fn new(limits: &Limits) -> Window {
-        Window { bytes: limits.window_bytes_min, threshold: limits.window_bytes_max }
+        Window {
+            bytes: limits.window_bytes_min,
+            threshold: limits.window_bytes_max,
+        }
     }
 
     /// Returns whether another message may be sent while `in_flight` bytes are not acknowledged. The first one always
@@ -96,14 +99,27 @@ impl Window {
 
     /// Returns the window after the follower has acknowledged this many bytes.
     pub(crate) fn grown(self, acknowledged: u64, limits: &Limits) -> Window {
-        let growth = if self.bytes < self.threshold { acknowledged } else { acknowledged / 8 };
-        Window { bytes: self.bytes.saturating_add(growth).min(limits.window_bytes_max), ..self }
+        let growth = if self.bytes < self.threshold {
+            acknowledged
+        } else {
+            acknowledged / 8
+        };
+        Window {
+            bytes: self
+                .bytes
+                .saturating_add(growth)
+                .min(limits.window_bytes_max),
+            ..self
+        }
     }
 
     /// Returns the window after a message was lost while `in_flight` bytes were on their way.
     pub(crate) fn halved(self, in_flight: u64, limits: &Limits) -> Window {
         let bytes = (self.bytes.min(in_flight) / 2).max(limits.window_bytes_min);
-        Window { bytes, threshold: bytes }
+        Window {
+            bytes,
+            threshold: bytes,
+        }
     }
 }
 
@@ -120,8 +136,13 @@ impl Raft {
     /// that the leader has just appended.
     pub(crate) fn add_follower(&mut self, peer: NodeId, effects: &mut Effects) {
         let (next_index, window) = (self.log.last().index, Window::new(self.config.limits()));
-        let progress =
-            Progress { match_index: Index(0), next_index, flow: Flow::Probe, window, lacks_commit: false };
+        let progress = Progress {
+            match_index: Index(0),
+            next_index,
+            flow: Flow::Probe,
+            window,
+            lacks_commit: false,
+        };
         self.probe(peer, progress, effects);
     }
 
@@ -139,7 +160,9 @@ impl Raft {
         matched_before: Index,
         effects: &mut Effects,
     ) {
-        let Some(mut progress) = self.progress(peer) else { return };
+        let Some(mut progress) = self.progress(peer) else {
+            return;
+        };
         let acknowledged = self.size_between(matched_before, progress.match_index);
         let limits = self.config.limits();
         let in_flight = match progress.flow {
@@ -178,8 +201,15 @@ impl Raft {
         if !self.is_compacted(progress.next_index) {
             return progress;
         }
-        let (flow, window) = (Flow::Snapshot { held: 0, sent: 0 }, Window::new(self.config.limits()));
-        Progress { flow, window, ..progress }
+        let (flow, window) = (
+            Flow::Snapshot { held: 0, sent: 0 },
+            Window::new(self.config.limits()),
+        );
+        Progress {
+            flow,
+            window,
+            ..progress
+        }
     }
 
     /// Sends one message from where the follower is assumed to be, without assuming that it arrives.
@@ -192,16 +222,32 @@ impl Raft {
 
     /// Sends entries to a follower that accepts them, until its window is full or it has been sent all.
     pub(crate) fn fill_window(&mut self, peer: NodeId, effects: &mut Effects) {
-        while let Some(progress @ Progress { flow: Flow::Replicate { in_flight }, next_index, .. }) =
-            self.progress(peer)
+        while let Some(
+            progress @ Progress {
+                flow: Flow::Replicate { in_flight },
+                next_index,
+                ..
+            },
+        ) = self.progress(peer)
             && next_index <= self.log.last().index
-            && guard!(self, WindowLimitsSending, progress.window.is_open(in_flight))
+            && guard!(
+                self,
+                WindowLimitsSending,
+                progress.window.is_open(in_flight)
+            )
             && let Some(last) = self.send_entries(peer, true, effects)
         {
-            let flow = Flow::Replicate { in_flight: in_flight + self.size_between(next_index.prev(), last) };
+            let flow = Flow::Replicate {
+                in_flight: in_flight + self.size_between(next_index.prev(), last),
+            };
             self.set_progress(
                 peer,
-                Progress { next_index: last.next(), flow, lacks_commit: false, ..progress },
+                Progress {
+                    next_index: last.next(),
+                    flow,
+                    lacks_commit: false,
+                    ..progress
+                },
             );
             if !progress.awaits_reply() {
                 self.restart_retry(peer, effects);
@@ -213,15 +259,25 @@ impl Raft {
     ///
     /// Only a probe is repeated. A full window is not, because the follower may just be slow.
     pub(crate) fn retry_timeout(&mut self, peer: NodeId, effects: &mut Effects) {
-        let Some(progress) = self.progress(peer).filter(Progress::awaits_reply) else { return };
+        let Some(progress) = self.progress(peer).filter(Progress::awaits_reply) else {
+            return;
+        };
         self.restart_retry(peer, effects);
         match progress.flow {
             Flow::Probe => rule!(self, RetrySendsEntries, self.send_probe(peer, effects)),
             Flow::Replicate { .. } => {
-                rule!(self, RetryAsksForReply, _ = self.send_entries(peer, false, effects));
+                rule!(
+                    self,
+                    RetryAsksForReply,
+                    _ = self.send_entries(peer, false, effects)
+                );
             }
             Flow::Snapshot { held, sent } => {
-                rule!(self, RetrySendsSnapshot, _ = self.send_chunk(peer, sent, sent == held, effects));
+                rule!(
+                    self,
+                    RetrySendsSnapshot,
+                    _ = self.send_chunk(peer, sent, sent == held, effects)
+                );
             }
         }
     }
@@ -239,8 +295,15 @@ impl Raft {
     /// This waits for a short timer: under load, the next command comes first, and saves a message.
     pub(crate) fn commit_timeout(&mut self, effects: &mut Effects) {
         for peer in self.followers() {
-            if self.progress(peer).is_some_and(|progress| waits_for_commit(&progress)) {
-                rule!(self, CommitIsAnnounced(peer), _ = self.send_entries(peer, false, effects));
+            if self
+                .progress(peer)
+                .is_some_and(|progress| waits_for_commit(&progress))
+            {
+                rule!(
+                    self,
+                    CommitIsAnnounced(peer),
+                    _ = self.send_entries(peer, false, effects)
+                );
             }
         }
     }
@@ -248,20 +311,26 @@ impl Raft {
     /// Returns the entries from index `next` on that fit into one message.
     pub(crate) fn entries_for_message(&self, next: Index) -> &[Entry] {
         let limits = self.config.limits();
-        let entries = self.log_with(next).after(next.prev(), limits.message_entries);
+        let entries = self
+            .log_with(next)
+            .after(next.prev(), limits.message_entries);
         &entries[..limits.fitting(entries)]
     }
 
     /// Returns the log that contains the entry at `next`, and knows the term of the one before: the entries that are
     /// kept behind the snapshot, or the log itself.
     pub(crate) fn log_with(&self, next: Index) -> &Log {
-        self.kept().filter(|_| next <= self.log.base().index).unwrap_or(&self.log)
+        self.kept()
+            .filter(|_| next <= self.log.base().index)
+            .unwrap_or(&self.log)
     }
 
     /// Returns the total size of the entries after `low` up to `high`, as far as this server still has them.
     pub(crate) fn size_between(&self, low: Index, high: Index) -> u64 {
         let logs = self.kept().into_iter().chain([&self.log]);
-        logs.flat_map(|log| log.between(low, high)).map(Entry::size).sum()
+        logs.flat_map(|log| log.between(low, high))
+            .map(Entry::size)
+            .sum()
     }
 
     /// Returns the servers that this leader replicates to.
@@ -271,8 +340,15 @@ impl Raft {
 
     /// Returns each follower with its progress. Returns nothing if this server is not the leader.
     pub fn all_progress(&self) -> impl Iterator<Item = (NodeId, &Progress)> {
-        let peers = if let Role::Leader { peers, .. } = &self.role { Some(peers) } else { None };
-        peers.into_iter().flatten().map(|(peer, progress)| (*peer, progress))
+        let peers = if let Role::Leader { peers, .. } = &self.role {
+            Some(peers)
+        } else {
+            None
+        };
+        peers
+            .into_iter()
+            .flatten()
+            .map(|(peer, progress)| (*peer, progress))
     }
 
     pub(crate) fn set_progress(&mut self, peer: NodeId, progress: Progress) {

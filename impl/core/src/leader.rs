@@ -70,18 +70,35 @@ impl Reads {
 
     pub(crate) fn open_round(&mut self, round: Round, index: Index, reads: Vec<ReadId>) {
         self.round = round;
-        self.open = Some(OpenRound { index, reads, confirmed: BTreeMap::new(), sent: None });
+        self.open = Some(OpenRound {
+            index,
+            reads,
+            confirmed: BTreeMap::new(),
+            sent: None,
+        });
     }
 }
 
 impl fmt::Display for Reads {
     /// Prints ` round=2 reads=[r1] at 3 confirmed={n2} waiting=[r4]`, or nothing if nothing was read.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Reads { round, open, waiting, logged, lease } = self;
+        let Reads {
+            round,
+            open,
+            waiting,
+            logged,
+            lease,
+        } = self;
         if *round > Round::default() {
             write!(f, " round={round}")?;
         }
-        if let Some(OpenRound { index, reads, confirmed, .. }) = open {
+        if let Some(OpenRound {
+            index,
+            reads,
+            confirmed,
+            ..
+        }) = open
+        {
             let confirmed: BTreeSet<_> = confirmed.keys().collect();
             write!(f, " reads={reads:?} at {index} confirmed={confirmed:?}")?;
         }

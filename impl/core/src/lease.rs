@@ -40,7 +40,8 @@ use crate::{guard, rule};
 impl Raft {
     /// Returns whether this leader holds a lease at the time `now`. With a lease, it may answer reads by itself.
     pub(crate) fn holds_lease(&self, now: Time) -> bool {
-        self.reads().is_some_and(|reads| matches!(reads.lease, LeaseState::Until(end) if now < end))
+        self.reads()
+            .is_some_and(|reads| matches!(reads.lease, LeaseState::Until(end) if now < end))
     }
 
     /// Extends the lease after a round of heartbeats that was sent at `sent`. A majority has promised to elect no other
@@ -49,7 +50,9 @@ impl Raft {
     /// A follower's promise may be longer than the leader's own setting. The excess is not used: the configured drift
     /// limits the error of clocks only for as long as the leader's own setting.
     pub(crate) fn extend_lease(&mut self, sent: Time, promised: Span) {
-        let Some(lease) = self.config.lease() else { return };
+        let Some(lease) = self.config.lease() else {
+            return;
+        };
         let promised = rule!(self, LeaseAsPromised, promised).min(lease.promise);
         let drift = rule!(self, LeaseWithinDrift, lease.drift);
         let end = sent.after(Span(promised.0.saturating_sub(drift.0)));
@@ -62,7 +65,9 @@ impl Raft {
     ///
     /// After two changes, a majority need not contain any server that promised before the first.
     pub(crate) fn reset_lease(&mut self) {
-        let may_renew = self.reads().is_some_and(|reads| reads.lease != LeaseState::GivenUp);
+        let may_renew = self
+            .reads()
+            .is_some_and(|reads| reads.lease != LeaseState::GivenUp);
         if guard!(self, NoLeaseAfterTransfer, may_renew)
             && let Some(reads) = self.reads_mut()
         {
@@ -90,7 +95,14 @@ impl Raft {
 
     /// Returns whether this server's promise to elect no other leader is still in force. It applies in every term.
     pub(crate) fn is_bound_by_promise(&self) -> bool {
-        self.promise > Span(0) && matches!(self.role, Role::Follower { in_contact: true, .. })
+        self.promise > Span(0)
+            && matches!(
+                self.role,
+                Role::Follower {
+                    in_contact: true,
+                    ..
+                }
+            )
     }
 
     /// Returns whether a promise not to vote, made before a restart, is in force and longer than the current setting.

@@ -85,7 +85,10 @@
 #![no_std]
 #![cfg_attr(
     not(feature = "weaken"),
-    allow(clippy::nonminimal_bool, reason = "`!guard!(…)` shows the condition that must hold")
+    allow(
+        clippy::nonminimal_bool,
+        reason = "`!guard!(…)` shows the condition that must hold"
+    )
 )]
 
 extern crate alloc;

@@ -65,7 +65,10 @@ impl Entry {
 impl Log {
     /// Creates an empty log that continues a snapshot up to `base`.
     pub fn starting_after(base: LogId) -> Log {
-        Log { base, ..Log::default() }
+        Log {
+            base,
+            ..Log::default()
+        }
     }
 
     /// Returns lastIncludedIndex and lastIncludedTerm: the last entry that is compacted (§7), or [`LogId::ZERO`] if
@@ -81,7 +84,9 @@ impl Log {
 
     /// Returns the entry at `index`, if it is in the log.
     pub fn get(&self, index: Index) -> Option<&Entry> {
-        self.entries.get(position(index.0.checked_sub(self.base.index.0)?.checked_sub(1)?))
+        self.entries.get(position(
+            index.0.checked_sub(self.base.index.0)?.checked_sub(1)?,
+        ))
     }
 
     /// Returns the term of the entry at `index`, or `None` if the log does not know it. The log still knows the term of
@@ -134,7 +139,9 @@ impl Log {
 
     /// Returns all configurations in the log, with their indexes.
     pub fn changes(&self) -> impl DoubleEndedIterator<Item = (Index, &Arc<Membership>)> {
-        self.changes.iter().filter_map(|at| self.membership_at_or_below(*at))
+        self.changes
+            .iter()
+            .filter_map(|at| self.membership_at_or_below(*at))
     }
 
     /// Returns index and term of the entry at `index`, which must be in the log.
@@ -149,8 +156,12 @@ impl Log {
     /// leader both use this after a rejection, so each rejection skips a whole term (§5.3, end).
     pub fn latest_at_or_below(&self, bound: LogId) -> LogId {
         let reach = self.offset(bound.index).min(self.entries.len());
-        let older = self.entries[..reach].iter().rev().find(|entry| entry.id.term <= bound.term);
-        let base = Some(self.base).filter(|base| base.index <= bound.index && base.term <= bound.term);
+        let older = self.entries[..reach]
+            .iter()
+            .rev()
+            .find(|entry| entry.id.term <= bound.term);
+        let base =
+            Some(self.base).filter(|base| base.index <= bound.index && base.term <= bound.term);
         older.map(|entry| entry.id).or(base).unwrap_or(LogId::ZERO)
     }
 
@@ -165,11 +176,16 @@ impl Log {
         let is_in_log = self.base.index <= index && index <= self.last().index;
         assert!(is_in_log, "index {index} is not in the log {self}");
         self.entries.truncate(self.offset(index));
-        assert!(is_continuation(self.last(), entries), "{entries:?} does not continue {self} after {index}");
+        assert!(
+            is_continuation(self.last(), entries),
+            "{entries:?} does not continue {self} after {index}"
+        );
         self.entries.extend_from_slice(entries);
-        self.changes.truncate(self.changes.partition_point(|at| *at <= index));
+        self.changes
+            .truncate(self.changes.partition_point(|at| *at <= index));
         let is_change = |entry: &&Entry| matches!(entry.payload, Payload::Membership(_));
-        self.changes.extend(entries.iter().filter(is_change).map(|entry| entry.id.index));
+        self.changes
+            .extend(entries.iter().filter(is_change).map(|entry| entry.id.index));
     }
 
     /// Deletes all entries up to `base`, because a snapshot covers them.
@@ -177,7 +193,11 @@ impl Log {
     /// If the log contains `base`, it matches the snapshot, and the entries after it stay (Figure 13, step 6).
     /// Otherwise they may conflict with it, and are deleted too (step 7).
     pub fn compact(&mut self, base: LogId) {
-        let kept = if self.contains(base) { self.after(base.index, usize::MAX) } else { &[] };
+        let kept = if self.contains(base) {
+            self.after(base.index, usize::MAX)
+        } else {
+            &[]
+        };
         *self = Log::of(base, kept);
     }
 
@@ -194,7 +214,11 @@ impl TryFrom<Stored> for Log {
 
     fn try_from(Stored { base, entries }: Stored) -> Result<Log, &'static str> {
         let is_log = is_continuation(base, &entries);
-        if is_log { Ok(Log::of(base, &entries)) } else { Err("the log has a gap, or its terms decrease") }
+        if is_log {
+            Ok(Log::of(base, &entries))
+        } else {
+            Err("the log has a gap, or its terms decrease")
+        }
     }
 }
 
@@ -208,7 +232,8 @@ impl From<Log> for Stored {
 pub fn is_continuation(prev: LogId, entries: &[Entry]) -> bool {
     let mut last = prev;
     entries.iter().all(|entry| {
-        let follows = entry.id.index.0.checked_sub(1) == Some(last.index.0) && entry.id.term >= last.term;
+        let follows =
+            entry.id.index.0.checked_sub(1) == Some(last.index.0) && entry.id.term >= last.term;
         last = entry.id;
         follows && entry.id.term > Term(0)
     })
@@ -251,7 +276,10 @@ impl fmt::Display for Log {
 
 /// Returns entries as text, such as `[1@1 2@1=a1]`.
 pub(crate) fn bracketed(entries: &[Entry]) -> alloc::string::String {
-    let shown: Vec<_> = entries.iter().map(alloc::string::ToString::to_string).collect();
+    let shown: Vec<_> = entries
+        .iter()
+        .map(alloc::string::ToString::to_string)
+        .collect();
     alloc::format!("[{}]", shown.join(" "))
 }
 

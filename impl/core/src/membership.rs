@@ -105,13 +105,19 @@ pub enum Refusal {
 impl Membership {
     /// Creates a configuration with these voters and no learners.
     pub fn of(voters: Voters) -> Membership {
-        Membership { voters, learners: BTreeSet::new() }
+        Membership {
+            voters,
+            learners: BTreeSet::new(),
+        }
     }
 
     /// Returns this configuration with `learners` in place of its learners. Those that are voters stay voters.
     #[must_use]
     pub fn with_learners(self, learners: impl IntoIterator<Item = NodeId>) -> Membership {
-        let learners = learners.into_iter().filter(|id| !self.voters.contains(*id)).collect();
+        let learners = learners
+            .into_iter()
+            .filter(|id| !self.voters.contains(*id))
+            .collect();
         Membership { learners, ..self }
     }
 
@@ -158,10 +164,12 @@ impl Membership {
                 Standing::NonMember => Ok(self.with(id, Standing::Learner)),
                 Standing::Learner | Standing::Voter => Err(Refusal::Present(id)),
             },
-            Change::Promote(id) | Change::PromoteAfterRound { learner: id, .. } => match self.standing(id) {
-                Standing::Learner => Ok(self.with(id, Standing::Voter)),
-                Standing::NonMember | Standing::Voter => Err(Refusal::NotALearner(id)),
-            },
+            Change::Promote(id) | Change::PromoteAfterRound { learner: id, .. } => {
+                match self.standing(id) {
+                    Standing::Learner => Ok(self.with(id, Standing::Voter)),
+                    Standing::NonMember | Standing::Voter => Err(Refusal::NotALearner(id)),
+                }
+            }
             Change::Demote(id) => match self.standing(id) {
                 Standing::Voter => self.without_vote(id, Standing::Learner),
                 Standing::NonMember | Standing::Learner => Err(Refusal::NotAVoter(id)),
@@ -181,7 +189,9 @@ impl Membership {
             return Err(Refusal::NoVoters);
         }
         let servers: BTreeSet<NodeId> = self.servers().chain(to.servers()).collect();
-        let steps = servers.into_iter().flat_map(|id| steps_of(id, self.standing(id), to.standing(id)));
+        let steps = servers
+            .into_iter()
+            .flat_map(|id| steps_of(id, self.standing(id), to.standing(id)));
         let steps: alloc::vec::Vec<Change> = steps.collect();
         match steps.as_slice() {
             [] => Err(Refusal::NoChange),
@@ -191,20 +201,30 @@ impl Membership {
     }
 
     fn without_vote(&self, id: NodeId, standing: Standing) -> Result<Membership, Refusal> {
-        if self.voters.len() == 1 { Err(Refusal::LastVoter(id)) } else { Ok(self.with(id, standing)) }
+        if self.voters.len() == 1 {
+            Err(Refusal::LastVoter(id))
+        } else {
+            Ok(self.with(id, standing))
+        }
     }
 
     fn with(&self, id: NodeId, standing: Standing) -> Membership {
         let others = |servers: &mut dyn Iterator<Item = NodeId>| -> BTreeSet<NodeId> {
             servers.filter(|server| *server != id).collect()
         };
-        let (mut voters, mut learners) = (others(&mut self.voters.iter()), others(&mut self.learners()));
+        let (mut voters, mut learners) = (
+            others(&mut self.voters.iter()),
+            others(&mut self.learners()),
+        );
         match standing {
             Standing::NonMember => {}
             Standing::Learner => _ = learners.insert(id),
             Standing::Voter => _ = voters.insert(id),
         }
-        Membership { voters: Voters::new(voters), learners }
+        Membership {
+            voters: Voters::new(voters),
+            learners,
+        }
     }
 }
 
@@ -212,10 +232,14 @@ impl Membership {
 fn steps_of(id: NodeId, from: Standing, to: Standing) -> impl Iterator<Item = Change> {
     let steps = match (from, to) {
         (Standing::NonMember, Standing::Learner) => [Some(Change::AddLearner(id)), None],
-        (Standing::NonMember, Standing::Voter) => [Some(Change::AddLearner(id)), Some(Change::Promote(id))],
+        (Standing::NonMember, Standing::Voter) => {
+            [Some(Change::AddLearner(id)), Some(Change::Promote(id))]
+        }
         (Standing::Learner, Standing::Voter) => [Some(Change::Promote(id)), None],
         (Standing::Voter, Standing::Learner) => [Some(Change::Demote(id)), None],
-        (Standing::Learner | Standing::Voter, Standing::NonMember) => [Some(Change::Remove(id)), None],
+        (Standing::Learner | Standing::Voter, Standing::NonMember) => {
+            [Some(Change::Remove(id)), None]
+        }
         _ => [None, None],
     };
     steps.into_iter().flatten()
@@ -239,7 +263,9 @@ impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Change::AddLearner(id) => write!(f, "add learner {id}"),
-            Change::Promote(id) | Change::PromoteAfterRound { learner: id, .. } => write!(f, "promote {id}"),
+            Change::Promote(id) | Change::PromoteAfterRound { learner: id, .. } => {
+                write!(f, "promote {id}")
+            }
             Change::Demote(id) => write!(f, "demote {id}"),
             Change::Remove(id) => write!(f, "remove {id}"),
             Change::To(membership) => write!(f, "change to {membership}"),
@@ -251,7 +277,10 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Refusal::InFlight { at, commit } => {
-                write!(f, "the previous change, entry {at}, is not committed yet: commitIndex is {commit}")
+                write!(
+                    f,
+                    "the previous change, entry {at}, is not committed yet: commitIndex is {commit}"
+                )
             }
             Refusal::NoCommitInTerm { term, commit } => write!(
                 f,
@@ -260,19 +289,30 @@ impl fmt::Display for Refusal {
             ),
             Refusal::Present(id) => write!(f, "{id} is already a member of the cluster"),
             Refusal::Unknown(id) => write!(f, "{id} is not a member of the cluster"),
-            Refusal::NotALearner(id) => write!(f, "{id} is not a learner: only learners can be promoted"),
+            Refusal::NotALearner(id) => {
+                write!(f, "{id} is not a learner: only learners can be promoted")
+            }
             Refusal::NotAVoter(id) => write!(f, "{id} is not a voter"),
-            Refusal::Behind { learner, matched, commit } => {
+            Refusal::Behind {
+                learner,
+                matched,
+                commit,
+            } => {
                 write!(
                     f,
                     "{learner} has only {matched} of {commit} committed entries: promote it when it has caught up"
                 )
             }
-            Refusal::LastVoter(id) => write!(f, "{id} is the only voter, and the cluster needs one"),
+            Refusal::LastVoter(id) => {
+                write!(f, "{id} is the only voter, and the cluster needs one")
+            }
             Refusal::NoVoters => f.write_str("the new configuration has no voters"),
             Refusal::NoChange => f.write_str("the cluster already has this configuration"),
             Refusal::TooFar { steps } => {
-                write!(f, "the new configuration is {steps} steps away: change one server at a time")
+                write!(
+                    f,
+                    "the new configuration is {steps} steps away: change one server at a time"
+                )
             }
         }
     }

@@ -162,21 +162,48 @@ impl fmt::Display for Body {
         f.write_str(self.name())?;
         let granted = |granted: &bool| if *granted { "granted" } else { "refused" };
         match self {
-            Body::RequestVote { last, transfer: true } => write!(f, " last={last} transfer"),
-            Body::RequestVote { last, transfer: false } | Body::PreVote { last } => write!(f, " last={last}"),
+            Body::RequestVote {
+                last,
+                transfer: true,
+            } => write!(f, " last={last} transfer"),
+            Body::RequestVote {
+                last,
+                transfer: false,
+            }
+            | Body::PreVote { last } => write!(f, " last={last}"),
             Body::VoteReply { granted: reply } => write!(f, " {}", granted(reply)),
-            Body::PreVoteReply { asked, granted: reply } => write!(f, " asked={asked} {}", granted(reply)),
-            Body::AppendEntries { prev, entries, commit, round } => {
+            Body::PreVoteReply {
+                asked,
+                granted: reply,
+            } => write!(f, " asked={asked} {}", granted(reply)),
+            Body::AppendEntries {
+                prev,
+                entries,
+                commit,
+                round,
+            } => {
                 write!(f, " prev={prev} {} commit={commit}", bracketed(entries))?;
                 write_round(f, *round)
             }
-            Body::AppendReply { answer, round, promise } => {
+            Body::AppendReply {
+                answer,
+                round,
+                promise,
+            } => {
                 write!(f, " {answer}")?;
                 write_round(f, *round)?;
-                if *promise == Span(0) { Ok(()) } else { write!(f, " promise={promise}") }
+                if *promise == Span(0) {
+                    Ok(())
+                } else {
+                    write!(f, " promise={promise}")
+                }
             }
             Body::InstallSnapshot(chunk) => write!(f, " {chunk}"),
-            Body::SnapshotReply { last, held, refused } => {
+            Body::SnapshotReply {
+                last,
+                held,
+                refused,
+            } => {
                 write!(f, " to {last} holds {held} bytes")?;
                 refused.map_or(Ok(()), |offset| write!(f, " refused={offset}"))
             }
@@ -188,7 +215,11 @@ impl fmt::Display for Body {
 
 /// Prints the number of the heartbeat round, or nothing if it is 0 (no round yet).
 fn write_round(f: &mut fmt::Formatter<'_>, round: Round) -> fmt::Result {
-    if round == Round::default() { Ok(()) } else { write!(f, " round={round}") }
+    if round == Round::default() {
+        Ok(())
+    } else {
+        write!(f, " round={round}")
+    }
 }
 
 impl fmt::Display for AppendResult {

@@ -26,7 +26,13 @@ pub struct Shown<'a>(&'a Effects, Part);
 
 impl Part {
     /// All parts, in the order of their discriminants.
-    pub const ALL: [Part; 5] = [Part::Writes, Part::AtOnce, Part::AfterWrites, Part::Machine, Part::Host];
+    pub const ALL: [Part; 5] = [
+        Part::Writes,
+        Part::AtOnce,
+        Part::AfterWrites,
+        Part::Machine,
+        Part::Host,
+    ];
 
     /// Returns the name of this part, for people.
     pub const fn name(self) -> &'static str {
@@ -54,13 +60,20 @@ impl Serialize for Shown<'_> {
             Part::Writes => effects.writes.serialize(serializer),
             Part::AtOnce => (&effects.at_once, &effects.chunks_to_send).serialize(serializer),
             Part::AfterWrites => effects.after_writes.serialize(serializer),
-            Part::Machine => {
-                (&effects.restored, &effects.committed, &effects.reads, &effects.chunks_to_store)
-                    .serialize(serializer)
-            }
-            Part::Host => {
-                (effects.answer, &effects.refused, &effects.restart, effects.ignored).serialize(serializer)
-            }
+            Part::Machine => (
+                &effects.restored,
+                &effects.committed,
+                &effects.reads,
+                &effects.chunks_to_store,
+            )
+                .serialize(serializer),
+            Part::Host => (
+                effects.answer,
+                &effects.refused,
+                &effects.restart,
+                effects.ignored,
+            )
+                .serialize(serializer),
         }
     }
 }
@@ -70,15 +83,37 @@ impl fmt::Debug for Shown<'_> {
         let Shown(effects, part) = self;
         match part {
             Part::Writes => write!(f, "{:?}", effects.writes),
-            Part::AtOnce => write!(f, "{:?} chunks {:?}", effects.at_once, effects.chunks_to_send),
+            Part::AtOnce => write!(
+                f,
+                "{:?} chunks {:?}",
+                effects.at_once, effects.chunks_to_send
+            ),
             Part::AfterWrites => write!(f, "{:?}", effects.after_writes),
             Part::Machine => {
-                let Effects { restored, committed, reads, chunks_to_store: chunks, .. } = effects;
-                write!(f, "restored {restored:?} committed {committed:?} reads {reads:?} chunks {chunks:?}")
+                let Effects {
+                    restored,
+                    committed,
+                    reads,
+                    chunks_to_store: chunks,
+                    ..
+                } = effects;
+                write!(
+                    f,
+                    "restored {restored:?} committed {committed:?} reads {reads:?} chunks {chunks:?}"
+                )
             }
             Part::Host => {
-                let Effects { answer, refused, restart, ignored, .. } = effects;
-                write!(f, "answer {answer:?} refused {refused:?} timers {restart:?} ignored {ignored:?}")
+                let Effects {
+                    answer,
+                    refused,
+                    restart,
+                    ignored,
+                    ..
+                } = effects;
+                write!(
+                    f,
+                    "answer {answer:?} refused {refused:?} timers {restart:?} ignored {ignored:?}"
+                )
             }
         }
     }

@@ -62,7 +62,10 @@ pub struct Incoming {
 
 /// Role of a server in its current term, with the state that exists only in that role.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[expect(clippy::large_enum_variant, reason = "a server has one role, and is as large as a leader may be")]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "a server has one role, and is as large as a leader may be"
+)]
 pub enum Role {
     /// Responds to leaders and candidates.
     Follower {
@@ -106,7 +109,13 @@ impl Raft {
     ///
     /// Promises from before the restart still bind the server, whatever its configuration is now.
     pub fn recover(config: impl Into<Arc<Config>>, durable: Durable) -> (Raft, Effects) {
-        let Durable { term, voted_for, snapshot, log, promise: old_promise } = durable;
+        let Durable {
+            term,
+            voted_for,
+            snapshot,
+            log,
+            promise: old_promise,
+        } = durable;
         let config = config.into();
         let restored = snapshot.clone();
         let promise = rule!(config, PromiseOutlivesSettings, old_promise);
@@ -121,11 +130,21 @@ impl Raft {
             incoming: None,
             promise,
             removed_at: None,
-            role: Role::Follower { leader: None, in_contact },
+            role: Role::Follower {
+                leader: None,
+                in_contact,
+            },
             config,
         };
         let restart = raft.timers().collect();
-        (raft, Effects { restored, restart, ..Effects::default() })
+        (
+            raft,
+            Effects {
+                restored,
+                restart,
+                ..Effects::default()
+            },
+        )
     }
 
     /// Handles one input, and returns its effects. This is the whole protocol.
@@ -151,7 +170,11 @@ impl Raft {
             Input::Propose(command) => self.propose(command, &mut effects),
             Input::Reconfigure(change) => self.reconfigure(&change, &mut effects),
             Input::Transfer(to) => self.start_transfer(to, &mut effects),
-            Input::Compact { through, length, reference } => {
+            Input::Compact {
+                through,
+                length,
+                reference,
+            } => {
                 self.compact(through, length, reference, &mut effects);
             }
             Input::Stored(stored) => self.stored(stored, &mut effects),
@@ -163,7 +186,13 @@ impl Raft {
         }
         // Terms and votes are written only here, whichever handler changed them, and before any entry of the new term.
         if (term, voted_for) != (self.term, self.voted_for) {
-            effects.writes.insert(0, Write::Vote { term: self.term, voted_for: self.voted_for });
+            effects.writes.insert(
+                0,
+                Write::Vote {
+                    term: self.term,
+                    voted_for: self.voted_for,
+                },
+            );
         }
         self.assert_invariants();
         effects
@@ -189,19 +218,34 @@ impl Raft {
         }
         match message.body {
             Body::RequestVote { last, .. } => self.handle_request_vote(from, last, effects),
-            Body::VoteReply { granted } => self.handle_vote_reply(from, message.term, granted, effects),
+            Body::VoteReply { granted } => {
+                self.handle_vote_reply(from, message.term, granted, effects)
+            }
             Body::PreVote { last } => self.handle_pre_vote(from, message.term, last, effects),
             Body::PreVoteReply { asked, granted } => {
                 self.handle_pre_vote_reply(from, asked, granted, effects);
             }
-            Body::AppendEntries { prev, entries, commit, round } => {
+            Body::AppendEntries {
+                prev,
+                entries,
+                commit,
+                round,
+            } => {
                 self.handle_append_entries(from, prev, &entries, (commit, round), effects);
             }
-            Body::AppendReply { answer, round, promise } => {
+            Body::AppendReply {
+                answer,
+                round,
+                promise,
+            } => {
                 self.handle_append_reply(from, message.term, answer, (round, promise), effects);
             }
             Body::InstallSnapshot(chunk) => self.handle_install_snapshot(from, chunk, effects),
-            Body::SnapshotReply { last, held, refused } => {
+            Body::SnapshotReply {
+                last,
+                held,
+                refused,
+            } => {
                 self.handle_snapshot_reply(from, message.term, (last, held, refused), effects);
             }
             Body::Removed { at } => self.handle_removed(at, effects),
@@ -232,7 +276,11 @@ impl Raft {
         if matches!(message.body, Body::InstallSnapshot(_)) {
             effects.ignored = Some(Ignored::OtherTerm(message.term));
         }
-        rule!(self, StaleRequestAnswered, self.send_after_writes(from, Body::NewerTerm, effects));
+        rule!(
+            self,
+            StaleRequestAnswered,
+            self.send_after_writes(from, Body::NewerTerm, effects)
+        );
     }
 
     /// Counts this server's own vote, or its own copy of an entry, now that it is on disk.
@@ -240,7 +288,9 @@ impl Raft {
         let id = self.id();
         let synced = rule!(self, CountFinishedWrites, persisted.log);
         match &mut self.role {
-            Role::Candidate { .. } if persisted.vote == Some(self.term) => self.count_vote(id, effects),
+            Role::Candidate { .. } if persisted.vote == Some(self.term) => {
+                self.count_vote(id, effects)
+            }
             Role::Leader { own_match, .. } => {
                 // An entry from an earlier term may have been replaced since it was written.
                 if let Some(last) = synced.filter(|last| last.term == self.term) {
@@ -254,26 +304,51 @@ impl Raft {
 
     /// Sends a message in the current term while the disk still writes. Only leaders may do so (dissertation 10.2.1).
     pub(crate) fn send_at_once(&self, to: NodeId, body: Body, effects: &mut Effects) {
-        effects.at_once.push((to, Message { term: self.term, body }));
+        effects.at_once.push((
+            to,
+            Message {
+                term: self.term,
+                body,
+            },
+        ));
     }
 
     /// Sends a message in the current term, once the writes of this step are on disk.
     pub(crate) fn send_after_writes(&self, to: NodeId, body: Body, effects: &mut Effects) {
-        effects.after_writes.insert((to, Message { term: self.term, body }));
+        effects.after_writes.insert((
+            to,
+            Message {
+                term: self.term,
+                body,
+            },
+        ));
     }
 
     /// Asserts the invariants that hold in every state, whatever the network does.
     fn assert_invariants(&self) {
         let last = self.log.last().index;
-        debug_assert!(self.commit <= last, "{self}: commitIndex is beyond the end of the log");
+        debug_assert!(
+            self.commit <= last,
+            "{self}: commitIndex is beyond the end of the log"
+        );
         debug_assert!(
             self.commit >= self.log.base().index,
             "{self}: the snapshot covers uncommitted entries"
         );
-        if let Role::Leader { own_match, peers, .. } = &self.role {
-            debug_assert!(*own_match <= last, "{self}: the disk confirmed entries beyond the end of the log");
+        if let Role::Leader {
+            own_match, peers, ..
+        } = &self.role
+        {
+            debug_assert!(
+                *own_match <= last,
+                "{self}: the disk confirmed entries beyond the end of the log"
+            );
             for progress in peers.values() {
-                let is_above_match = guard!(self, NextAboveMatch, progress.match_index < progress.next_index);
+                let is_above_match = guard!(
+                    self,
+                    NextAboveMatch,
+                    progress.match_index < progress.next_index
+                );
                 debug_assert!(
                     is_above_match && progress.next_index <= last.next(),
                     "{self}: progress {progress}"
@@ -346,10 +421,20 @@ impl Raft {
     pub fn runs(&self, timer: Timer) -> bool {
         match timer {
             Timer::Election => !self.is_leader(),
-            Timer::LeaderContact => matches!(self.role, Role::Follower { in_contact: true, .. }),
+            Timer::LeaderContact => matches!(
+                self.role,
+                Role::Follower {
+                    in_contact: true,
+                    ..
+                }
+            ),
             Timer::Heartbeat => self.is_leader(),
-            Timer::Retry(peer) => self.progress(peer).is_some_and(|progress| progress.awaits_reply()),
-            Timer::Commit => self.all_progress().any(|(_, progress)| waits_for_commit(progress)),
+            Timer::Retry(peer) => self
+                .progress(peer)
+                .is_some_and(|progress| progress.awaits_reply()),
+            Timer::Commit => self
+                .all_progress()
+                .any(|(_, progress)| waits_for_commit(progress)),
             Timer::Quorum => self.is_leader() && self.config.features().check_quorum,
             Timer::Transfer => self.transfer_target().is_some(),
         }
@@ -359,7 +444,9 @@ impl Raft {
     pub fn timers(&self) -> impl Iterator<Item = Timer> + '_ {
         use Timer::{Commit, Election, Heartbeat, LeaderContact, Quorum, Retry, Transfer};
         let retries = self.all_progress().map(|(peer, _)| Retry(peer));
-        let all = [Election, LeaderContact, Heartbeat, Commit, Quorum, Transfer].into_iter().chain(retries);
+        let all = [Election, LeaderContact, Heartbeat, Commit, Quorum, Transfer]
+            .into_iter()
+            .chain(retries);
         all.filter(|timer| self.runs(*timer))
     }
 }
@@ -388,17 +475,32 @@ impl fmt::Display for Raft {
             write!(f, " removed={at}")?;
         }
         match &self.role {
-            Role::Follower { leader: Some(leader), in_contact } => {
+            Role::Follower {
+                leader: Some(leader),
+                in_contact,
+            } => {
                 write!(f, " leader={leader}{}", if *in_contact { "!" } else { "" })
             }
-            Role::Follower { leader: None, in_contact } => {
-                f.write_str(if *in_contact { " waits!" } else { "" })
+            Role::Follower {
+                leader: None,
+                in_contact,
+            } => f.write_str(if *in_contact { " waits!" } else { "" }),
+            Role::PreCandidate { votes } | Role::Candidate { votes } => {
+                write!(f, " votes={votes:?}")
             }
-            Role::PreCandidate { votes } | Role::Candidate { votes } => write!(f, " votes={votes:?}"),
-            Role::Leader { own_match, peers, kept, quorum, transfer, reads } => {
+            Role::Leader {
+                own_match,
+                peers,
+                kept,
+                quorum,
+                transfer,
+                reads,
+            } => {
                 write!(f, " disk={own_match}")?;
                 kept.iter().try_for_each(|kept| write!(f, " kept={kept}"))?;
-                peers.iter().try_for_each(|(peer, progress)| write!(f, " {peer}={progress}"))?;
+                peers
+                    .iter()
+                    .try_for_each(|(peer, progress)| write!(f, " {peer}={progress}"))?;
                 if !quorum.heard.is_empty() {
                     write!(f, " heard={:?}", quorum.heard)?;
                 }
@@ -414,7 +516,11 @@ impl fmt::Display for Raft {
 
 impl fmt::Display for Incoming {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} bytes of the snapshot to {}", self.received, self.last)
+        write!(
+            f,
+            "{} bytes of the snapshot to {}",
+            self.received, self.last
+        )
     }
 }
 

@@ -41,7 +41,9 @@ impl Raft {
     /// Takes a client's read, and answers it at once if the leader holds a lease.
     pub(crate) fn read(&mut self, id: ReadId, now: Time, effects: &mut Effects) {
         if !self.is_leader() {
-            effects.answer = Some(Answer::NotLeader { leader: self.leader() });
+            effects.answer = Some(Answer::NotLeader {
+                leader: self.leader(),
+            });
             return;
         }
         if self.config.features().reads == ReadMode::Log {
@@ -49,7 +51,10 @@ impl Raft {
         }
         effects.answer = Some(Answer::Reading);
         if self.holds_lease(now) && self.knows_commit() {
-            effects.reads.push(ReadAt { id, index: self.commit });
+            effects.reads.push(ReadAt {
+                id,
+                index: self.commit,
+            });
         } else if let Some(reads) = self.reads_mut() {
             reads.waiting.push(id);
             // Heartbeats that were sent before this read arrived cannot confirm it, so it waits for the next round.
@@ -74,13 +79,21 @@ impl Raft {
     /// Returns whether this leader has committed an entry from its current term. Before that, commitIndex may be lower
     /// than what an earlier leader acknowledged (§8).
     fn knows_commit(&self) -> bool {
-        guard!(self, ReadAfterOwnCommit, self.log.term_at(self.commit) == Some(self.term))
+        guard!(
+            self,
+            ReadAfterOwnCommit,
+            self.log.term_at(self.commit) == Some(self.term)
+        )
     }
 
     /// Records that `peer` has answered the current round of heartbeats, and for how long it has promised to elect no
     /// other leader. Only the first answer of a peer to a round counts.
     pub(crate) fn confirm_round(&mut self, peer: NodeId, answered: Round, promise: Span) {
-        if let Some(Reads { round, open: Some(open), .. }) = self.reads_mut()
+        if let Some(Reads {
+            round,
+            open: Some(open),
+            ..
+        }) = self.reads_mut()
             && answered == *round
         {
             open.confirmed.entry(peer).or_insert(promise);
@@ -101,8 +114,14 @@ impl Raft {
     /// Answers the reads in the mode [`ReadMode::Log`] whose no-op is committed.
     fn answer_logged_reads(&mut self, effects: &mut Effects) {
         let commit = self.commit;
-        let Some(reads) = self.reads_mut() else { return };
-        let committed = reads.logged.iter().take_while(|read| read.index <= commit).count();
+        let Some(reads) = self.reads_mut() else {
+            return;
+        };
+        let committed = reads
+            .logged
+            .iter()
+            .take_while(|read| read.index <= commit)
+            .count();
         effects.reads.extend(reads.logged.drain(..committed));
     }
 
@@ -113,7 +132,11 @@ impl Raft {
         let (knows_commit, index) = (self.knows_commit(), self.commit);
         let round = rule!(self, NewRoundForEachRead, self.round().next());
         if let Some(reads) = self.reads_mut().filter(|reads| reads.open.is_none()) {
-            let confirms = if knows_commit { core::mem::take(&mut reads.waiting) } else { Vec::new() };
+            let confirms = if knows_commit {
+                core::mem::take(&mut reads.waiting)
+            } else {
+                Vec::new()
+            };
             reads.open_round(round, index, confirms);
             self.send_heartbeats(effects);
         }
@@ -122,10 +145,18 @@ impl Raft {
     /// Ends the current round of heartbeats if a majority has replied: answers its reads, and extends the lease.
     fn finish_round(&mut self, now: Time, effects: &mut Effects) {
         let (id, own) = (self.id(), self.config.promise());
-        let Some(open) = self.reads_mut().and_then(|reads| reads.open.as_mut()) else { return };
+        let Some(open) = self.reads_mut().and_then(|reads| reads.open.as_mut()) else {
+            return;
+        };
         let sent = *open.sent.get_or_insert(now);
         let confirmed = open.confirmed.clone();
-        let promise_of = |voter| if voter == id { Some(own) } else { confirmed.get(&voter).copied() };
+        let promise_of = |voter| {
+            if voter == id {
+                Some(own)
+            } else {
+                confirmed.get(&voter).copied()
+            }
+        };
         // The longest time that a majority has promised to wait, or `None` if no majority has answered.
         let majority_promise = self.membership().voters().quorum_value(promise_of);
 
@@ -135,16 +166,31 @@ impl Raft {
         if guard!(self, ReadConfirmsLeadership, majority_promise.is_some())
             && let Some(open) = self.reads_mut().and_then(|reads| reads.open.take())
         {
-            effects.reads.extend(open.reads.iter().map(|&id| ReadAt { id, index: open.index }));
+            effects.reads.extend(open.reads.iter().map(|&id| ReadAt {
+                id,
+                index: open.index,
+            }));
         }
     }
 
     /// Refuses all open reads, because this server is no longer the leader. Their clients ask the next leader.
     pub(crate) fn refuse_reads(&mut self, effects: &mut Effects) {
-        let Some(Reads { open, waiting, logged, .. }) = self.reads_mut().map(core::mem::take) else { return };
-        effects.refused.extend(open.into_iter().flat_map(|open| open.reads));
+        let Some(Reads {
+            open,
+            waiting,
+            logged,
+            ..
+        }) = self.reads_mut().map(core::mem::take)
+        else {
+            return;
+        };
+        effects
+            .refused
+            .extend(open.into_iter().flat_map(|open| open.reads));
         effects.refused.extend(waiting);
-        effects.refused.extend(logged.into_iter().map(|read| read.id));
+        effects
+            .refused
+            .extend(logged.into_iter().map(|read| read.id));
     }
 
     /// Returns the number of the latest round of heartbeats. Returns 0 before the first, and if this server is not the

@@ -40,12 +40,16 @@ impl Raft {
             return membership;
         }
         let snapshot = rule!(self, SnapshotHoldsConfig, self.snapshot());
-        snapshot.map_or(self.config.initial_membership(), |snapshot| &snapshot.membership)
+        snapshot.map_or(self.config.initial_membership(), |snapshot| {
+            &snapshot.membership
+        })
     }
 
     /// Returns the other servers of the configuration: voters first, then learners.
     pub fn peers(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.membership().servers().filter(|peer| *peer != self.id())
+        self.membership()
+            .servers()
+            .filter(|peer| *peer != self.id())
     }
 
     /// Returns whether this server is a voter.
@@ -58,7 +62,11 @@ impl Raft {
     ///
     /// In the second case the cluster may need it as leader to commit that change (dissertation 4.2.2, Figure 4.6).
     pub fn may_campaign(&self) -> bool {
-        let is_leaving = rule!(self, LeavingVoterCampaigns, self.was_voter_before_uncommitted_change());
+        let is_leaving = rule!(
+            self,
+            LeavingVoterCampaigns,
+            self.was_voter_before_uncommitted_change()
+        );
         guard!(self, VotersCampaign, self.is_voter() || is_leaving) && !self.was_told_of_removal()
     }
 
@@ -71,7 +79,9 @@ impl Raft {
 
     /// Returns the index of the latest configuration in the log, if there is one.
     fn latest_change(&self) -> Option<Index> {
-        self.log.membership_at_or_below(self.log.last().index).map(|(index, _)| index)
+        self.log
+            .membership_at_or_below(self.log.last().index)
+            .map(|(index, _)| index)
     }
 }
 
@@ -98,7 +108,9 @@ impl Raft {
     /// Returns the answer that would refuse the change.
     pub fn check_change(&self, change: &Change) -> Result<Membership, Answer> {
         if !self.is_leader() {
-            return Err(Answer::NotLeader { leader: self.leader() });
+            return Err(Answer::NotLeader {
+                leader: self.leader(),
+            });
         }
         if let Some(to) = self.transfer_target() {
             return Err(Answer::Transferring { to });
@@ -111,29 +123,45 @@ impl Raft {
         if let Some(latest) = self.latest_change()
             && !guard!(self, OneChangeAtATime, latest <= commit)
         {
-            return Err(Refusal::InFlight { at: self.log.id_at(latest), commit });
+            return Err(Refusal::InFlight {
+                at: self.log.id_at(latest),
+                commit,
+            });
         }
         let committed = self.log.id_at(commit);
         if !guard!(self, ChangeAfterOwnTermCommit, committed.term == self.term) {
-            return Err(Refusal::NoCommitInTerm { term: self.term, commit: committed });
+            return Err(Refusal::NoCommitInTerm {
+                term: self.term,
+                commit: committed,
+            });
         }
-        let next = rule!(self, OneServerAtATime(change), self.membership().after(change)?);
+        let next = rule!(
+            self,
+            OneServerAtATime(change),
+            self.membership().after(change)?
+        );
         let required = match change {
             Change::PromoteAfterRound { through, .. } => commit.min(*through),
             _ => commit,
         };
-        self.lagging_new_voter(&next, required).map_or(Ok(next), Err)
+        self.lagging_new_voter(&next, required)
+            .map_or(Ok(next), Err)
     }
 
     /// Returns a refusal if `next` promotes a learner that lacks entries up to `required`: a voter that lags can block
     /// all commits (dissertation 4.2.1).
     fn lagging_new_voter(&self, next: &Membership, required: Index) -> Option<Refusal> {
         let is_promoted = |peer: &NodeId| {
-            self.membership().standing(*peer) < Standing::Voter && next.standing(*peer) == Standing::Voter
+            self.membership().standing(*peer) < Standing::Voter
+                && next.standing(*peer) == Standing::Voter
         };
         self.peers().filter(is_promoted).find_map(|learner| {
             let matched = self.match_index(learner);
-            (matched < required).then_some(Refusal::Behind { learner, matched, commit: self.commit })
+            (matched < required).then_some(Refusal::Behind {
+                learner,
+                matched,
+                commit: self.commit,
+            })
         })
     }
 
@@ -141,7 +169,9 @@ impl Raft {
     ///
     /// For a new server, nextIndex starts at the last entry: the configuration that added it, or a new leader's no-op.
     pub(crate) fn update_peers(&mut self, effects: &mut Effects) {
-        if !self.is_leader() || self.peers().count() == self.all_progress().count() && self.has_all_peers() {
+        if !self.is_leader()
+            || self.peers().count() == self.all_progress().count() && self.has_all_peers()
+        {
             return;
         }
         let members: BTreeSet<NodeId> = self.peers().collect();
@@ -162,12 +192,21 @@ impl Raft {
     /// Tells a server that its removal was just committed. If the leader itself is no longer a voter, it steps down
     /// (dissertation 4.2.2): until now it led, but did not count itself towards majorities.
     pub(crate) fn finish_change(&mut self, commit_before: Index, effects: &mut Effects) {
-        let Some(at) = self.latest_change().filter(|change| *change <= self.commit) else { return };
+        let Some(at) = self.latest_change().filter(|change| *change <= self.commit) else {
+            return;
+        };
         if at > commit_before {
-            let is_gone = |server: &NodeId| self.membership().standing(*server) == Standing::NonMember;
+            let is_gone =
+                |server: &NodeId| self.membership().standing(*server) == Standing::NonMember;
             for server in self.membership_at(at.prev()).servers().filter(is_gone) {
                 if server != self.id() {
-                    self.send_at_once(server, Body::Removed { at: self.log.id_at(at) }, effects);
+                    self.send_at_once(
+                        server,
+                        Body::Removed {
+                            at: self.log.id_at(at),
+                        },
+                        effects,
+                    );
                 }
             }
         }
@@ -181,10 +220,17 @@ impl Raft {
 impl Raft {
     /// Answers a request for a vote with `Removed`, if a committed configuration lacks its sender. This reaches a server
     /// that was down or cut off when it was removed.
-    pub(crate) fn tell_if_removed(&self, candidate: NodeId, message: &Message, effects: &mut Effects) {
+    pub(crate) fn tell_if_removed(
+        &self,
+        candidate: NodeId,
+        message: &Message,
+        effects: &mut Effects,
+    ) {
         let configured = self.configured_at();
-        if matches!(message.body, Body::RequestVote { .. } | Body::PreVote { .. })
-            && self.membership().standing(candidate) == Standing::NonMember
+        if matches!(
+            message.body,
+            Body::RequestVote { .. } | Body::PreVote { .. }
+        ) && self.membership().standing(candidate) == Standing::NonMember
             && configured > LogId::ZERO
             && guard!(self, RemovalIsCommitted, configured.index <= self.commit)
         {
@@ -211,12 +257,17 @@ impl Raft {
     /// have been added since. A higher index alone does not show that: the entry may be a deposed leader's.
     fn is_current(&self, at: LogId) -> bool {
         let own = self.configured_at();
-        guard!(self, RemovalIsCurrent, own.index <= at.index || own.term < at.term)
+        guard!(
+            self,
+            RemovalIsCurrent,
+            own.index <= at.index || own.term < at.term
+        )
     }
 
     /// Returns the entry with the configuration in use. If that is in the snapshot, returns the snapshot's last entry.
     fn configured_at(&self) -> LogId {
-        self.latest_change().map_or(self.log.base(), |index| self.log.id_at(index))
+        self.latest_change()
+            .map_or(self.log.base(), |index| self.log.id_at(index))
     }
 
     /// Returns whether another server has reported that this one is removed. It then starts no election.
@@ -228,7 +279,8 @@ impl Raft {
 
     /// Returns whether this server knows that it was a member, and that its removal is committed.
     pub fn is_removed(&self) -> bool {
-        let is_member = |index| self.membership_at(index).standing(self.id()) != Standing::NonMember;
+        let is_member =
+            |index| self.membership_at(index).standing(self.id()) != Standing::NonMember;
         let has_left = |at: Index| at <= self.commit && !is_member(at) && is_member(at.prev());
         self.was_told_of_removal() || self.latest_change().is_some_and(has_left)
     }

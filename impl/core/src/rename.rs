@@ -76,15 +76,31 @@ impl Raft {
     /// Panics if `config` belongs to another server.
     #[must_use]
     pub fn renamed(&self, config: Arc<Config>, names: &impl Names) -> Raft {
-        let Raft { config: old, term, voted_for, snapshot, log, incoming, commit, promise, removed_at, role } =
-            self;
-        assert_eq!(config.id(), names.node(old.id()), "a server gets the configuration of its new name");
+        let Raft {
+            config: old,
+            term,
+            voted_for,
+            snapshot,
+            log,
+            incoming,
+            commit,
+            promise,
+            removed_at,
+            role,
+        } = self;
+        assert_eq!(
+            config.id(),
+            names.node(old.id()),
+            "a server gets the configuration of its new name"
+        );
         let voted_for = voted_for.map(|vote| names.node(vote));
         Raft {
             config,
             term: *term,
             voted_for,
-            snapshot: snapshot.as_ref().map(|snapshot| snapshot.renamed(names).into()),
+            snapshot: snapshot
+                .as_ref()
+                .map(|snapshot| snapshot.renamed(names).into()),
             log: log.renamed(names),
             incoming: *incoming,
             commit: *commit,
@@ -98,11 +114,16 @@ impl Raft {
 impl Role {
     fn renamed(&self, names: &impl Names) -> Role {
         match self {
-            Role::Follower { leader, in_contact } => {
-                Role::Follower { leader: leader.map(|leader| names.node(leader)), in_contact: *in_contact }
-            }
-            Role::PreCandidate { votes } => Role::PreCandidate { votes: renamed_all(votes, names) },
-            Role::Candidate { votes } => Role::Candidate { votes: renamed_all(votes, names) },
+            Role::Follower { leader, in_contact } => Role::Follower {
+                leader: leader.map(|leader| names.node(leader)),
+                in_contact: *in_contact,
+            },
+            Role::PreCandidate { votes } => Role::PreCandidate {
+                votes: renamed_all(votes, names),
+            },
+            Role::Candidate { votes } => Role::Candidate {
+                votes: renamed_all(votes, names),
+            },
             Role::Leader {
                 own_match,
                 peers,
@@ -112,9 +133,15 @@ impl Role {
                 reads,
             } => Role::Leader {
                 own_match: *own_match,
-                peers: peers.iter().map(|(peer, progress)| (names.node(*peer), *progress)).collect(),
+                peers: peers
+                    .iter()
+                    .map(|(peer, progress)| (names.node(*peer), *progress))
+                    .collect(),
                 kept: kept.as_ref().map(|kept| kept.renamed(names).into()),
-                quorum: QuorumCheck { heard: renamed_all(heard, names), awaited: *awaited },
+                quorum: QuorumCheck {
+                    heard: renamed_all(heard, names),
+                    awaited: *awaited,
+                },
                 transfer: transfer.map(|to| names.node(to)),
                 reads: reads.renamed(names),
             },
@@ -129,14 +156,36 @@ fn renamed_all(servers: &BTreeSet<NodeId>, names: &impl Names) -> BTreeSet<NodeI
 impl Reads {
     /// Returns a copy in which the servers that answered the heartbeat round are renamed. No other field has ids.
     fn renamed(&self, names: &impl Names) -> Reads {
-        let Reads { round, open, waiting, logged, lease } = self;
-        let open = open.as_ref().map(|OpenRound { index, reads, confirmed, sent }| OpenRound {
-            index: *index,
-            reads: reads.clone(),
-            confirmed: confirmed.iter().map(|(peer, promise)| (names.node(*peer), *promise)).collect(),
-            sent: *sent,
-        });
-        Reads { round: *round, open, waiting: waiting.clone(), logged: logged.clone(), lease: *lease }
+        let Reads {
+            round,
+            open,
+            waiting,
+            logged,
+            lease,
+        } = self;
+        let open = open.as_ref().map(
+            |OpenRound {
+                 index,
+                 reads,
+                 confirmed,
+                 sent,
+             }| OpenRound {
+                index: *index,
+                reads: reads.clone(),
+                confirmed: confirmed
+                    .iter()
+                    .map(|(peer, promise)| (names.node(*peer), *promise))
+                    .collect(),
+                sent: *sent,
+            },
+        );
+        Reads {
+            round: *round,
+            open,
+            waiting: waiting.clone(),
+            logged: logged.clone(),
+            lease: *lease,
+        }
     }
 }
 
@@ -144,7 +193,12 @@ impl Snapshot {
     /// Returns this snapshot with all servers renamed.
     #[must_use]
     pub fn renamed(&self, names: &impl Names) -> Snapshot {
-        let Snapshot { last, ref membership, length, ref reference } = *self;
+        let Snapshot {
+            last,
+            ref membership,
+            length,
+            ref reference,
+        } = *self;
         Snapshot {
             last,
             membership: membership.renamed(names).into(),
@@ -158,15 +212,39 @@ impl Chunk {
     /// Returns this chunk with all servers renamed.
     #[must_use]
     pub fn renamed(&self, names: &impl Names) -> Chunk {
-        let Chunk { last, ref membership, offset, length, ref data } = *self;
-        Chunk { last, membership: membership.renamed(names).into(), offset, length, data: names.state(data) }
+        let Chunk {
+            last,
+            ref membership,
+            offset,
+            length,
+            ref data,
+        } = *self;
+        Chunk {
+            last,
+            membership: membership.renamed(names).into(),
+            offset,
+            length,
+            data: names.state(data),
+        }
     }
 }
 
 impl ChunkToSend {
     fn renamed(&self, names: &impl Names) -> ChunkToSend {
-        let ChunkToSend { to, ref snapshot, offset, length, term } = *self;
-        ChunkToSend { to: names.node(to), snapshot: snapshot.renamed(names).into(), offset, length, term }
+        let ChunkToSend {
+            to,
+            ref snapshot,
+            offset,
+            length,
+            term,
+        } = *self;
+        ChunkToSend {
+            to: names.node(to),
+            snapshot: snapshot.renamed(names).into(),
+            offset,
+            length,
+            term,
+        }
     }
 }
 
@@ -174,11 +252,19 @@ impl Durable {
     /// Returns this persistent state with all servers renamed.
     #[must_use]
     pub fn renamed(&self, names: &impl Names) -> Durable {
-        let Durable { term, voted_for, snapshot, log, promise } = self;
+        let Durable {
+            term,
+            voted_for,
+            snapshot,
+            log,
+            promise,
+        } = self;
         Durable {
             term: *term,
             voted_for: voted_for.map(|vote| names.node(vote)),
-            snapshot: snapshot.as_ref().map(|snapshot| snapshot.renamed(names).into()),
+            snapshot: snapshot
+                .as_ref()
+                .map(|snapshot| snapshot.renamed(names).into()),
             log: log.renamed(names),
             promise: *promise,
         }
@@ -190,9 +276,10 @@ impl Write {
     #[must_use]
     pub fn renamed(&self, names: &impl Names) -> Write {
         match self {
-            Write::Vote { term, voted_for } => {
-                Write::Vote { term: *term, voted_for: voted_for.map(|vote| names.node(vote)) }
-            }
+            Write::Vote { term, voted_for } => Write::Vote {
+                term: *term,
+                voted_for: voted_for.map(|vote| names.node(vote)),
+            },
             Write::Log { after, entries } => Write::Log {
                 after: *after,
                 entries: entries.iter().map(|entry| entry.renamed(names)).collect(),
@@ -207,9 +294,17 @@ impl Log {
     /// Returns this log with all servers renamed.
     #[must_use]
     pub fn renamed(&self, names: &impl Names) -> Log {
-        let Log { base, entries, changes } = self;
+        let Log {
+            base,
+            entries,
+            changes,
+        } = self;
         let entries = entries.iter().map(|entry| entry.renamed(names)).collect();
-        Log { base: *base, entries, changes: changes.clone() }
+        Log {
+            base: *base,
+            entries,
+            changes: changes.clone(),
+        }
     }
 }
 
@@ -221,7 +316,16 @@ impl Driver {
     /// Panics if the driver has deadlines: a model checker lets timers fire at any time.
     #[must_use]
     pub fn renamed(&self, config: Arc<Config>, names: &impl Names) -> Driver {
-        let Driver { raft, disk_io, ready, writing, waiting, applied_before, growth, timers } = self;
+        let Driver {
+            raft,
+            disk_io,
+            ready,
+            writing,
+            waiting,
+            applied_before,
+            growth,
+            timers,
+        } = self;
         assert!(timers.is_none(), "deadlines cannot be renamed");
         let mut renamed = Driver {
             raft: raft.renamed(config, names),
@@ -251,7 +355,14 @@ impl Driver {
 impl Output {
     /// Returns this output with all servers renamed. Messages keep their order, as in [`Effects::renamed`].
     fn renamed(&self, names: &impl Names) -> Output {
-        let Output { messages, batch, apply, refused, chunks_to_send, chunks_to_store } = self;
+        let Output {
+            messages,
+            batch,
+            apply,
+            refused,
+            chunks_to_send,
+            chunks_to_store,
+        } = self;
         let apply = apply.iter().map(|apply| match apply {
             Apply::Restore(snapshot) => Apply::Restore(snapshot.renamed(names).into()),
             Apply::Entry(entry) => Apply::Entry(entry.renamed(names)),
@@ -265,8 +376,14 @@ impl Output {
             batch: batch.as_ref().map(|batch| batch.renamed(names)),
             apply: apply.collect(),
             refused: refused.clone(),
-            chunks_to_send: chunks_to_send.iter().map(|chunk| chunk.renamed(names)).collect(),
-            chunks_to_store: chunks_to_store.iter().map(|chunk| chunk.renamed(names)).collect(),
+            chunks_to_send: chunks_to_send
+                .iter()
+                .map(|chunk| chunk.renamed(names))
+                .collect(),
+            chunks_to_store: chunks_to_store
+                .iter()
+                .map(|chunk| chunk.renamed(names))
+                .collect(),
         }
     }
 }
@@ -274,7 +391,10 @@ impl Output {
 impl Batch {
     /// Returns this batch with all servers renamed.
     pub fn renamed(&self, names: &impl Names) -> Batch {
-        let Batch { writes, confirmation } = self;
+        let Batch {
+            writes,
+            confirmation,
+        } = self;
         Batch {
             writes: writes.iter().map(|write| write.renamed(names)).collect(),
             confirmation: *confirmation,
@@ -290,7 +410,9 @@ impl Entry {
         let payload = match payload {
             Payload::Noop => Payload::Noop,
             Payload::Command(command) => Payload::Command(names.command(command)),
-            Payload::Membership(membership) => Payload::Membership(membership.renamed(names).into()),
+            Payload::Membership(membership) => {
+                Payload::Membership(membership.renamed(names).into())
+            }
         };
         Entry { id: *id, payload }
     }
@@ -312,9 +434,15 @@ impl Refusal {
             Refusal::Unknown(id) => Refusal::Unknown(names.node(id)),
             Refusal::NotALearner(id) => Refusal::NotALearner(names.node(id)),
             Refusal::NotAVoter(id) => Refusal::NotAVoter(names.node(id)),
-            Refusal::Behind { learner, matched, commit } => {
-                Refusal::Behind { learner: names.node(learner), matched, commit }
-            }
+            Refusal::Behind {
+                learner,
+                matched,
+                commit,
+            } => Refusal::Behind {
+                learner: names.node(learner),
+                matched,
+                commit,
+            },
             Refusal::LastVoter(id) => Refusal::LastVoter(names.node(id)),
             nameless @ (Refusal::InFlight { .. }
             | Refusal::NoCommitInTerm { .. }
@@ -331,23 +459,46 @@ impl Message {
     pub fn renamed(&self, names: &impl Names) -> Message {
         let Message { term, body } = self;
         let body = match body {
-            Body::RequestVote { last, transfer } => Body::RequestVote { last: *last, transfer: *transfer },
+            Body::RequestVote { last, transfer } => Body::RequestVote {
+                last: *last,
+                transfer: *transfer,
+            },
             Body::VoteReply { granted } => Body::VoteReply { granted: *granted },
             Body::PreVote { last } => Body::PreVote { last: *last },
-            Body::PreVoteReply { asked, granted } => Body::PreVoteReply { asked: *asked, granted: *granted },
-            Body::AppendEntries { prev, entries, commit, round } => Body::AppendEntries {
+            Body::PreVoteReply { asked, granted } => Body::PreVoteReply {
+                asked: *asked,
+                granted: *granted,
+            },
+            Body::AppendEntries {
+                prev,
+                entries,
+                commit,
+                round,
+            } => Body::AppendEntries {
                 prev: *prev,
                 entries: entries.iter().map(|entry| entry.renamed(names)).collect(),
                 commit: *commit,
                 round: *round,
             },
-            Body::AppendReply { answer, round, promise } => {
-                Body::AppendReply { answer: *answer, round: *round, promise: *promise }
-            }
+            Body::AppendReply {
+                answer,
+                round,
+                promise,
+            } => Body::AppendReply {
+                answer: *answer,
+                round: *round,
+                promise: *promise,
+            },
             Body::InstallSnapshot(chunk) => Body::InstallSnapshot(chunk.renamed(names)),
-            Body::SnapshotReply { last, held, refused } => {
-                Body::SnapshotReply { last: *last, held: *held, refused: *refused }
-            }
+            Body::SnapshotReply {
+                last,
+                held,
+                refused,
+            } => Body::SnapshotReply {
+                last: *last,
+                held: *held,
+                refused: *refused,
+            },
             Body::Removed { at } => Body::Removed { at: *at },
             Body::TimeoutNow => Body::TimeoutNow,
             Body::NewerTerm => Body::NewerTerm,
@@ -376,17 +527,26 @@ impl Effects {
             ignored,
             answer,
         } = self;
-        let addressed = |(to, message): &(NodeId, Message)| (names.node(*to), message.renamed(names));
+        let addressed =
+            |(to, message): &(NodeId, Message)| (names.node(*to), message.renamed(names));
         Effects {
             writes: writes.iter().map(|write| write.renamed(names)).collect(),
             at_once: at_once.iter().map(addressed).collect(),
             after_writes: after_writes.iter().map(addressed).collect(),
-            restored: restored.as_ref().map(|snapshot| snapshot.renamed(names).into()),
+            restored: restored
+                .as_ref()
+                .map(|snapshot| snapshot.renamed(names).into()),
             committed: committed.iter().map(|entry| entry.renamed(names)).collect(),
             reads: reads.clone(),
             refused: refused.clone(),
-            chunks_to_send: chunks_to_send.iter().map(|chunk| chunk.renamed(names)).collect(),
-            chunks_to_store: chunks_to_store.iter().map(|chunk| chunk.renamed(names)).collect(),
+            chunks_to_send: chunks_to_send
+                .iter()
+                .map(|chunk| chunk.renamed(names))
+                .collect(),
+            chunks_to_store: chunks_to_store
+                .iter()
+                .map(|chunk| chunk.renamed(names))
+                .collect(),
             restart: restart.iter().map(|timer| timer.renamed(names)).collect(),
             ignored: *ignored,
             answer: answer.map(|answer| answer.renamed(names)),
@@ -398,7 +558,11 @@ impl Timer {
     /// Returns this timer with its follower renamed, if it has one.
     #[must_use]
     pub fn renamed(self, names: &impl Names) -> Timer {
-        if let Timer::Retry(peer) = self { Timer::Retry(names.node(peer)) } else { self }
+        if let Timer::Retry(peer) = self {
+            Timer::Retry(names.node(peer))
+        } else {
+            self
+        }
     }
 }
 
@@ -409,15 +573,20 @@ impl Answer {
         match self {
             Answer::Proposed(id) => Answer::Proposed(*id),
             Answer::Reading => Answer::Reading,
-            Answer::NotLeader { leader } => {
-                Answer::NotLeader { leader: leader.map(|leader| names.node(leader)) }
-            }
-            Answer::Transferring { to } => Answer::Transferring { to: names.node(*to) },
+            Answer::NotLeader { leader } => Answer::NotLeader {
+                leader: leader.map(|leader| names.node(leader)),
+            },
+            Answer::Transferring { to } => Answer::Transferring {
+                to: names.node(*to),
+            },
             Answer::StaysLeader => Answer::StaysLeader,
             Answer::NotAVoter(id) => Answer::NotAVoter(names.node(*id)),
             Answer::Refused(refusal) => Answer::Refused(refusal.renamed(names)),
             Answer::Compacted(last) => Answer::Compacted(*last),
-            Answer::NotCompacted { base, commit } => Answer::NotCompacted { base: *base, commit: *commit },
+            Answer::NotCompacted { base, commit } => Answer::NotCompacted {
+                base: *base,
+                commit: *commit,
+            },
         }
     }
 }

@@ -40,7 +40,9 @@ impl Raft {
     /// Appends a client's command to the log, and sends it to the followers (Figure 2, "Leaders").
     pub(crate) fn propose(&mut self, command: Command, effects: &mut Effects) {
         if !guard!(self, OnlyLeaderAppends, self.is_leader()) {
-            effects.answer = Some(Answer::NotLeader { leader: self.leader() });
+            effects.answer = Some(Answer::NotLeader {
+                leader: self.leader(),
+            });
             return;
         }
         if let Some(to) = self.transfer_target() {
@@ -99,12 +101,34 @@ impl Raft {
             (LogId::ZERO, Vec::new())
         } else {
             let prev = LogId::new(self.log_with(next).term_at(next.prev())?, next.prev());
-            (prev, if has_entries { self.entries_for_message(next).to_vec() } else { Vec::new() })
+            (
+                prev,
+                if has_entries {
+                    self.entries_for_message(next).to_vec()
+                } else {
+                    Vec::new()
+                },
+            )
         };
         let last = entries.last().map(|last| last.id.index);
         let round = rule!(self, LostRoundRepeated, self.round());
-        self.send_at_once(to, Body::AppendEntries { prev, entries, commit: self.commit, round }, effects);
-        self.set_progress(to, Progress { lacks_commit: false, ..progress });
+        self.send_at_once(
+            to,
+            Body::AppendEntries {
+                prev,
+                entries,
+                commit: self.commit,
+                round,
+            },
+            effects,
+        );
+        self.set_progress(
+            to,
+            Progress {
+                lacks_commit: false,
+                ..progress
+            },
+        );
         last
     }
 
@@ -133,7 +157,9 @@ impl Raft {
         if matched > self.log.last().index {
             return;
         }
-        let Some(mut progress) = self.progress(from) else { return };
+        let Some(mut progress) = self.progress(from) else {
+            return;
+        };
         if !guard!(self, MatchNeverFalls, matched > progress.match_index) {
             return;
         }
@@ -151,9 +177,12 @@ impl Raft {
     ///
     /// `hint` is the last entry of the follower that may match. It skips a whole term at once (§5.3, end).
     fn rejected(&mut self, from: NodeId, prev: Index, hint: LogId, effects: &mut Effects) {
-        let Some(mut progress) = self.progress(from) else { return };
+        let Some(mut progress) = self.progress(from) else {
+            return;
+        };
         // An outdated rejection: since then, the follower acknowledged `prev`, or rejected an earlier entry.
-        if prev >= progress.next_index || !guard!(self, NextAboveMatch, prev > progress.match_index) {
+        if prev >= progress.next_index || !guard!(self, NextAboveMatch, prev > progress.match_index)
+        {
             return;
         }
         // During a transfer, nextIndex is compacted wherever it goes.
@@ -161,9 +190,16 @@ impl Raft {
             return;
         }
         let logs = self.kept().into_iter().chain([&self.log]);
-        let may_match = logs.map(|log| log.latest_at_or_below(hint).index).max().unwrap_or_default();
+        let may_match = logs
+            .map(|log| log.latest_at_or_below(hint).index)
+            .max()
+            .unwrap_or_default();
         let may_match = may_match.min(prev.prev());
-        rule!(self, RejectionGoesBack, progress.next_index = may_match.next());
+        rule!(
+            self,
+            RejectionGoesBack,
+            progress.next_index = may_match.next()
+        );
         // `hint` may be older than the follower's latest acknowledgement.
         rule!(
             self,
@@ -198,7 +234,11 @@ impl Raft {
     /// Returns the highest index that a majority of the voters has on disk. Entries up to it may be from any term.
     fn quorum_index(&self) -> Index {
         let voters = self.membership().voters();
-        rule!(self, CommitPassesOlderTerms, voters.quorum_value(|voter| self.match_index(voter)))
+        rule!(
+            self,
+            CommitPassesOlderTerms,
+            voters.quorum_value(|voter| self.match_index(voter))
+        )
     }
 
     /// Returns matchIndex of `server`, or 0 if it is unknown. For the leader itself, this is the last entry of its term
@@ -206,9 +246,9 @@ impl Raft {
     pub(crate) fn match_index(&self, server: NodeId) -> Index {
         match &self.role {
             Role::Leader { own_match, .. } if server == self.id() => *own_match,
-            Role::Leader { peers, .. } => {
-                peers.get(&server).map_or(Index(0), |progress| progress.match_index)
-            }
+            Role::Leader { peers, .. } => peers
+                .get(&server)
+                .map_or(Index(0), |progress| progress.match_index),
             _ => Index(0),
         }
     }
@@ -237,10 +277,21 @@ impl Raft {
                 self.follow_commit(leader_commit, matched, effects);
                 AppendResult::Accepted { matched }
             }
-            Err(hint) => AppendResult::Rejected { prev: prev.index, hint },
+            Err(hint) => AppendResult::Rejected {
+                prev: prev.index,
+                hint,
+            },
         };
         let promise = self.make_promise(effects);
-        self.send_after_writes(leader, Body::AppendReply { answer, round, promise }, effects);
+        self.send_after_writes(
+            leader,
+            Body::AppendReply {
+                answer,
+                round,
+                promise,
+            },
+            effects,
+        );
     }
 
     /// Returns whether a correct leader of the current term can have sent these entries.
@@ -248,7 +299,9 @@ impl Raft {
     /// They must be contiguous, must not come from a later term, and must not replace committed entries (§5.4.3).
     fn is_plausible(&self, prev: LogId, entries: &[Entry]) -> bool {
         let newest = entries.last().map_or(prev.term, |last| last.id.term);
-        let kept = self.new_entries(prev.index, entries).map_or(self.log.last().index, |(after, _)| after);
+        let kept = self
+            .new_entries(prev.index, entries)
+            .map_or(self.log.last().index, |(after, _)| after);
         is_continuation(prev, entries) && newest <= self.term && kept >= self.commit
     }
 
@@ -284,10 +337,17 @@ impl Raft {
     /// Returns `None` if the log has all of them. Nothing is truncated without a conflict, because a delayed message
     /// must not delete newer entries (§5.3).
     fn new_entries<'a>(&self, prev: Index, entries: &'a [Entry]) -> Option<(Index, &'a [Entry])> {
-        let count = entries.iter().take_while(|entry| self.matches(entry.id)).count();
+        let count = entries
+            .iter()
+            .take_while(|entry| self.matches(entry.id))
+            .count();
         let (known, new) = entries.split_at(count);
         let after = known.last().map_or(prev, |last| last.id.index);
-        rule!(self, TruncateOnlyOnConflict(prev, entries), (!new.is_empty()).then_some((after, new)))
+        rule!(
+            self,
+            TruncateOnlyOnConflict(prev, entries),
+            (!new.is_empty()).then_some((after, new))
+        )
     }
 
     /// Advances commitIndex to the leader's, but at most to the last index that is known to match (Figure 2, step 5).
@@ -304,14 +364,19 @@ impl Raft {
     /// Replaces everything after index `after`, in memory and on disk. The log changes only here, and by compaction.
     pub(crate) fn write_log(&mut self, after: Index, entries: &[Entry], effects: &mut Effects) {
         self.log.replace_after(after, entries);
-        effects.writes.push(Write::Log { after, entries: entries.to_vec() });
+        effects.writes.push(Write::Log {
+            after,
+            entries: entries.to_vec(),
+        });
         // A new configuration applies as soon as it is in the log.
         self.update_peers(effects);
     }
 
     /// Sets commitIndex, and hands the newly committed entries to the state machine.
     pub(crate) fn commit_to(&mut self, index: Index, effects: &mut Effects) {
-        effects.committed.extend_from_slice(self.log.between(self.commit, index));
+        effects
+            .committed
+            .extend_from_slice(self.log.between(self.commit, index));
         self.commit = index;
         // Nothing to do for a committed configuration: it took effect when it was appended.
         rule!(self, ConfigAtAppend(effects));

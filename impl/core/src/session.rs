@@ -114,7 +114,10 @@ pub enum SessionOutcome<'a, R> {
 impl<R> Sessions<R> {
     /// Creates a table for at most `sessions_max` sessions. All servers of a cluster must use the same number.
     pub fn new(sessions_max: NonZeroUsize) -> Sessions<R> {
-        Sessions { sessions_max, open: BTreeMap::new() }
+        Sessions {
+            sessions_max,
+            open: BTreeMap::new(),
+        }
     }
 
     /// Opens a new session. Its id is `at`, the index of the log entry that opens it. If the table is full, another
@@ -125,7 +128,11 @@ impl<R> Sessions<R> {
         let is_full = self.open.len() >= self.sessions_max.get();
         let expired = if is_full { self.next_to_expire() } else { None };
         expired.map(|expired| self.open.remove(&expired));
-        let new = Session { used: at, unanswered: Sequence::default(), responses: BTreeMap::new() };
+        let new = Session {
+            used: at,
+            unanswered: Sequence::default(),
+            responses: BTreeMap::new(),
+        };
         self.open.insert(session, new);
         Opened { session, expired }
     }
@@ -137,7 +144,9 @@ impl<R> Sessions<R> {
         request: Request,
         execute: impl FnOnce() -> R,
     ) -> SessionOutcome<'_, R> {
-        let Some(session) = self.open.get_mut(&request.session) else { return SessionOutcome::Expired };
+        let Some(session) = self.open.get_mut(&request.session) else {
+            return SessionOutcome::Expired;
+        };
         session.used = at;
         // A client cannot already have the response to the command that it sends.
         session.acknowledge(request.unanswered.min(request.sequence));
@@ -163,20 +172,32 @@ impl<R> Sessions<R> {
 
     /// Returns the number of responses that all sessions keep. This visits every session.
     pub fn kept_responses(&self) -> usize {
-        self.open.values().map(|session| session.responses.len()).sum()
+        self.open
+            .values()
+            .map(|session| session.responses.len())
+            .sum()
     }
 
     /// Returns the session that expires when a new one needs its place.
     fn next_to_expire(&self) -> Option<SessionId> {
-        let mut unused = self.open.iter().filter(|(_, session)| !session.has_executed()).map(|(id, _)| *id);
+        let mut unused = self
+            .open
+            .iter()
+            .filter(|(_, session)| !session.has_executed())
+            .map(|(id, _)| *id);
         let oldest = unused.next();
         let count = usize::from(oldest.is_some()) + unused.count();
         if 2 * count >= self.sessions_max.get() {
             return oldest;
         }
         // An entry belongs to one session at most, so there are no ties.
-        let candidates = self.open.iter().filter(|(_, session)| session.has_executed());
-        candidates.min_by_key(|(id, session)| (session.used, **id)).map(|(id, _)| *id)
+        let candidates = self
+            .open
+            .iter()
+            .filter(|(_, session)| session.has_executed());
+        candidates
+            .min_by_key(|(id, session)| (session.used, **id))
+            .map(|(id, _)| *id)
     }
 }
 

@@ -49,7 +49,10 @@ impl Raft {
         effects: &mut Effects,
     ) {
         if !self.can_compact(through) {
-            effects.answer = Some(Answer::NotCompacted { base: self.log.base().index, commit: self.commit });
+            effects.answer = Some(Answer::NotCompacted {
+                base: self.log.base().index,
+                commit: self.commit,
+            });
             return;
         }
         let membership = Arc::new(self.membership_at(through).clone());
@@ -58,7 +61,16 @@ impl Raft {
         if let Role::Leader { kept, .. } = &mut self.role {
             *kept = needed.map(Arc::new);
         }
-        self.replace_log_start(Snapshot { last, membership, length, reference }.into(), effects);
+        self.replace_log_start(
+            Snapshot {
+                last,
+                membership,
+                length,
+                reference,
+            }
+            .into(),
+            effects,
+        );
         self.continue_after_compaction(effects);
         effects.answer = Some(Answer::Compacted(last));
     }
@@ -98,14 +110,24 @@ impl Raft {
             (self.log.base().index..through).contains(matched)
                 && self.size_between(*matched, through) <= self.config.limits().kept_bytes
         };
-        let after =
-            self.all_progress().map(|(_, progress)| progress.match_index).filter(is_within_limit).min()?;
-        Some(Log::of(self.log.id_at(after), self.log.between(after, through)))
+        let after = self
+            .all_progress()
+            .map(|(_, progress)| progress.match_index)
+            .filter(is_within_limit)
+            .min()?;
+        Some(Log::of(
+            self.log.id_at(after),
+            self.log.between(after, through),
+        ))
     }
 
     /// Returns the entries that this leader keeps behind its snapshot for its followers, if there are any.
     pub fn kept(&self) -> Option<&Log> {
-        if let Role::Leader { kept, .. } = &self.role { kept.as_deref() } else { None }
+        if let Role::Leader { kept, .. } = &self.role {
+            kept.as_deref()
+        } else {
+            None
+        }
     }
 
     /// Drops the entries behind the snapshot once no follower can use them.
@@ -124,7 +146,9 @@ impl Raft {
     /// timer, because a reply on its way may make it unnecessary.
     fn continue_after_compaction(&mut self, effects: &mut Effects) {
         for peer in self.followers() {
-            let Some(mut progress) = self.progress(peer) else { continue };
+            let Some(mut progress) = self.progress(peer) else {
+                continue;
+            };
             if let Flow::Replicate { in_flight } = &mut progress.flow {
                 *in_flight = self.size_between(progress.match_index, progress.next_index.prev());
             }
@@ -141,11 +165,29 @@ impl Raft {
     }
 
     /// Asks the host to send the chunk at `offset`, or one without data. Returns the offset after it.
-    pub(crate) fn send_chunk(&self, to: NodeId, offset: u64, has_data: bool, effects: &mut Effects) -> u64 {
-        let Some(snapshot) = self.snapshot.clone() else { return offset };
-        let length_max = if has_data { self.config.limits().chunk_bytes } else { 0 };
+    pub(crate) fn send_chunk(
+        &self,
+        to: NodeId,
+        offset: u64,
+        has_data: bool,
+        effects: &mut Effects,
+    ) -> u64 {
+        let Some(snapshot) = self.snapshot.clone() else {
+            return offset;
+        };
+        let length_max = if has_data {
+            self.config.limits().chunk_bytes
+        } else {
+            0
+        };
         let length = snapshot.length.saturating_sub(offset).min(length_max);
-        effects.chunks_to_send.push(ChunkToSend { to, snapshot, offset, length, term: self.term });
+        effects.chunks_to_send.push(ChunkToSend {
+            to,
+            snapshot,
+            offset,
+            length,
+            term: self.term,
+        });
         offset + length
     }
 
@@ -158,12 +200,21 @@ impl Raft {
         (last, held, refused): (LogId, u64, Option<u64>),
         effects: &mut Effects,
     ) {
-        let Some(mut progress) = self.progress(from).filter(|_| term == self.term) else { return };
+        let Some(mut progress) = self.progress(from).filter(|_| term == self.term) else {
+            return;
+        };
         self.heard_from_follower(from);
-        let length = self.snapshot().filter(|own| own.last == last).map_or(0, |own| own.length);
-        let Flow::Snapshot { held: known, sent } = progress.flow else { return };
+        let length = self
+            .snapshot()
+            .filter(|own| own.last == last)
+            .map_or(0, |own| own.length);
+        let Flow::Snapshot { held: known, sent } = progress.flow else {
+            return;
+        };
         // During a probe, refusals of the chunks that were on their way are outdated.
-        let is_new = refused.map_or(held > known, |offset| held < offset && (known..=sent).contains(&offset));
+        let is_new = refused.map_or(held > known, |offset| {
+            held < offset && (known..=sent).contains(&offset)
+        });
         if !rule!(self, RefusedChunkGoesBack(refused), is_new) || held >= length {
             return;
         }
@@ -172,7 +223,8 @@ impl Raft {
             progress.window = progress.window.halved(sent - known, &limits);
             self.send_chunk(from, held, true, effects);
         } else {
-            (progress.window, next) = (progress.window.grown(held - known, &limits), sent.max(held));
+            (progress.window, next) =
+                (progress.window.grown(held - known, &limits), sent.max(held));
             while next < length && progress.window.is_open(next - held) {
                 next = self.send_chunk(from, next, true, effects);
             }
@@ -186,7 +238,12 @@ impl Raft {
 /// Methods of a follower.
 impl Raft {
     /// Handles `InstallSnapshot` in the current term (Figure 13, whose steps are cited below).
-    pub(crate) fn handle_install_snapshot(&mut self, leader: NodeId, chunk: Chunk, effects: &mut Effects) {
+    pub(crate) fn handle_install_snapshot(
+        &mut self,
+        leader: NodeId,
+        chunk: Chunk,
+        effects: &mut Effects,
+    ) {
         if self.is_leader() || !self.is_plausible_chunk(&chunk) {
             effects.ignored = Some(Ignored::Corrupt(chunk.last));
             return;
@@ -218,11 +275,18 @@ impl Raft {
     fn needs_snapshot(&self, last: LogId, effects: &mut Effects) -> bool {
         let is_committed = last.index <= self.commit;
         if rule!(self, StaleSnapshotIgnored, is_committed) {
-            effects.ignored = Some(Ignored::Stale { last, commit: self.commit });
+            effects.ignored = Some(Ignored::Stale {
+                last,
+                commit: self.commit,
+            });
             return false;
         }
         // The test `!is_committed` matters only if the model checker has disabled `StaleSnapshotIgnored`.
-        !rule!(self, MatchingSuffixKept, !is_committed && self.log.contains(last))
+        !rule!(
+            self,
+            MatchingSuffixKept,
+            !is_committed && self.log.contains(last)
+        )
     }
 
     /// Passes a chunk to the host if it is the next one (Figure 13, steps 2 and 3). Otherwise tells the leader how many
@@ -230,43 +294,79 @@ impl Raft {
     fn add_chunk(&mut self, leader: NodeId, chunk: Chunk, effects: &mut Effects) {
         let (last, offset) = (chunk.last, chunk.offset);
         let current = self.incoming.filter(|incoming| incoming.last == last);
-        let incoming = current.unwrap_or(Incoming { last, received: 0, stored: 0 });
+        let incoming = current.unwrap_or(Incoming {
+            last,
+            received: 0,
+            stored: 0,
+        });
         // A delayed chunk of the leader's previous snapshot must not end the transfer of its latest one.
         let is_outdated = self.incoming.is_some_and(|incoming| incoming.last > last);
         let is_news = !chunk.data.is_empty() || chunk.length == 0 && current.is_none();
         if is_news && !is_outdated && guard!(self, ChunksInOrder, offset == incoming.received) {
-            self.incoming =
-                Some(Incoming { received: incoming.received + chunk.data.len() as u64, ..incoming });
+            self.incoming = Some(Incoming {
+                received: incoming.received + chunk.data.len() as u64,
+                ..incoming
+            });
             effects.chunks_to_store.push(chunk);
             return;
         }
         if is_news {
-            effects.ignored = Some(Ignored::OutOfPlace { offset, held: incoming.received });
+            effects.ignored = Some(Ignored::OutOfPlace {
+                offset,
+                held: incoming.received,
+            });
         }
         let refused = (offset > incoming.received).then_some(offset);
-        let held = if refused.is_some() { incoming.received } else { incoming.stored };
-        self.send_after_writes(leader, Body::SnapshotReply { last, held, refused }, effects);
+        let held = if refused.is_some() {
+            incoming.received
+        } else {
+            incoming.stored
+        };
+        self.send_after_writes(
+            leader,
+            Body::SnapshotReply {
+                last,
+                held,
+                refused,
+            },
+            effects,
+        );
     }
 
     /// Handles the host's answer to a chunk. Entries may have arrived and been committed while it stored the chunk.
     ///
     /// This server may also have started a pre-vote, and know no leader. Then the leader's retry fetches the reply.
     pub(crate) fn stored(&mut self, stored: Stored, effects: &mut Effects) {
-        let Some(incoming @ Incoming { last, .. }) = self.incoming else { return };
+        let Some(incoming @ Incoming { last, .. }) = self.incoming else {
+            return;
+        };
         match stored {
             Stored::Part(of, held) if of == last && held <= incoming.received => {
-                self.incoming = Some(Incoming { stored: held, ..incoming });
+                self.incoming = Some(Incoming {
+                    stored: held,
+                    ..incoming
+                });
                 if let Some(leader) = self.leader() {
                     self.send_after_writes(
                         leader,
-                        Body::SnapshotReply { last, held, refused: None },
+                        Body::SnapshotReply {
+                            last,
+                            held,
+                            refused: None,
+                        },
                         effects,
                     );
                 }
             }
-            Stored::Whole(snapshot) if snapshot.last == last && snapshot.length <= incoming.received => {
+            Stored::Whole(snapshot)
+                if snapshot.last == last && snapshot.length <= incoming.received =>
+            {
                 self.incoming = None;
-                if rule!(self, SnapshotCheckedWhenStored, self.needs_snapshot(last, effects)) {
+                if rule!(
+                    self,
+                    SnapshotCheckedWhenStored,
+                    self.needs_snapshot(last, effects)
+                ) {
                     self.install(snapshot, effects);
                 }
                 if let Some(leader) = self.leader() {
@@ -283,8 +383,14 @@ impl Raft {
         if last.index > self.commit {
             self.commit_to(last.index, effects);
         }
-        let answer = AppendResult::Accepted { matched: last.index };
-        let reply = Body::AppendReply { answer, round: Round::default(), promise: Span(0) };
+        let answer = AppendResult::Accepted {
+            matched: last.index,
+        };
+        let reply = Body::AppendReply {
+            answer,
+            round: Round::default(),
+            promise: Span(0),
+        };
         self.send_after_writes(leader, reply, effects);
     }
 

@@ -22,7 +22,11 @@ impl Raft {
     /// Starts a transfer of leadership to `to`, in place of any other one. A transfer to this server itself only ends the
     /// other one. Asking for the same transfer again does not extend its timeout.
     pub(crate) fn start_transfer(&mut self, to: NodeId, effects: &mut Effects) {
-        let (id, leader, is_voter) = (self.id(), self.leader(), self.membership().voters().contains(to));
+        let (id, leader, is_voter) = (
+            self.id(),
+            self.leader(),
+            self.membership().voters().contains(to),
+        );
         let Role::Leader { transfer, .. } = &mut self.role else {
             effects.answer = Some(Answer::NotLeader { leader });
             return;
@@ -46,9 +50,14 @@ impl Raft {
     /// The message may leave before the leader's own writes are on disk: a slow disk can be the reason for the
     /// transfer.
     pub(crate) fn send_timeout_now(&mut self, effects: &mut Effects) {
-        let Some(to) = self.transfer_target() else { return };
+        let Some(to) = self.transfer_target() else {
+            return;
+        };
         let last = self.log.last().index;
-        if self.progress(to).is_some_and(|progress| progress.match_index == last) {
+        if self
+            .progress(to)
+            .is_some_and(|progress| progress.match_index == last)
+        {
             self.give_up_lease();
             self.send_at_once(to, Body::TimeoutNow, effects);
         }
@@ -73,7 +82,9 @@ impl Raft {
     ///
     /// A delayed message costs an unnecessary election, and nothing else.
     pub(crate) fn handle_timeout_now(&mut self, from: NodeId, effects: &mut Effects) {
-        if matches!(self.role, Role::Follower { leader, .. } if leader == Some(from)) && self.may_campaign() {
+        if matches!(self.role, Role::Follower { leader, .. } if leader == Some(from))
+            && self.may_campaign()
+        {
             self.start_election(true, effects);
         }
     }

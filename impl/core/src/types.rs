@@ -21,7 +21,9 @@ pub struct Index(pub u64);
 pub struct NodeId(pub u64);
 
 /// Monotonic local time in microseconds. Times of different servers are not comparable.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct Time(pub u64);
 
 /// Duration in microseconds.
@@ -92,7 +94,10 @@ impl Round {
 
 impl LogId {
     /// Position before the first entry. All logs match up to here.
-    pub const ZERO: LogId = LogId { term: Term(0), index: Index(0) };
+    pub const ZERO: LogId = LogId {
+        term: Term(0),
+        index: Index(0),
+    };
 
     /// Creates a log position.
     pub fn new(term: Term, index: Index) -> LogId {
@@ -111,7 +116,9 @@ impl fmt::Display for Command {
     /// Prints text as it is, and other bytes in hexadecimal.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match core::str::from_utf8(&self.0) {
-            Ok(text) if !text.is_empty() && text.chars().all(|c| c.is_ascii_graphic()) => f.write_str(text),
+            Ok(text) if !text.is_empty() && text.chars().all(|c| c.is_ascii_graphic()) => {
+                f.write_str(text)
+            }
             _ => {
                 f.write_str("0x")?;
                 self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))

@@ -164,17 +164,34 @@ impl Driver {
     pub fn start_timers(&mut self, now: Time, timing: Timing, seed: u64) {
         self.timers = Some(Box::new(Timers::new(timing, seed)));
         let restart = self.raft.timers().collect();
-        self.sort(now, Effects { restart, ..Effects::default() });
+        self.sort(
+            now,
+            Effects {
+                restart,
+                ..Effects::default()
+            },
+        );
     }
 
     /// Starts a timer again at the time `now`, without telling the core that it was due.
     pub fn skip_timeout(&mut self, now: Time, timer: Timer) {
-        self.sort(now, Effects { restart: alloc::vec![timer], ..Effects::default() });
+        self.sort(
+            now,
+            Effects {
+                restart: alloc::vec![timer],
+                ..Effects::default()
+            },
+        );
     }
 
     /// Tells the core that writes are on disk, like a faulty host that does not wait for the sync. The effects that
     /// wait for them stay where they are.
-    pub fn confirm_early(&mut self, now: Time, persisted: Persisted, observer: impl FnOnce(&Raft, &Effects)) {
+    pub fn confirm_early(
+        &mut self,
+        now: Time,
+        persisted: Persisted,
+        observer: impl FnOnce(&Raft, &Effects),
+    ) {
         let effects = self.raft.step(now, Input::Persisted(persisted));
         observer(&self.raft, &effects);
         self.sort(now, effects);
@@ -213,7 +230,11 @@ impl Raft {
     /// Returns index and term of the last entry, but with term 0 if all entries are compacted.
     pub(crate) fn last_log_id_without_snapshot(&self) -> crate::LogId {
         let last = self.log.last();
-        if last == self.log.base() { crate::LogId::new(crate::Term(0), last.index) } else { last }
+        if last == self.log.base() {
+            crate::LogId::new(crate::Term(0), last.index)
+        } else {
+            last
+        }
     }
 
     /// Returns the pre-votes that this server has, to count them as votes.
@@ -239,7 +260,11 @@ impl Raft {
     /// Returns `index`, or 0 if the next entry to commit is from an earlier term.
     pub(crate) fn unless_older_term_is_next(&self, index: Index) -> Index {
         let next = self.log.term_at(self.commit.next());
-        if next == Some(self.term) { index } else { Index(0) }
+        if next == Some(self.term) {
+            index
+        } else {
+            Index(0)
+        }
     }
 
     /// Replaces the settings, for a checker that continues from the state of a running cluster. Resets each window,
@@ -248,7 +273,9 @@ impl Raft {
     pub fn with_config(self, config: Arc<Config>) -> Raft {
         let mut raft = Raft { config, ..self };
         for peer in raft.followers() {
-            let Some(mut progress) = raft.progress(peer) else { continue };
+            let Some(mut progress) = raft.progress(peer) else {
+                continue;
+            };
             progress.window = crate::flow::Window::new(raft.config.limits());
             if let crate::flow::Flow::Replicate { in_flight } = &mut progress.flow {
                 *in_flight = raft.size_between(progress.match_index, progress.next_index.prev());
@@ -260,9 +287,14 @@ impl Raft {
 
     /// Returns the number of the current heartbeat round if it starts in this step, and 0 otherwise.
     pub(crate) fn round_if_new(&self) -> crate::Round {
-        let is_new =
-            self.reads().is_some_and(|reads| matches!(&reads.open, Some(open) if open.sent.is_none()));
-        if is_new { self.round() } else { crate::Round(0) }
+        let is_new = self
+            .reads()
+            .is_some_and(|reads| matches!(&reads.open, Some(open) if open.sent.is_none()));
+        if is_new {
+            self.round()
+        } else {
+            crate::Round(0)
+        }
     }
 
     /// Adds the latest read to the heartbeat round in progress, if any. A deliberate bug: that round began too early.
@@ -277,7 +309,13 @@ impl Raft {
     /// Counts a follower as informed of commitIndex, without telling it.
     pub(crate) fn forget_announcement(&mut self, peer: NodeId) {
         if let Some(progress) = self.progress(peer) {
-            self.set_progress(peer, crate::Progress { lacks_commit: false, ..progress });
+            self.set_progress(
+                peer,
+                crate::Progress {
+                    lacks_commit: false,
+                    ..progress
+                },
+            );
         }
     }
 

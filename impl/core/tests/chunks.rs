@@ -4,8 +4,9 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Answer, AppendResult, Body, Chunk, Command, Config, Durable, Entry, Ignored, Index, Input, Log, LogId,
-    Membership, Message, NodeId, Outbox, Payload, Raft, Round, Snapshot, Span, Term, Time, Voters,
+    Answer, AppendResult, Body, Chunk, Command, Config, Durable, Entry, Ignored, Index, Input, Log,
+    LogId, Membership, Message, NodeId, Outbox, Payload, Raft, Round, Snapshot, Span, Term, Time,
+    Voters,
 };
 
 const STATE: &[u8] = b"abcdef";
@@ -22,27 +23,59 @@ fn position(term: u64, index: u64) -> LogId {
 /// Returns a follower in term 2 with these entries. It does not know any of them to be committed.
 fn follower(entries: &[LogId]) -> Raft {
     let config = Config::new(NodeId(2), voters()).unwrap();
-    let entries: Vec<_> = entries.iter().map(|id| Entry { id: *id, payload: Payload::Noop }).collect();
+    let entries: Vec<_> = entries
+        .iter()
+        .map(|id| Entry {
+            id: *id,
+            payload: Payload::Noop,
+        })
+        .collect();
     let mut log = Log::default();
     log.replace_after(Index(0), &entries);
-    let disk = Durable { term: Term(2), log, ..Durable::default() };
+    let disk = Durable {
+        term: Term(2),
+        log,
+        ..Durable::default()
+    };
     Raft::recover(config, disk).0
 }
 
 /// Returns a chunk of a snapshot that has six bytes and ends at `last`.
 fn chunk(last: LogId, offset: u64, data: &[u8]) -> Body {
     let membership = Membership::of(voters()).into();
-    Body::InstallSnapshot(Chunk { last, membership, offset, length: 6, data: data.into() })
+    Body::InstallSnapshot(Chunk {
+        last,
+        membership,
+        offset,
+        length: 6,
+        data: data.into(),
+    })
 }
 
 /// Delivers a message from the leader of `term`. Returns why it was ignored, if it was, and the output. A
 /// chunk is stored at once, and the name of the snapshot is its last chunk.
 fn receive(raft: &mut Raft, term: u64, body: Body) -> (Option<Ignored>, Outbox) {
-    let message = Message { term: Term(term), body };
-    let mut effects = raft.step(Time::default(), Input::Receive { from: LEADER, message });
+    let message = Message {
+        term: Term(term),
+        body,
+    };
+    let mut effects = raft.step(
+        Time::default(),
+        Input::Receive {
+            from: LEADER,
+            message,
+        },
+    );
     if let Some(chunk) = effects.chunks_to_store.pop() {
-        assert!(!effects.waits_for_disk(), "nothing is written or acknowledged before the chunk is stored");
-        let stored = if chunk.is_last() { chunk.completed(chunk.data.clone()) } else { chunk.stored() };
+        assert!(
+            !effects.waits_for_disk(),
+            "nothing is written or acknowledged before the chunk is stored"
+        );
+        let stored = if chunk.is_last() {
+            chunk.completed(chunk.data.clone())
+        } else {
+            chunk.stored()
+        };
         effects = raft.step(Time::default(), stored);
     }
     let ignored = effects.ignored;
@@ -51,12 +84,22 @@ fn receive(raft: &mut Raft, term: u64, body: Body) -> (Option<Ignored>, Outbox) 
 }
 
 fn replies(outbox: &Outbox) -> Vec<&Body> {
-    outbox.messages.iter().map(|(_, message)| &message.body).collect()
+    outbox
+        .messages
+        .iter()
+        .map(|(_, message)| &message.body)
+        .collect()
 }
 
 fn accepts(matched: u64) -> Body {
-    let answer = AppendResult::Accepted { matched: Index(matched) };
-    Body::AppendReply { answer, round: Round::default(), promise: Span(0) }
+    let answer = AppendResult::Accepted {
+        matched: Index(matched),
+    };
+    Body::AppendReply {
+        answer,
+        round: Round::default(),
+        promise: Span(0),
+    }
 }
 
 #[test]
@@ -66,7 +109,14 @@ fn chunks_in_order_restore_the_state_machine() {
     for (offset, data, held) in [(0, b"ab", 2), (2, b"cd", 4)] {
         let (ignored, outbox) = receive(&mut raft, 2, chunk(last, offset, data));
         assert_eq!(ignored, None);
-        assert_eq!(replies(&outbox), [&Body::SnapshotReply { last, held, refused: None }]);
+        assert_eq!(
+            replies(&outbox),
+            [&Body::SnapshotReply {
+                last,
+                held,
+                refused: None
+            }]
+        );
         assert_eq!((raft.commit(), outbox.restored), (Index(0), None));
     }
     let (ignored, outbox) = receive(&mut raft, 2, chunk(last, 4, b"ef"));
@@ -79,7 +129,10 @@ fn chunks_in_order_restore_the_state_machine() {
         reference: b"ef"[..].into(),
     };
     assert_eq!(*restored, complete);
-    assert_eq!((raft.commit(), raft.log().last(), raft.log().entries().len()), (Index(3), last, 0));
+    assert_eq!(
+        (raft.commit(), raft.log().last(), raft.log().entries().len()),
+        (Index(3), last, 0)
+    );
     assert_eq!(raft.incoming(), None);
 }
 
@@ -94,7 +147,11 @@ fn a_chunk_at_the_wrong_offset_is_ignored() {
         assert_eq!(ignored, Some(Ignored::OutOfPlace { offset, held: 2 }));
         assert_eq!(
             replies(&outbox),
-            [&Body::SnapshotReply { last, held: 2, refused: (offset > 2).then_some(offset) }]
+            [&Body::SnapshotReply {
+                last,
+                held: 2,
+                refused: (offset > 2).then_some(offset)
+            }]
         );
         assert_eq!(raft, before);
     }
@@ -108,7 +165,14 @@ fn a_chunk_without_bytes_asks_how_many_the_follower_has() {
         let (ignored, outbox) = receive(&mut raft, 2, chunk(last, offset, b""));
         assert_eq!(
             (ignored, replies(&outbox)),
-            (None, vec![&Body::SnapshotReply { last, held: 2, refused }])
+            (
+                None,
+                vec![&Body::SnapshotReply {
+                    last,
+                    held: 2,
+                    refused
+                }]
+            )
         );
     }
 }
@@ -126,7 +190,14 @@ fn a_new_term_restarts_the_transfer() {
     // The next leader may encode the same state in other bytes, so the follower starts again at offset 0.
     let (ignored, outbox) = receive(&mut raft, 3, chunk(last, 2, b"cd"));
     assert_eq!(ignored, Some(Ignored::OutOfPlace { offset: 2, held: 0 }));
-    assert_eq!(replies(&outbox), [&Body::SnapshotReply { last, held: 0, refused: Some(2) }]);
+    assert_eq!(
+        replies(&outbox),
+        [&Body::SnapshotReply {
+            last,
+            held: 0,
+            refused: Some(2)
+        }]
+    );
 }
 
 #[test]
@@ -147,7 +218,10 @@ fn an_invalid_chunk_is_ignored() {
         let mut raft = follower(&[]);
         let before = raft.clone();
         let (ignored, outbox) = receive(&mut raft, 2, body.clone());
-        assert!(matches!(ignored, Some(Ignored::Corrupt(_))), "{body}: {ignored:?}");
+        assert!(
+            matches!(ignored, Some(Ignored::Corrupt(_))),
+            "{body}: {ignored:?}"
+        );
         assert!(outbox.messages.is_empty(), "{body} got a reply");
         assert_eq!(raft, before, "{body} changed the server");
     }
@@ -167,8 +241,17 @@ fn a_snapshot_below_the_commit_index_is_ignored() {
     let log = raft.log().clone();
 
     let (ignored, outbox) = receive(&mut raft, 2, chunk(position(1, 2), 0, b"ab"));
-    assert_eq!(ignored, Some(Ignored::Stale { last: position(1, 2), commit: Index(2) }));
-    assert_eq!((replies(&outbox), outbox.restored.is_none()), (vec![&accepts(2)], true));
+    assert_eq!(
+        ignored,
+        Some(Ignored::Stale {
+            last: position(1, 2),
+            commit: Index(2)
+        })
+    );
+    assert_eq!(
+        (replies(&outbox), outbox.restored.is_none()),
+        (vec![&accepts(2)], true)
+    );
 
     let (ignored, outbox) = receive(&mut raft, 2, chunk(position(2, 2), 0, b"ab"));
     assert_eq!(ignored, Some(Ignored::Corrupt(position(2, 2))));
@@ -183,15 +266,24 @@ fn a_matching_suffix_is_kept_and_a_conflicting_one_deleted() {
     // The follower has all entries that the snapshot covers, so it needs none of its bytes.
     let (ignored, outbox) = receive(&mut raft, 2, chunk(position(1, 2), 0, b"ab"));
     assert_eq!((ignored, replies(&outbox)), (None, vec![&accepts(2)]));
-    assert_eq!((raft.commit(), raft.log().last()), (Index(2), position(1, 3)));
+    assert_eq!(
+        (raft.commit(), raft.log().last()),
+        (Index(2), position(1, 3))
+    );
     assert_eq!((outbox.committed.len(), outbox.restored), (2, None));
 
     let mut raft = follower(&entries);
     let complete = chunk(position(2, 2), 0, STATE);
     let (ignored, outbox) = receive(&mut raft, 2, complete);
     assert_eq!((ignored, replies(&outbox)), (None, vec![&accepts(2)]));
-    assert_eq!((raft.log().base(), raft.log().last()), (position(2, 2), position(2, 2)));
-    assert_eq!((outbox.committed.len(), outbox.restored.is_some()), (0, true));
+    assert_eq!(
+        (raft.log().base(), raft.log().last()),
+        (position(2, 2), position(2, 2))
+    );
+    assert_eq!(
+        (outbox.committed.len(), outbox.restored.is_some()),
+        (0, true)
+    );
 }
 
 #[test]
@@ -208,13 +300,27 @@ fn only_committed_entries_above_the_last_snapshot_can_be_compacted() {
     while let Some(persisted) = next {
         next = step(Input::Persisted(persisted)).1;
     }
-    let mut compact =
-        |through| step(Input::Compact { through: Index(through), length: 6, reference: STATE.into() }).0;
-    let refused = |base, commit| Some(Answer::NotCompacted { base: Index(base), commit: Index(commit) });
+    let mut compact = |through| {
+        step(Input::Compact {
+            through: Index(through),
+            length: 6,
+            reference: STATE.into(),
+        })
+        .0
+    };
+    let refused = |base, commit| {
+        Some(Answer::NotCompacted {
+            base: Index(base),
+            commit: Index(commit),
+        })
+    };
     assert_eq!(compact(0), refused(0, 1));
     assert_eq!(compact(2), refused(0, 1));
     assert_eq!(compact(1), Some(Answer::Compacted(position(1, 1))));
     assert_eq!(compact(1), refused(1, 1));
     // The log continues after the snapshot.
-    assert_eq!(step(Input::Propose(Command::new(b"a1"))).0, Some(Answer::Proposed(position(1, 2))));
+    assert_eq!(
+        step(Input::Propose(Command::new(b"a1"))).0,
+        Some(Answer::Proposed(position(1, 2)))
+    );
 }

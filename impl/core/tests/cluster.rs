@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 
 use raftlab_core::{
-    Answer, Apply, Batch, Command, Config, Driver, Durable, Index, Input, LogId, Message, NodeId, Options,
-    Output, Span, Term, Time, Timer, Timing, Voters,
+    Answer, Apply, Batch, Command, Config, Driver, Durable, Index, Input, LogId, Message, NodeId,
+    Options, Output, Span, Term, Time, Timer, Timing, Voters,
 };
 
 pub const N1: NodeId = NodeId(1);
@@ -27,7 +27,10 @@ pub fn config(id: u64) -> Config {
 
 /// Returns options with a heartbeat interval of 100 ms, and an election timeout of 1 s.
 pub fn timed() -> Options {
-    Options { timing: Timing::new(Span(100 * MS), Span(1000 * MS)).ok(), ..Options::default() }
+    Options {
+        timing: Timing::new(Span(100 * MS), Span(1000 * MS)).ok(),
+        ..Options::default()
+    }
 }
 
 pub fn start(config: Config, options: Options) -> Driver {
@@ -46,7 +49,13 @@ pub fn at(index: u64) -> LogId {
 
 pub fn committed(work: &[Apply]) -> Vec<LogId> {
     work.iter()
-        .filter_map(|work| if let Apply::Entry(entry) = work { Some(entry.id) } else { None })
+        .filter_map(|work| {
+            if let Apply::Entry(entry) = work {
+                Some(entry.id)
+            } else {
+                None
+            }
+        })
         .collect()
 }
 
@@ -58,13 +67,19 @@ pub fn step(driver: &mut Driver, input: Input) -> Output {
 
 /// Takes outputs and confirms their batches until the disk is idle. Returns the messages, and the work for the state
 /// machine.
-pub fn drain(driver: &mut Driver, now: Time, disk: &mut Durable) -> (Vec<(NodeId, Message)>, Vec<Apply>) {
+pub fn drain(
+    driver: &mut Driver,
+    now: Time,
+    disk: &mut Durable,
+) -> (Vec<(NodeId, Message)>, Vec<Apply>) {
     let (mut messages, mut work) = (Vec::new(), Vec::new());
     loop {
         let output = driver.output();
         messages.extend(output.messages);
         work.extend(output.apply);
-        let Some(batch) = output.batch else { return (messages, work) };
+        let Some(batch) = output.batch else {
+            return (messages, work);
+        };
         batch.writes().iter().for_each(|write| disk.apply(write));
         driver.step(now, written(batch));
     }
@@ -74,8 +89,18 @@ pub fn drain(driver: &mut Driver, now: Time, disk: &mut Durable) -> (Vec<(NodeId
 pub fn deliver(follower: &mut Driver, message: Message) -> Vec<Input> {
     let (from, log) = (follower.raft().id(), follower.raft().log().clone());
     follower.step(Time(0), Input::Receive { from: N1, message });
-    let (replies, _) = drain(follower, Time(0), &mut Durable { log, ..Durable::default() });
-    replies.into_iter().map(|(_, message)| Input::Receive { from, message }).collect()
+    let (replies, _) = drain(
+        follower,
+        Time(0),
+        &mut Durable {
+            log,
+            ..Durable::default()
+        },
+    );
+    replies
+        .into_iter()
+        .map(|(_, message)| Input::Receive { from, message })
+        .collect()
 }
 
 impl Cluster {
@@ -87,11 +112,22 @@ impl Cluster {
     /// Creates such a cluster of the voters in the leader's configuration.
     pub fn of(leader: Config, options: Options) -> Cluster {
         let members = leader.initial_membership();
-        let follower =
-            |id| (id, start(Config::new(id, members.voters().clone()).unwrap(), Options::default()));
+        let follower = |id| {
+            (
+                id,
+                start(
+                    Config::new(id, members.voters().clone()).unwrap(),
+                    Options::default(),
+                ),
+            )
+        };
         let followers = members.servers().skip(1).map(follower).collect();
-        let mut cluster =
-            Cluster { now: Time(0), leader: start(leader, options), disk: Durable::default(), followers };
+        let mut cluster = Cluster {
+            now: Time(0),
+            leader: start(leader, options),
+            disk: Durable::default(),
+            followers,
+        };
         cluster.step(Input::Timeout(Timer::Election));
         assert_eq!(committed(&cluster.settle()), [at(1)]);
         cluster
@@ -118,7 +154,9 @@ impl Cluster {
 
     /// Delivers messages, and passes the replies to the leader.
     pub fn exchange(&mut self, messages: Vec<(NodeId, Message)>) {
-        self.replies(messages).into_iter().for_each(|reply| _ = self.step(reply));
+        self.replies(messages)
+            .into_iter()
+            .for_each(|reply| _ = self.step(reply));
     }
 
     /// Delivers messages and writes batches until nothing is left to do. Returns the work for the leader's state machine.

@@ -1,8 +1,8 @@
 //! Deadlines of a driver's timers.
 
 use raftlab_core::{
-    Body, Driver, Durable, Features, Index, Input, LogId, Message, Options, Round, Span, Term, Time, Timer,
-    Timing, TimingError,
+    Body, Driver, Durable, Features, Index, Input, LogId, Message, Options, Round, Span, Term,
+    Time, Timer, Timing, TimingError,
 };
 
 use crate::cluster::{Cluster, MS, N2, config, start, timed};
@@ -20,7 +20,9 @@ fn fire(driver: &mut Driver) -> (Time, Timer) {
 fn retries<const N: usize>(cluster: &mut Cluster) -> [u64; N] {
     [(); N].map(|()| {
         let mut fired = std::iter::repeat_with(|| fire(&mut cluster.leader)).take(100);
-        let (now, _) = fired.find(|(_, timer)| *timer == Timer::Retry(N2)).expect("a retry");
+        let (now, _) = fired
+            .find(|(_, timer)| *timer == Timer::Retry(N2))
+            .expect("a retry");
         (now.0 - std::mem::replace(&mut cluster.now, now).0) / MS
     })
 }
@@ -49,8 +51,18 @@ fn election_timeouts_are_uniform_between_one_and_two() {
     };
     let mut drawn: Vec<u64> = (0..1000).map(|_| draw()).collect();
     drawn.sort_unstable();
-    assert!(drawn[0] >= 1000 && drawn[999] < 2000, "{} {}", drawn[0], drawn[999]);
-    assert!(drawn[100] < 1200 && drawn[900] > 1800, "not spread out: {} {}", drawn[100], drawn[900]);
+    assert!(
+        drawn[0] >= 1000 && drawn[999] < 2000,
+        "{} {}",
+        drawn[0],
+        drawn[999]
+    );
+    assert!(
+        drawn[100] < 1200 && drawn[900] > 1800,
+        "not spread out: {} {}",
+        drawn[100],
+        drawn[900]
+    );
 }
 
 #[test]
@@ -60,21 +72,48 @@ fn a_timer_fires_once_and_only_in_its_role() {
     for beat in 1..=30 {
         assert_eq!(fire(&mut leader), (Time(beat * 100 * MS), Timer::Heartbeat));
     }
-    let message = Message { term: Term(2), body: Body::NewerTerm };
+    let message = Message {
+        term: Term(2),
+        body: Body::NewerTerm,
+    };
     leader.step(Time(3000 * MS), Input::Receive { from: N2, message });
     assert_eq!(fire(&mut leader).1, Timer::Election);
 }
 
 #[test]
 fn contact_lasts_as_long_as_the_promise_and_fires_before_a_later_election() {
-    let promised = Durable { promise: Span(5000 * MS), ..Durable::default() };
+    let promised = Durable {
+        promise: Span(5000 * MS),
+        ..Durable::default()
+    };
     let mut driver = Driver::start(config(1), promised, timed(), Time(0));
-    let ended = std::iter::repeat_with(|| fire(&mut driver)).find(|(_, timer)| *timer != Timer::Election);
+    let ended =
+        std::iter::repeat_with(|| fire(&mut driver)).find(|(_, timer)| *timer != Timer::Election);
     assert_eq!(ended, Some((Time(5000 * MS), Timer::LeaderContact)));
 
-    let mut driver = start(config(1).with(Features { pre_vote: true, ..Features::default() }), timed());
-    let body = Body::AppendEntries { prev: LogId::ZERO, entries: vec![], commit: Index(0), round: Round(0) };
-    driver.step(Time(0), Input::Receive { from: N2, message: Message { term: Term(1), body } });
+    let mut driver = start(
+        config(1).with(Features {
+            pre_vote: true,
+            ..Features::default()
+        }),
+        timed(),
+    );
+    let body = Body::AppendEntries {
+        prev: LogId::ZERO,
+        entries: vec![],
+        commit: Index(0),
+        round: Round(0),
+    };
+    driver.step(
+        Time(0),
+        Input::Receive {
+            from: N2,
+            message: Message {
+                term: Term(1),
+                body,
+            },
+        },
+    );
     let late = Time(3000 * MS);
     for timer in [Timer::LeaderContact, Timer::Election] {
         assert_eq!(driver.due(late), Some(timer));
@@ -87,7 +126,10 @@ fn contact_lasts_as_long_as_the_promise_and_fires_before_a_later_election() {
 fn the_retry_timer_follows_the_round_trip() {
     for ms in [0, 5, 50, 300] {
         let [first] = retries(&mut after_round_trips(ms));
-        assert!((ms + 1..ms + 20).contains(&first), "{first} ms for a round trip of {ms} ms");
+        assert!(
+            (ms + 1..ms + 20).contains(&first),
+            "{first} ms for a round trip of {ms} ms"
+        );
     }
 }
 
@@ -95,7 +137,12 @@ fn the_retry_timer_follows_the_round_trip() {
 fn the_retry_timer_backs_off_until_the_follower_answers() {
     let mut cluster = after_round_trips(50);
     let waits: [u64; 8] = retries(&mut cluster);
-    assert!(waits[..4].windows(2).all(|two| two[1].abs_diff(2 * two[0]) <= 1), "{waits:?}");
+    assert!(
+        waits[..4]
+            .windows(2)
+            .all(|two| two[1].abs_diff(2 * two[0]) <= 1),
+        "{waits:?}"
+    );
     assert_eq!(waits[6..], [1000; 2], "at most an election timeout");
     let sent = cluster.sent();
     cluster.exchange(sent);
@@ -110,7 +157,13 @@ fn no_timer_is_due_without_a_timing() {
 #[test]
 fn an_invalid_timing_is_rejected() {
     let (election, heartbeat) = (Span(100), Span(100));
-    assert_eq!(Timing::new(heartbeat, election), Err(TimingError::ElectionTooShort { election, heartbeat }));
+    assert_eq!(
+        Timing::new(heartbeat, election),
+        Err(TimingError::ElectionTooShort {
+            election,
+            heartbeat
+        })
+    );
     assert_eq!(Timing::new(Span(0), Span(1)), Err(TimingError::Zero));
     assert_eq!(
         [60, 10].map(|heartbeat| Timing::new(Span(heartbeat), election).unwrap().is_tight()),

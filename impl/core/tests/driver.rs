@@ -3,11 +3,13 @@
 use proptest::collection::vec;
 use proptest::prelude::*;
 use raftlab_core::{
-    Answer, AppendResult, Apply, Body, Change, Compaction, Config, DiskIo, Driver, Index, Input, Limits,
-    Message, NodeId, Options, ReadId, Round, Span, Term, Time, Timer, Voters,
+    Answer, AppendResult, Apply, Body, Change, Compaction, Config, DiskIo, Driver, Index, Input,
+    Limits, Message, NodeId, Options, ReadId, Round, Span, Term, Time, Timer, Voters,
 };
 
-use crate::cluster::{Cluster, N1, N2, at, committed, config, deliver, drain, step, timed, written};
+use crate::cluster::{
+    Cluster, N1, N2, at, committed, config, deliver, drain, step, timed, written,
+};
 
 fn cluster() -> Cluster {
     Cluster::new(Options::default())
@@ -24,7 +26,13 @@ fn entry_counts(messages: &[(NodeId, Message)]) -> Vec<usize> {
 
 fn reads(work: &[Apply]) -> Vec<(ReadId, Index)> {
     work.iter()
-        .filter_map(|work| if let Apply::Read(read) = work { Some((read.id, read.index)) } else { None })
+        .filter_map(|work| {
+            if let Apply::Read(read) = work {
+                Some((read.id, read.index))
+            } else {
+                None
+            }
+        })
         .collect()
 }
 
@@ -35,20 +43,36 @@ fn inputs_during_a_write_share_the_next_batch() {
     let batch = cluster.leader.output().batch.expect("the disk is free");
     assert_eq!(batch.writes().len(), 1);
     let answers = [b"b", b"c", b"d"].map(|command| cluster.propose(command));
-    assert_eq!(answers, [3, 4, 5].map(|index| Some(Answer::Proposed(at(index)))));
+    assert_eq!(
+        answers,
+        [3, 4, 5].map(|index| Some(Answer::Proposed(at(index))))
+    );
     assert_eq!(cluster.leader.output().batch, None, "one batch at a time");
-    assert_eq!(step(&mut cluster.leader, written(batch)).batch.expect("three proposals").writes().len(), 3);
+    assert_eq!(
+        step(&mut cluster.leader, written(batch))
+            .batch
+            .expect("three proposals")
+            .writes()
+            .len(),
+        3
+    );
 }
 
 #[test]
 fn a_leader_sends_entries_during_its_write_except_with_inline_disk_io() {
     for (disk_io, early) in [(DiskIo::Parallel, 2), (DiskIo::Inline, 0)] {
-        let mut cluster = Cluster::new(Options { disk_io, ..Options::default() });
+        let mut cluster = Cluster::new(Options {
+            disk_io,
+            ..Options::default()
+        });
         cluster.propose(b"a");
         let output = cluster.leader.output();
         assert_eq!(entry_counts(&output.messages).len(), early);
         assert_eq!(cluster.leader.accepts_input(), disk_io == DiskIo::Parallel);
-        let output = step(&mut cluster.leader, written(output.batch.expect("an entry")));
+        let output = step(
+            &mut cluster.leader,
+            written(output.batch.expect("an entry")),
+        );
         assert_eq!(entry_counts(&output.messages).len(), 2 - early);
         assert!(cluster.leader.accepts_input());
     }
@@ -60,14 +84,19 @@ fn entries_are_committed_before_the_leaders_write_is_finished() {
     cluster.propose(b"a");
     let output = cluster.leader.output();
     let replies = cluster.replies(output.messages).into_iter();
-    let applied: Vec<_> = replies.map(|reply| committed(&step(&mut cluster.leader, reply).apply)).collect();
+    let applied: Vec<_> = replies
+        .map(|reply| committed(&step(&mut cluster.leader, reply).apply))
+        .collect();
     assert_eq!(
         applied,
         [vec![], vec![at(2)]],
         "the leader does not count yet, but two followers are a majority"
     );
     assert!(cluster.leader.writing().is_some());
-    let output = step(&mut cluster.leader, written(output.batch.expect("an entry")));
+    let output = step(
+        &mut cluster.leader,
+        written(output.batch.expect("an entry")),
+    );
     assert_eq!(output.apply, [], "each entry is committed once");
 }
 
@@ -79,7 +108,10 @@ fn a_read_is_answered_during_a_write() {
     assert_eq!(cluster.step(Input::Read(ReadId(7))), Some(Answer::Reading));
     let heartbeats = cluster.leader.output().messages;
     cluster.exchange(heartbeats);
-    assert_eq!(reads(&cluster.leader.output().apply), [(ReadId(7), Index(1))]);
+    assert_eq!(
+        reads(&cluster.leader.output().apply),
+        [(ReadId(7), Index(1))]
+    );
 }
 
 #[test]
@@ -87,7 +119,10 @@ fn a_follower_acknowledges_entries_only_after_its_write() {
     let mut cluster = cluster();
     cluster.propose(b"a");
     let (to, message) = cluster.sent().remove(0);
-    let (follower, append) = (cluster.followers.get_mut(&to).unwrap(), Input::Receive { from: N1, message });
+    let (follower, append) = (
+        cluster.followers.get_mut(&to).unwrap(),
+        Input::Receive { from: N1, message },
+    );
     let output = step(follower, append.clone());
     assert_eq!(output.messages, []);
     assert!(
@@ -105,7 +140,10 @@ fn a_restart_recovers_everything_written() {
     assert_eq!(committed(&cluster.settle()), [at(2)]);
     let again = Driver::start(config(1), cluster.disk, Options::default(), Time(0));
     assert_eq!(again.raft().log(), cluster.leader.raft().log());
-    assert_eq!((again.raft().term(), again.raft().voted_for()), (Term(1), Some(N1)));
+    assert_eq!(
+        (again.raft().term(), again.raft().voted_for()),
+        (Term(1), Some(N1))
+    );
 }
 
 /// Removing a server can reduce the majority, and thereby confirm a pending round of reads. Then the step that writes
@@ -116,25 +154,63 @@ fn reads_confirmed_by_a_smaller_majority_wait_for_the_disk() {
     let four = Config::new(N1, Voters::new([1, 2, 3, 4].map(NodeId))).unwrap();
     let mut cluster = Cluster::of(four, Options::default());
     let accepted = |matched| {
-        let answer = AppendResult::Accepted { matched: Index(matched) };
-        let body = Body::AppendReply { answer, round: Round(1), promise: Span(0) };
-        Input::Receive { from: N2, message: Message { term: Term(1), body } }
+        let answer = AppendResult::Accepted {
+            matched: Index(matched),
+        };
+        let body = Body::AppendReply {
+            answer,
+            round: Round(1),
+            promise: Span(0),
+        };
+        Input::Receive {
+            from: N2,
+            message: Message {
+                term: Term(1),
+                body,
+            },
+        }
     };
     cluster.propose(b"a");
     cluster.sent();
     cluster.step(Input::Read(ReadId(7)));
-    assert_eq!(step(&mut cluster.leader, accepted(1)).apply, [], "two of four servers are no majority");
-    let removal = step(&mut cluster.leader, Input::Reconfigure(Change::Remove(NodeId(4))));
-    assert_eq!(removal.apply, [], "the reads wait for the write of the same step");
-    assert_eq!(committed(&step(&mut cluster.leader, accepted(2)).apply), [at(2)]);
+    assert_eq!(
+        step(&mut cluster.leader, accepted(1)).apply,
+        [],
+        "two of four servers are no majority"
+    );
+    let removal = step(
+        &mut cluster.leader,
+        Input::Reconfigure(Change::Remove(NodeId(4))),
+    );
+    assert_eq!(
+        removal.apply,
+        [],
+        "the reads wait for the write of the same step"
+    );
+    assert_eq!(
+        committed(&step(&mut cluster.leader, accepted(2)).apply),
+        [at(2)]
+    );
     cluster.propose(b"b");
-    let work = step(&mut cluster.leader, written(removal.batch.expect("the new configuration"))).apply;
-    assert_eq!((reads(&work).len(), committed(&work)), (1, vec![]), "{work:?}");
+    let work = step(
+        &mut cluster.leader,
+        written(removal.batch.expect("the new configuration")),
+    )
+    .apply;
+    assert_eq!(
+        (reads(&work).len(), committed(&work)),
+        (1, vec![]),
+        "{work:?}"
+    );
 }
 
 #[test]
 fn proposals_share_messages_as_far_as_they_fit() {
-    for (bytes, counts) in [(9, vec![5, 5]), (500, vec![2, 2, 2, 2, 1, 1]), (2000, vec![1; 10])] {
+    for (bytes, counts) in [
+        (9, vec![5, 5]),
+        (500, vec![2, 2, 2, 2, 1, 1]),
+        (2000, vec![1; 10]),
+    ] {
         let mut cluster = cluster();
         (0..5).for_each(|_| _ = cluster.propose(&vec![7; bytes]));
         assert_eq!(entry_counts(&cluster.sent()), counts, "{bytes} bytes");
@@ -143,11 +219,19 @@ fn proposals_share_messages_as_far_as_they_fit() {
 
 #[test]
 fn a_window_that_lost_messages_have_closed_opens_again() {
-    let limits =
-        Limits { message_entries: 1, window_bytes_min: 200, window_bytes_max: 200, ..Limits::default() };
+    let limits = Limits {
+        message_entries: 1,
+        window_bytes_min: 200,
+        window_bytes_max: 200,
+        ..Limits::default()
+    };
     let mut cluster = Cluster::of(config(1).with_limits(limits).unwrap(), Options::default());
     (0..5).for_each(|_| _ = cluster.propose(&[7; 100]));
-    assert_eq!(entry_counts(&cluster.sent()), [1; 4], "two messages fill the window of each follower");
+    assert_eq!(
+        entry_counts(&cluster.sent()),
+        [1; 4],
+        "two messages fill the window of each follower"
+    );
     assert_eq!(cluster.settle(), []);
     cluster.step(Input::Timeout(Timer::Retry(N2)));
     assert_eq!(committed(&cluster.settle()), [2, 3, 4, 5, 6].map(at));
@@ -194,37 +278,72 @@ fn a_durable_state_machine_gets_only_what_it_has_not_applied() {
     let mut cluster = Cluster::of(alone(), Options::default());
     (0..3).for_each(|_| _ = cluster.propose(b"a"));
     cluster.settle();
-    cluster.step(Input::Compact { through: Index(2), length: 1, reference: [].into() });
+    cluster.step(Input::Compact {
+        through: Index(2),
+        length: 1,
+        reference: [].into(),
+    });
     cluster.settle();
     // The snapshot covers 2 entries, and the log has 4. The next leader adds a fifth.
-    for (applied, is_restored, first) in
-        [(0, true, 3), (1, true, 3), (2, false, 3), (3, false, 4), (4, false, 5)]
-    {
+    for (applied, is_restored, first) in [
+        (0, true, 3),
+        (1, true, 3),
+        (2, false, 3),
+        (3, false, 4),
+        (4, false, 5),
+    ] {
         let compaction = Some(Compaction::Entries(1));
-        let options = Options { applied: Index(applied), compaction, ..Options::default() };
+        let options = Options {
+            applied: Index(applied),
+            compaction,
+            ..Options::default()
+        };
         let mut disk = cluster.disk.clone();
         let mut driver = Driver::start(alone(), disk.clone(), options, Time(0));
         driver.step(Time(0), Input::Timeout(Timer::Election));
         let (_, work) = drain(&mut driver, Time(0), &mut disk);
-        assert_eq!(matches!(work[0], Apply::Restore(_)), is_restored, "{applied}: {work:?}");
-        assert!(committed(&work).iter().map(|id| id.index.0).eq(first..=5), "{applied}: {work:?}");
+        assert_eq!(
+            matches!(work[0], Apply::Restore(_)),
+            is_restored,
+            "{applied}: {work:?}"
+        );
+        assert!(
+            committed(&work).iter().map(|id| id.index.0).eq(first..=5),
+            "{applied}: {work:?}"
+        );
         assert_eq!(work.last(), Some(&Apply::TakeSnapshot(Index(5))));
     }
 }
 
 #[test]
 fn a_snapshot_waits_for_a_follower_only_while_that_answers() {
-    let mut cluster = Cluster::new(Options { compaction: Some(Compaction::Entries(2)), ..timed() });
+    let mut cluster = Cluster::new(Options {
+        compaction: Some(Compaction::Entries(2)),
+        ..timed()
+    });
     cluster.followers.remove(&NodeId(3));
     let takes_snapshot = |cluster: &mut Cluster| {
         (0..2).for_each(|_| _ = cluster.propose(b"a"));
-        cluster.settle().iter().any(|work| matches!(work, Apply::TakeSnapshot(_)))
+        cluster
+            .settle()
+            .iter()
+            .any(|work| matches!(work, Apply::TakeSnapshot(_)))
     };
     assert!(takes_snapshot(&mut cluster));
-    cluster.step(Input::Compact { through: Index(3), length: 1, reference: [].into() });
-    assert!(!takes_snapshot(&mut cluster), "n3 lacks entries from before the snapshot");
+    cluster.step(Input::Compact {
+        through: Index(3),
+        length: 1,
+        reference: [].into(),
+    });
+    assert!(
+        !takes_snapshot(&mut cluster),
+        "n3 lacks entries from before the snapshot"
+    );
     cluster.now = Time(1_000_000);
-    assert!(takes_snapshot(&mut cluster), "n3 has been silent for an election timeout");
+    assert!(
+        takes_snapshot(&mut cluster),
+        "n3 has been silent for an election timeout"
+    );
 }
 
 #[test]
@@ -239,6 +358,9 @@ fn a_transfer_replaces_the_one_before() {
         sent.retain(|(_, message)| message.body == Body::TimeoutNow);
         sent.dedup();
         assert!(sent.iter().map(|(to, _)| *to).eq(told), "{sent:?}");
-        assert_eq!(matches!(cluster.propose(b"a"), Some(Answer::Proposed(_))), second == N1);
+        assert_eq!(
+            matches!(cluster.propose(b"a"), Some(Answer::Proposed(_))),
+            second == N1
+        );
     }
 }

@@ -18,19 +18,28 @@ fn majorities(servers: u32) -> impl Iterator<Item = u32> {
 fn model_quorum_index(indexes: &[u64]) -> u64 {
     let servers = u32::try_from(indexes.len()).unwrap();
     let all_of = |set: u32| (0..indexes.len()).filter(move |at| set >> at & 1 == 1);
-    majorities(servers).map(|set| all_of(set).map(|at| indexes[at]).min().unwrap_or(0)).max().unwrap_or(0)
+    majorities(servers)
+        .map(|set| all_of(set).map(|at| indexes[at]).min().unwrap_or(0))
+        .max()
+        .unwrap_or(0)
 }
 
 fn quorum_index(indexes: &[u64]) -> u64 {
     let servers = u32::try_from(indexes.len()).unwrap();
-    voters(servers).quorum_value(|id| Index(indexes[usize::try_from(id.0).unwrap() - 1])).0
+    voters(servers)
+        .quorum_value(|id| Index(indexes[usize::try_from(id.0).unwrap() - 1]))
+        .0
 }
 
 #[test]
 fn a_majority_is_the_smallest_set_with_more_than_half() {
     for servers in 1..=SERVERS_MAX {
         let smallest = majorities(servers).map(u32::count_ones).min();
-        assert_eq!(smallest.map(|size| size as usize), Some(voters(servers).majority()), "{servers} servers");
+        assert_eq!(
+            smallest.map(|size| size as usize),
+            Some(voters(servers).majority()),
+            "{servers} servers"
+        );
     }
 }
 
@@ -51,7 +60,10 @@ fn two_sets_below_a_majority_may_be_disjoint() {
     for servers in 2..=SERVERS_MAX {
         let fewer = u32::try_from(voters(servers).majority()).unwrap() - 1;
         let sets = || (0..1_u32 << servers).filter(move |set| set.count_ones() == fewer);
-        assert!(sets().any(|one| sets().any(|other| one & other == 0)), "{servers} servers");
+        assert!(
+            sets().any(|one| sets().any(|other| one & other == 0)),
+            "{servers} servers"
+        );
     }
 }
 
@@ -61,8 +73,14 @@ fn quorum_index_agrees_with_the_model_on_all_small_values() {
     for servers in 1..=SERVERS_MAX {
         let values: u64 = if servers <= 5 { 4 } else { 3 };
         for code in 0..values.pow(servers) {
-            let indexes: Vec<u64> = (0..servers).map(|at| code / values.pow(at) % values).collect();
-            assert_eq!(quorum_index(&indexes), model_quorum_index(&indexes), "{indexes:?}");
+            let indexes: Vec<u64> = (0..servers)
+                .map(|at| code / values.pow(at) % values)
+                .collect();
+            assert_eq!(
+                quorum_index(&indexes),
+                model_quorum_index(&indexes),
+                "{indexes:?}"
+            );
         }
     }
 }

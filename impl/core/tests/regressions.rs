@@ -3,12 +3,15 @@
 use std::sync::Arc;
 
 use raftlab_core::{
-    AppendResult, Body, Change, Chunk, Command, Config, Effects, Entry, Features, Index, Input, Log, LogId,
-    Message, NodeId, Payload, Raft, Role, Round, Span, Term, Time, Timer, Voters,
+    AppendResult, Body, Change, Chunk, Command, Config, Effects, Entry, Features, Index, Input,
+    Log, LogId, Message, NodeId, Payload, Raft, Role, Round, Span, Term, Time, Timer, Voters,
 };
 
 fn entry(index: u64) -> Entry {
-    Entry { id: LogId::new(Term(1), Index(index)), payload: Payload::Noop }
+    Entry {
+        id: LogId::new(Term(1), Index(index)),
+        payload: Payload::Noop,
+    }
 }
 
 fn log(entries: &[Entry]) -> Log {
@@ -36,12 +39,28 @@ fn step(raft: &mut Raft, input: Input) -> Vec<(NodeId, Message)> {
 }
 
 fn reply(raft: &Raft, from: u64, body: Body) -> Input {
-    Input::Receive { from: NodeId(from), message: Message { term: raft.term(), body } }
+    Input::Receive {
+        from: NodeId(from),
+        message: Message {
+            term: raft.term(),
+            body,
+        },
+    }
 }
 
 fn accepted(raft: &Raft, from: u64, matched: u64) -> Input {
-    let answer = AppendResult::Accepted { matched: Index(matched) };
-    reply(raft, from, Body::AppendReply { answer, round: Round(0), promise: Span(0) })
+    let answer = AppendResult::Accepted {
+        matched: Index(matched),
+    };
+    reply(
+        raft,
+        from,
+        Body::AppendReply {
+            answer,
+            round: Round(0),
+            promise: Span(0),
+        },
+    )
 }
 
 /// In a log without a snapshot, index 0 used to return the entry at index 1.
@@ -57,8 +76,13 @@ fn a_candidate_forgets_the_beginning_of_the_old_leaders_snapshot() {
     let membership = Arc::new(config.initial_membership().clone());
     let (mut n3, _) = Raft::recover(config, raftlab_core::Durable::default());
     let last = LogId::new(Term(0), Index(5));
-    let body =
-        Body::InstallSnapshot(Chunk { last, membership, offset: 0, length: 4, data: vec![7, 7].into() });
+    let body = Body::InstallSnapshot(Chunk {
+        last,
+        membership,
+        offset: 0,
+        length: 4,
+        data: vec![7, 7].into(),
+    });
     let chunk = reply(&n3, 1, body);
     step(&mut n3, chunk);
     assert!(n3.incoming().is_some(), "{n3}");
@@ -71,16 +95,42 @@ fn a_candidate_forgets_the_beginning_of_the_old_leaders_snapshot() {
 #[test]
 fn a_pre_candidate_that_votes_starts_no_election() {
     let config = Config::new(NodeId(1), Voters::new([1, 2, 3].map(NodeId))).unwrap();
-    let config = config.with(Features { pre_vote: true, ..Features::default() });
+    let config = config.with(Features {
+        pre_vote: true,
+        ..Features::default()
+    });
     let (mut n1, _) = Raft::recover(config, raftlab_core::Durable::default());
-    let in_term_1 =
-        |from, body| Input::Receive { from: NodeId(from), message: Message { term: Term(1), body } };
+    let in_term_1 = |from, body| Input::Receive {
+        from: NodeId(from),
+        message: Message {
+            term: Term(1),
+            body,
+        },
+    };
     step(&mut n1, in_term_1(2, Body::NewerTerm));
     step(&mut n1, Input::Timeout(Timer::Election));
     assert!(matches!(n1.role(), Role::PreCandidate { .. }), "{n1}");
-    step(&mut n1, in_term_1(2, Body::RequestVote { last: LogId::ZERO, transfer: false }));
+    step(
+        &mut n1,
+        in_term_1(
+            2,
+            Body::RequestVote {
+                last: LogId::ZERO,
+                transfer: false,
+            },
+        ),
+    );
     assert_eq!(n1.voted_for(), Some(NodeId(2)), "{n1}");
-    step(&mut n1, in_term_1(3, Body::PreVoteReply { asked: Term(1), granted: true }));
+    step(
+        &mut n1,
+        in_term_1(
+            3,
+            Body::PreVoteReply {
+                asked: Term(1),
+                granted: true,
+            },
+        ),
+    );
     assert_eq!(n1.term(), Term(1), "{n1}");
 }
 
@@ -98,7 +148,10 @@ fn a_leader_that_commits_its_own_removal_sends_nothing_more() {
     step(&mut n1, Input::Propose(Command::new(b"a")));
     let ack_from_n3 = accepted(&n1, 3, 2);
     step(&mut n1, ack_from_n3);
-    assert!(n1.is_leader(), "{n1}: n2 and n3 both have to store the removal");
+    assert!(
+        n1.is_leader(),
+        "{n1}: n2 and n3 both have to store the removal"
+    );
 
     let ack_from_n2 = accepted(&n1, 2, 2);
     let sent = step(&mut n1, ack_from_n2);

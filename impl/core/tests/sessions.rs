@@ -41,16 +41,26 @@ struct Model {
 impl Model {
     fn open(&mut self, at: Index, sessions_max: usize) -> Opened {
         let is_full = self.open.len() + self.unused.len() == sessions_max;
-        let candidates =
-            if 2 * self.unused.len() >= sessions_max { &mut self.unused } else { &mut self.open };
+        let candidates = if 2 * self.unused.len() >= sessions_max {
+            &mut self.unused
+        } else {
+            &mut self.open
+        };
         let expired = is_full.then(|| candidates.remove(0));
         self.unused.push(SessionId(at));
-        Opened { session: SessionId(at), expired }
+        Opened {
+            session: SessionId(at),
+            expired,
+        }
     }
 
     /// Returns the name of the outcome, and the response.
     fn apply(&mut self, at: Index, request: Request) -> (&'static str, Option<u64>) {
-        let Request { session, sequence, unanswered } = request;
+        let Request {
+            session,
+            sequence,
+            unanswered,
+        } = request;
         let was_open = self.open.len() + self.unused.len();
         self.open.retain(|open| *open != session);
         self.unused.retain(|open| *open != session);
@@ -65,7 +75,9 @@ impl Model {
         }
         let known = self.executed.get(&(session, sequence)).copied();
         self.executed.entry((session, sequence)).or_insert(at.0);
-        known.map_or(("executed", Some(at.0)), |response| ("repeated", Some(response)))
+        known.map_or(("executed", Some(at.0)), |response| {
+            ("repeated", Some(response))
+        })
     }
 }
 
@@ -122,8 +134,15 @@ proptest! {
 fn a_command_in_an_expired_session_is_not_executed() {
     let mut sessions = table(1);
     let session = sessions.open(Index(1)).session;
-    let request = Request { session, sequence: Sequence(1), unanswered: Sequence(1) };
-    assert_eq!(sessions.apply(Index(2), request, || 7), SessionOutcome::Executed(&7));
+    let request = Request {
+        session,
+        sequence: Sequence(1),
+        unanswered: Sequence(1),
+    };
+    assert_eq!(
+        sessions.apply(Index(2), request, || 7),
+        SessionOutcome::Executed(&7)
+    );
     assert_eq!(sessions.open(Index(3)).expired, Some(session));
     let outcome = sessions.apply(Index(4), request, || panic!("{request} is executed again"));
     assert_eq!(outcome, SessionOutcome::Expired);
@@ -134,7 +153,11 @@ fn a_command_in_an_expired_session_is_not_executed() {
 fn the_least_recently_used_session_expires() {
     let mut sessions = table(2);
     let [old, silent] = [1, 2].map(|at| sessions.open(Index(at)).session);
-    let request = Request { session: old, sequence: Sequence(1), unanswered: Sequence(1) };
+    let request = Request {
+        session: old,
+        sequence: Sequence(1),
+        unanswered: Sequence(1),
+    };
     let _ = sessions.apply(Index(3), request, || 0);
     assert_eq!(sessions.open(Index(4)).expired, Some(silent));
     assert!(sessions.is_open(old));
@@ -147,9 +170,15 @@ fn opening_sessions_does_not_expire_those_in_use() {
     let mut sessions = table(100);
     let mut log = (1..).map(Index);
     let mut next = || log.next().unwrap();
-    let used: Vec<_> = (0..SESSIONS_MAX).map(|_| sessions.open(next()).session).collect();
+    let used: Vec<_> = (0..SESSIONS_MAX)
+        .map(|_| sessions.open(next()).session)
+        .collect();
     for &session in &used {
-        let request = Request { session, sequence: Sequence(1), unanswered: Sequence(1) };
+        let request = Request {
+            session,
+            sequence: Sequence(1),
+            unanswered: Sequence(1),
+        };
         let _ = sessions.apply(next(), request, || 0);
     }
     for _ in 0..10 * SESSIONS_MAX {
@@ -171,15 +200,27 @@ fn concurrent_commands_of_one_client_may_be_reordered() {
         sequence: Sequence(sequence),
         unanswered: Sequence(unanswered),
     };
-    assert_eq!(sessions.apply(Index(2), request(2, 1), || 20), SessionOutcome::Executed(&20));
-    assert_eq!(sessions.apply(Index(3), request(1, 1), || 10), SessionOutcome::Executed(&10));
+    assert_eq!(
+        sessions.apply(Index(2), request(2, 1), || 20),
+        SessionOutcome::Executed(&20)
+    );
+    assert_eq!(
+        sessions.apply(Index(3), request(1, 1), || 10),
+        SessionOutcome::Executed(&10)
+    );
     assert_eq!(
         sessions.apply(Index(4), request(3, 2), || 30),
         SessionOutcome::Executed(&30),
         "the client has the first response"
     );
-    assert_eq!(sessions.apply(Index(5), request(1, 1), || 99), SessionOutcome::Discarded);
-    assert_eq!(sessions.apply(Index(6), request(2, 1), || 99), SessionOutcome::Repeated(&20));
+    assert_eq!(
+        sessions.apply(Index(5), request(1, 1), || 99),
+        SessionOutcome::Discarded
+    );
+    assert_eq!(
+        sessions.apply(Index(6), request(2, 1), || 99),
+        SessionOutcome::Repeated(&20)
+    );
 }
 
 /// The same log always results in the same table.
@@ -189,7 +230,11 @@ fn a_rebuilt_table_is_the_same() {
         let mut sessions = table(2);
         for at in 1..30 {
             let session = SessionId(Index(at / 5 * 5));
-            let request = Request { session, sequence: Sequence(at % 3), unanswered: Sequence(1) };
+            let request = Request {
+                session,
+                sequence: Sequence(at % 3),
+                unanswered: Sequence(1),
+            };
             match at % 5 {
                 0 => drop(sessions.open(Index(at))),
                 _ => drop(sessions.apply(Index(at), request, || at)),

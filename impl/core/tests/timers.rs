@@ -5,8 +5,8 @@
 use std::convert::Infallible;
 
 use raftlab_core::{
-    AppendResult, Body, Config, Durable, Effects, Index, Input, LogId, Message, NodeId, Raft, Round, Span,
-    Term, Time, Timer, Voters,
+    AppendResult, Body, Config, Durable, Effects, Index, Input, LogId, Message, NodeId, Raft,
+    Round, Span, Term, Time, Timer, Voters,
 };
 
 const NOTHING: &[Timer] = &[];
@@ -16,7 +16,11 @@ const RETRY: Timer = Timer::Retry(NodeId(2));
 fn n1() -> Raft {
     let config = Config::new(NodeId(1), Voters::new([1, 2, 3].map(NodeId))).unwrap();
     let (raft, effects) = Raft::recover(config, Durable::default());
-    assert_eq!(effects.restart, [Timer::Election], "a new server waits for a leader");
+    assert_eq!(
+        effects.restart,
+        [Timer::Election],
+        "a new server waits for a leader"
+    );
     raft
 }
 
@@ -27,17 +31,33 @@ fn restarted(raft: &mut Raft, input: Input) -> Vec<Timer> {
 
 /// Returns the timers that a message restarts.
 fn receive(raft: &mut Raft, from: u64, term: u64, body: Body) -> Vec<Timer> {
-    restarted(raft, Input::Receive { from: NodeId(from), message: Message { term: Term(term), body } })
+    restarted(
+        raft,
+        Input::Receive {
+            from: NodeId(from),
+            message: Message {
+                term: Term(term),
+                body,
+            },
+        },
+    )
 }
 
 fn heartbeat(prev: LogId) -> Body {
-    Body::AppendEntries { prev, entries: Vec::new(), commit: Index(0), round: Round::default() }
+    Body::AppendEntries {
+        prev,
+        entries: Vec::new(),
+        commit: Index(0),
+        round: Round::default(),
+    }
 }
 
 /// Returns the timers that restart when the candidate's term and vote are durable.
 fn persist_vote(raft: &mut Raft, candidacy: Effects) -> Vec<Timer> {
     let Ok(outbox) = candidacy.persist(|_| Ok::<(), Infallible>(()));
-    let persisted = outbox.persisted.expect("a candidate writes its term and its vote");
+    let persisted = outbox
+        .persisted
+        .expect("a candidate writes its term and its vote");
     restarted(raft, Input::Persisted(persisted))
 }
 
@@ -45,7 +65,11 @@ fn persist_vote(raft: &mut Raft, candidacy: Effects) -> Vec<Timer> {
 fn candidate() -> (Raft, Effects) {
     let mut raft = n1();
     let effects = raft.step(Time::default(), Input::Timeout(Timer::Election));
-    assert_eq!(effects.restart, [Timer::Election], "a candidate needs an election timer");
+    assert_eq!(
+        effects.restart,
+        [Timer::Election],
+        "a candidate needs an election timer"
+    );
     (raft, effects)
 }
 
@@ -59,7 +83,10 @@ fn leader() -> Raft {
 #[test]
 fn only_a_granted_vote_restarts_the_election_timer() {
     let mut raft = n1();
-    let request = Body::RequestVote { last: LogId::ZERO, transfer: false };
+    let request = Body::RequestVote {
+        last: LogId::ZERO,
+        transfer: false,
+    };
     assert_eq!(receive(&mut raft, 2, 1, request.clone()), [Timer::Election]);
     assert_eq!(receive(&mut raft, 3, 1, request), NOTHING);
 }
@@ -69,21 +96,34 @@ fn only_a_granted_vote_restarts_the_election_timer() {
 fn a_newer_term_alone_restarts_no_timer() {
     let mut raft = leader();
     assert!(raft.is_leader());
-    let request = Body::RequestVote { last: LogId::ZERO, transfer: false };
+    let request = Body::RequestVote {
+        last: LogId::ZERO,
+        transfer: false,
+    };
     assert_eq!(
         receive(&mut raft, 2, 2, request.clone()),
         [Timer::Election],
         "a leader has no election timer"
     );
-    assert_eq!(receive(&mut raft, 3, 3, request), NOTHING, "no vote, because the log of n1 is longer");
+    assert_eq!(
+        receive(&mut raft, 3, 3, request),
+        NOTHING,
+        "no vote, because the log of n1 is longer"
+    );
     assert_eq!(receive(&mut raft, 3, 4, Body::NewerTerm), NOTHING);
 }
 
 #[test]
 fn any_message_from_the_current_leader_restarts_the_election_timer() {
     let mut raft = n1();
-    assert_eq!(receive(&mut raft, 2, 2, heartbeat(LogId::ZERO)), [Timer::Election]);
-    assert_eq!(receive(&mut raft, 2, 2, heartbeat(LogId::new(Term(1), Index(5)))), [Timer::Election]);
+    assert_eq!(
+        receive(&mut raft, 2, 2, heartbeat(LogId::ZERO)),
+        [Timer::Election]
+    );
+    assert_eq!(
+        receive(&mut raft, 2, 2, heartbeat(LogId::new(Term(1), Index(5)))),
+        [Timer::Election]
+    );
     assert_eq!(
         receive(&mut raft, 3, 1, heartbeat(LogId::ZERO)),
         NOTHING,
@@ -94,25 +134,46 @@ fn any_message_from_the_current_leader_restarts_the_election_timer() {
 #[test]
 fn a_leader_runs_the_heartbeat_and_retry_timers() {
     let (mut raft, candidacy) = candidate();
-    let others = [2, 3].map(|voter| receive(&mut raft, voter, 1, Body::VoteReply { granted: true }));
-    assert_eq!(others, [NOTHING, NOTHING], "it cannot lead before its own vote is durable");
+    let others =
+        [2, 3].map(|voter| receive(&mut raft, voter, 1, Body::VoteReply { granted: true }));
+    assert_eq!(
+        others,
+        [NOTHING, NOTHING],
+        "it cannot lead before its own vote is durable"
+    );
     assert!(!raft.is_leader());
     let elected = persist_vote(&mut raft, candidacy);
     let timers = [Timer::Heartbeat, RETRY, Timer::Retry(NodeId(3))];
-    assert!(timers.iter().all(|timer| elected.contains(timer)), "{elected:?}");
+    assert!(
+        timers.iter().all(|timer| elected.contains(timer)),
+        "{elected:?}"
+    );
     assert_eq!(raft.timers().collect::<Vec<_>>(), timers);
-    assert_eq!(restarted(&mut raft, Input::Timeout(Timer::Heartbeat)), [Timer::Heartbeat]);
+    assert_eq!(
+        restarted(&mut raft, Input::Timeout(Timer::Heartbeat)),
+        [Timer::Heartbeat]
+    );
     assert_eq!(restarted(&mut raft, Input::Timeout(RETRY)), [RETRY]);
-    assert_eq!(restarted(&mut raft, Input::Timeout(Timer::Election)), NOTHING);
+    assert_eq!(
+        restarted(&mut raft, Input::Timeout(Timer::Election)),
+        NOTHING
+    );
     let answer = AppendResult::Accepted { matched: Index(0) };
-    let reply = Body::AppendReply { answer, round: Round::default(), promise: Span(0) };
+    let reply = Body::AppendReply {
+        answer,
+        round: Round::default(),
+        promise: Span(0),
+    };
     assert_eq!(receive(&mut raft, 2, 1, reply), NOTHING);
 }
 
 #[test]
 fn a_follower_has_no_heartbeat_and_no_retry_timer() {
     let mut raft = n1();
-    assert_eq!(restarted(&mut raft, Input::Timeout(Timer::Heartbeat)), NOTHING);
+    assert_eq!(
+        restarted(&mut raft, Input::Timeout(Timer::Heartbeat)),
+        NOTHING
+    );
     assert_eq!(restarted(&mut raft, Input::Timeout(RETRY)), NOTHING);
     assert_eq!(raft.timers().collect::<Vec<_>>(), [Timer::Election]);
 }

@@ -175,7 +175,8 @@ impl WriteId {
 
     /// Returns whether a log with this write also has `other`, judging by the two ids alone.
     fn implies(self, other: WriteId) -> bool {
-        other == WriteId::default() || self.incarnation == other.incarnation && self.number >= other.number
+        other == WriteId::default()
+            || self.incarnation == other.incarnation && self.number >= other.number
     }
 }
 
@@ -209,7 +210,8 @@ impl KnownWrites {
 
     fn extend_own(&mut self, later: &KnownWrites) {
         for write in &later.own {
-            self.own.pop_if(|last| last.incarnation == write.incarnation);
+            self.own
+                .pop_if(|last| last.incarnation == write.incarnation);
             self.own.push(*write);
         }
     }
@@ -220,7 +222,11 @@ impl KnownWrites {
 
     /// Returns the last own write of an incarnation, if the log has any.
     fn last_of(&self, incarnation: u64) -> WriteId {
-        self.own.iter().rfind(|write| write.incarnation == incarnation).copied().unwrap_or_default()
+        self.own
+            .iter()
+            .rfind(|write| write.incarnation == incarnation)
+            .copied()
+            .unwrap_or_default()
     }
 }
 
@@ -243,8 +249,17 @@ impl AmnesiaGuard {
             return Err(GuardError::Refused(proof));
         }
         if wal.known_writes().own.is_empty() {
-            let first = WriteId { incarnation, number: 1 };
-            wal.write_with(&[], &KnownWrites { own: vec![first], ..KnownWrites::default() })?;
+            let first = WriteId {
+                incarnation,
+                number: 1,
+            };
+            wal.write_with(
+                &[],
+                &KnownWrites {
+                    own: vec![first],
+                    ..KnownWrites::default()
+                },
+            )?;
         }
 
         Ok(AmnesiaGuard {
@@ -268,7 +283,10 @@ impl AmnesiaGuard {
         let names: Vec<String> = initial.servers().map(|server| server.to_string()).collect();
         let hash = u64::from(crc32c::crc32c(names.join(",").as_bytes())) << 32;
         let initial_members_hash = (!names.is_empty()).then_some(hash & INITIAL_MEMBERS_BITS);
-        AmnesiaGuard { initial_members_hash, ..self }
+        AmnesiaGuard {
+            initial_members_hash,
+            ..self
+        }
     }
 
     /// Returns the founding id of the cluster, if this server knows it.
@@ -289,7 +307,9 @@ impl AmnesiaGuard {
 
         // What earlier starts have heard may be about namesakes in a cluster that never got a founding id.
         let contacts = &self.contacts;
-        self.known.peers.retain(|peer, _| contacts.get(peer).is_some_and(|contact| contact.is_heard));
+        self.known
+            .peers
+            .retain(|peer, _| contacts.get(peer).is_some_and(|contact| contact.is_heard));
         self.unsaved.peers = self.known.peers.clone();
 
         self.known.founding_id = Some(founding_id);
@@ -301,20 +321,31 @@ impl AmnesiaGuard {
     /// every datagram, before all other checks: such a cluster addresses an earlier incarnation of this server.
     pub fn note_sender(&mut self, received: &Received, now: Time) {
         let claims = received.header.claims;
-        let Some(theirs) = claims.founding_id else { return };
-        let may_be_our_cluster =
-            self.initial_members_hash.is_none_or(|hash| hash == theirs.0 & INITIAL_MEMBERS_BITS);
+        let Some(theirs) = claims.founding_id else {
+            return;
+        };
+        let may_be_our_cluster = self
+            .initial_members_hash
+            .is_none_or(|hash| hash == theirs.0 & INITIAL_MEMBERS_BITS);
         if self.known.founding_id.is_some() || !may_be_our_cluster {
             return;
         }
 
         let body = received.message.as_ref().map(|message| &message.body);
-        let is_leader = matches!(body, Some(Body::AppendEntries { .. } | Body::InstallSnapshot(_)));
+        let is_leader = matches!(
+            body,
+            Some(Body::AppendEntries { .. } | Body::InstallSnapshot(_))
+        );
         if is_leader && !self.trusted.contains(&received.from) {
             self.trusted.push(received.from);
         }
         if self.lacks(claims.of_receiver) {
-            let wait = Span(self.timing.election().0.saturating_mul(LEADER_WAIT_TIMEOUTS));
+            let wait = Span(
+                self.timing
+                    .election()
+                    .0
+                    .saturating_mul(LEADER_WAIT_TIMEOUTS),
+            );
             self.waits_until = Some(now.after(wait));
         }
     }
@@ -335,16 +366,24 @@ impl AmnesiaGuard {
     /// a datagram must have no effect at all.
     pub fn is_from_stranger(&self, received: &Received) -> bool {
         let body = received.message.as_ref().map(|message| &message.body);
-        let is_unknown = !self.members.contains(&received.from) && !self.trusted.contains(&received.from);
+        let is_unknown =
+            !self.members.contains(&received.from) && !self.trusted.contains(&received.from);
 
         // Only an initial member campaigns with an empty log, and ours are not unknown.
-        if let Some(Body::RequestVote { last: LogId::ZERO, .. } | Body::PreVote { last: LogId::ZERO }) = body
+        if let Some(
+            Body::RequestVote {
+                last: LogId::ZERO, ..
+            }
+            | Body::PreVote { last: LogId::ZERO },
+        ) = body
             && is_unknown
         {
             return true;
         }
 
-        let Some(theirs) = received.header.claims.founding_id else { return false };
+        let Some(theirs) = received.header.claims.founding_id else {
+            return false;
+        };
         match self.known.founding_id {
             Some(ours) => ours != theirs,
             None => is_unknown,
@@ -354,10 +393,17 @@ impl AmnesiaGuard {
     /// Returns whether a datagram shows that its sender still has the write that this server knows of.
     pub fn is_from_intact_log(&self, received: &Received) -> bool {
         let Claims { last, earlier, .. } = received.header.claims;
-        let known = self.known.peers.get(&received.from).copied().unwrap_or_default();
+        let known = self
+            .known
+            .peers
+            .get(&received.from)
+            .copied()
+            .unwrap_or_default();
         // If the process that made the known write announces an earlier one, its datagram was only overtaken.
         received.incarnation == known.incarnation
-            || [last, earlier].iter().any(|write| write.implies(known) || write.predates_empty_log(known))
+            || [last, earlier]
+                .iter()
+                .any(|write| write.implies(known) || write.predates_empty_log(known))
     }
 
     /// Returns the claims for a datagram that is sent to `peer` now.
@@ -366,7 +412,10 @@ impl AmnesiaGuard {
         let contact = self.contacts.entry(peer).or_default();
         (contact.told, contact.is_urgent) = (Some((now, last)), false);
         let own = &self.known.own;
-        let earlier = match own.iter().rfind(|write| write.incarnation == contact.knows.incarnation) {
+        let earlier = match own
+            .iter()
+            .rfind(|write| write.incarnation == contact.knows.incarnation)
+        {
             Some(write) if *write != last => Some(write),
             // The peer knows of a log that this server has never had.
             None if contact.knows != WriteId::default() => own.first(),
@@ -375,7 +424,12 @@ impl AmnesiaGuard {
         };
         let earlier = earlier.copied().unwrap_or_default();
         let of_receiver = self.known.peers.get(&peer).copied().unwrap_or_default();
-        Claims { last, earlier, of_receiver, founding_id: self.known.founding_id }
+        Claims {
+            last,
+            earlier,
+            of_receiver,
+            founding_id: self.known.founding_id,
+        }
     }
 
     /// Checks the claims of a datagram. Returns whether its message may be used.
@@ -396,7 +450,11 @@ impl AmnesiaGuard {
             if !self.may_accuse(received.from, claims.founding_id) {
                 return Ok(false);
             }
-            let proof = Amnesia { server: self.server, witness: received.from, lost: claims.of_receiver };
+            let proof = Amnesia {
+                server: self.server,
+                witness: received.from,
+                lost: claims.of_receiver,
+            };
             self.known.refusal = Some(proof);
             self.unsaved.refusal = Some(proof);
             return Err(proof);
@@ -412,7 +470,11 @@ impl AmnesiaGuard {
 
     /// Returns whether this server's log lacks a write that it should have.
     fn lacks(&self, write: WriteId) -> bool {
-        let is_harmless = self.known.own.first().is_some_and(|first| first.predates_empty_log(write));
+        let is_harmless = self
+            .known
+            .own
+            .first()
+            .is_some_and(|first| first.predates_empty_log(write));
         !is_harmless && !self.known.last_of(write.incarnation).implies(write)
     }
 
@@ -427,7 +489,9 @@ impl AmnesiaGuard {
 
     /// Notes what `peer` knows of this server. If its log is intact, also notes its last write.
     fn note_claims(&mut self, peer: NodeId, claims: Claims, is_intact: bool, now: Time) {
-        let Claims { last, of_receiver, .. } = claims;
+        let Claims {
+            last, of_receiver, ..
+        } = claims;
         let known = self.known.peers.get(&peer).copied().unwrap_or_default();
         let contact = self.contacts.entry(peer).or_default();
         contact.knows = of_receiver;
@@ -435,12 +499,17 @@ impl AmnesiaGuard {
         // A server that has not joined, and has made only its first write, has nothing to lose. It may start anew.
         let matters = |write: WriteId| write.number > 1 || self.members.contains(&peer);
         let own = self.known.last();
-        contact.is_urgent |= !is_intact || matters(own) && of_receiver.incarnation < own.incarnation;
+        contact.is_urgent |=
+            !is_intact || matters(own) && of_receiver.incarnation < own.incarnation;
         if is_intact && matters(last) && last.number > known.number {
             self.known.peers.insert(peer, last);
             self.unsaved.peers.insert(peer, last);
             let is_new = last.incarnation != known.incarnation;
-            let due = if is_new { now } else { now.after(self.timing.election()) };
+            let due = if is_new {
+                now
+            } else {
+                now.after(self.timing.election())
+            };
             self.save_at = Some(self.save_at.map_or(due, |earlier| earlier.min(due)));
         }
     }
@@ -457,10 +526,18 @@ impl AmnesiaGuard {
         for member in &self.members {
             let contact = self.contacts.entry(*member).or_default();
             contact.is_urgent |= contact.told.is_none_or(|(at, told)| {
-                at.after(if told == last { self.timing.election() } else { self.timing.heartbeat() }) <= now
+                at.after(if told == last {
+                    self.timing.election()
+                } else {
+                    self.timing.heartbeat()
+                }) <= now
             });
         }
-        self.contacts.iter().filter(|(_, contact)| contact.is_urgent).map(|(peer, _)| *peer).collect()
+        self.contacts
+            .iter()
+            .filter(|(_, contact)| contact.is_urgent)
+            .map(|(peer, _)| *peer)
+            .collect()
     }
 
     /// Returns whether the peers' writes should be saved now, although Raft has nothing to write.
@@ -470,8 +547,10 @@ impl AmnesiaGuard {
 
     /// Returns what the next record must contain ([`Wal::write_with`]). If Raft writes in it, it gets a new id.
     pub fn begin_write(&mut self, has_raft_writes: bool) -> KnownWrites {
-        let next =
-            WriteId { incarnation: self.incarnation, number: self.known.last().number.saturating_add(1) };
+        let next = WriteId {
+            incarnation: self.incarnation,
+            number: self.known.last().number.saturating_add(1),
+        };
         self.save_at = None;
         KnownWrites {
             own: Vec::from_iter(has_raft_writes.then_some(next)),

@@ -23,7 +23,9 @@ use crate::peers::HostPort;
 use crate::role::Role;
 
 /// Request to the key-value store.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr, strum::VariantNames)]
+#[derive(
+    Clone, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr, strum::VariantNames,
+)]
 #[serde(tag = "op", rename_all = "lowercase", deny_unknown_fields)]
 #[strum(serialize_all = "lowercase")]
 pub enum KvRequest {
@@ -92,7 +94,16 @@ pub struct SessionRequest {
 
 /// Consistency of a read.
 #[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, strum::EnumString, strum::VariantNames,
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    Serialize,
+    Deserialize,
+    strum::EnumString,
+    strum::VariantNames,
 )]
 #[serde(rename_all = "lowercase")]
 #[strum(serialize_all = "lowercase")]
@@ -225,12 +236,18 @@ pub enum Standing {
 impl Members {
     /// Returns the standing of `server`, if it is a member.
     pub fn standing(&self, server: &str) -> Option<Standing> {
-        self.members.iter().find(|member| member.server == server).map(|member| member.standing)
+        self.members
+            .iter()
+            .find(|member| member.server == server)
+            .map(|member| member.standing)
     }
 
     /// Returns the names of the voters.
     pub fn voters(&self) -> impl Iterator<Item = &str> {
-        let voters = self.members.iter().filter(|member| member.standing == Standing::Voter);
+        let voters = self
+            .members
+            .iter()
+            .filter(|member| member.standing == Standing::Voter);
         voters.map(|member| member.server.as_str())
     }
 }

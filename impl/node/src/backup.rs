@@ -72,10 +72,17 @@ pub fn from_log(disk: &impl Disk) -> Result<Salvaged, SalvageError> {
 
     let mut store = snapshots::load(disk, snapshot.as_deref())?;
     let applied = store.applied().index;
-    for entry in log.entries().iter().filter(|entry| entry.id.index > applied) {
+    for entry in log
+        .entries()
+        .iter()
+        .filter(|entry| entry.id.index > applied)
+    {
         store.apply(entry);
     }
-    Ok(Salvaged { store, refusal: inspected.known.refusal() })
+    Ok(Salvaged {
+        store,
+        refusal: inspected.known.refusal(),
+    })
 }
 
 /// Returns the token of a cluster of `members` that is restored from a backup: `restored-` and a hash.
@@ -83,7 +90,10 @@ pub fn from_log(disk: &impl Disk) -> Result<Salvaged, SalvageError> {
 /// `last` and `checksum` identify the backup. Servers that were restored from different backups, or for different
 /// members, get different tokens, and so ignore each other.
 pub fn token(last: LogId, checksum: [u8; 4], members: &Peers) -> String {
-    let hash = cluster_id(&format!("{last} {:08x} {members}", u32::from_le_bytes(checksum)));
+    let hash = cluster_id(&format!(
+        "{last} {:08x} {members}",
+        u32::from_le_bytes(checksum)
+    ));
     let shortened = hash >> (128 - 4 * TOKEN_DIGITS);
     format!("{TOKEN_MARK}{shortened:0TOKEN_DIGITS$x}")
 }
@@ -93,14 +103,30 @@ pub fn token(last: LogId, checksum: [u8; 4], members: &Peers) -> String {
 /// # Errors
 ///
 /// Returns the disk's error.
-pub fn restore(disk: impl Disk, identity: Identity, store: Store, members: &Peers) -> Result<(), OpenError> {
+pub fn restore(
+    disk: impl Disk,
+    identity: Identity,
+    store: Store,
+    members: &Peers,
+) -> Result<(), OpenError> {
     let mut wal = Wal::open(disk, identity, SEGMENT_BYTES)?.wal;
     let last = store.applied();
     let Summary { length, checksum } = snapshots::save(wal.disk(), store.for_new_cluster())?;
 
     let membership = Arc::new(Membership::of(Voters::new(members.names())));
-    let snapshot = Snapshot { last, membership, length, reference: checksum.into() };
-    wal.write(&[Write::Vote { term: last.term, voted_for: None }, Write::Snapshot(snapshot.into())])?;
+    let snapshot = Snapshot {
+        last,
+        membership,
+        length,
+        reference: checksum.into(),
+    };
+    wal.write(&[
+        Write::Vote {
+            term: last.term,
+            voted_for: None,
+        },
+        Write::Snapshot(snapshot.into()),
+    ])?;
     Ok(())
 }
 
@@ -108,9 +134,12 @@ pub fn restore(disk: impl Disk, identity: Identity, store: Store, members: &Peer
 ///
 /// It must not start: it could elect a leader with other such servers, and the cluster would be healthy and empty.
 pub fn is_missing(token: &str, config: &Config, durable: &Durable) -> bool {
-    let is_hash =
-        |hash: &str| hash.len() == TOKEN_DIGITS && hash.chars().all(|digit| digit.is_ascii_hexdigit());
-    let is_restored = token.rsplit_once(TOKEN_MARK).is_some_and(|(_, hash)| is_hash(hash));
+    let is_hash = |hash: &str| {
+        hash.len() == TOKEN_DIGITS && hash.chars().all(|digit| digit.is_ascii_hexdigit())
+    };
+    let is_restored = token
+        .rsplit_once(TOKEN_MARK)
+        .is_some_and(|(_, hash)| is_hash(hash));
     let is_initial_member = config.initial_membership().servers().next().is_some();
 
     is_restored && is_initial_member && durable.snapshot.is_none()

@@ -88,7 +88,9 @@ impl ChaosRequest {
         let is_possible = |ms: f64| ms <= DURATION_MAX.as_secs_f64() * 1000.0;
         let is_possible_ms = |ms: u64| Duration::from_millis(ms) <= DURATION_MAX;
         match self {
-            ChaosRequest::Link { link, .. } => is_possible(link.delay_ms) && is_possible(link.jitter_ms),
+            ChaosRequest::Link { link, .. } => {
+                is_possible(link.delay_ms) && is_possible(link.jitter_ms)
+            }
             ChaosRequest::Disk { disk } => {
                 is_possible(disk.sync_delay_ms) && is_possible(disk.sync_jitter_ms)
             }
@@ -144,7 +146,9 @@ pub struct DiskFault {
 }
 
 /// Kind of fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr, VariantArray)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr, VariantArray,
+)]
 #[strum(serialize_all = "snake_case")]
 pub enum Fault {
     /// A datagram was lost on a link that is cut.
@@ -200,7 +204,10 @@ impl FaultCounters {
 
     /// Returns all counters, by name.
     pub fn counts(&self) -> Vec<FaultCount> {
-        let count = |fault: &Fault| FaultCount { fault: fault.name().into(), fired: self.count(*fault) };
+        let count = |fault: &Fault| FaultCount {
+            fault: fault.name().into(),
+            fired: self.count(*fault),
+        };
         Fault::VARIANTS.iter().map(count).collect()
     }
 }
@@ -226,7 +233,13 @@ pub enum Delivery {
 impl LinkFault {
     /// Returns whether all values are in their valid ranges.
     pub fn is_valid(self) -> bool {
-        let LinkFault { drop, duplicate, delay_ms, jitter_ms, .. } = self;
+        let LinkFault {
+            drop,
+            duplicate,
+            delay_ms,
+            jitter_ms,
+            ..
+        } = self;
         let is_probability = |value: f64| (0.0..=1.0).contains(&value);
         is_probability(drop) && is_probability(duplicate) && delay_ms >= 0.0 && jitter_ms >= 0.0
     }
@@ -236,7 +249,10 @@ impl Links {
     /// Creates links without faults. `seed` determines which datagrams later faults drop, duplicate or delay.
     pub fn new(seed: u64) -> Links {
         let rng = Mutex::new(ChaCha8Rng::seed_from_u64(seed));
-        Links { faults: RwLock::default(), rng }
+        Links {
+            faults: RwLock::default(),
+            rng,
+        }
     }
 
     /// Replaces the faults of the link to `peer`, in the given direction.
@@ -290,7 +306,13 @@ impl Links {
             if fault.cut {
                 return format!("link {preposition} {peer}: cut");
             }
-            let LinkFault { drop, duplicate, delay_ms, jitter_ms, .. } = fault;
+            let LinkFault {
+                drop,
+                duplicate,
+                delay_ms,
+                jitter_ms,
+                ..
+            } = fault;
             format!(
                 "link {preposition} {peer}: drop {drop}, duplicate {duplicate}, delay {delay_ms} ms + {jitter_ms} ms"
             )
@@ -308,7 +330,11 @@ impl Links {
     }
 
     fn delay(&self, link: LinkFault) -> Duration {
-        let jitter = if link.jitter_ms > 0.0 { self.random_fraction() * link.jitter_ms } else { 0.0 };
+        let jitter = if link.jitter_ms > 0.0 {
+            self.random_fraction() * link.jitter_ms
+        } else {
+            0.0
+        };
         millis(link.delay_ms + jitter)
     }
 }

@@ -26,14 +26,20 @@ pub struct Clock {
 
 impl Default for Clock {
     fn default() -> Clock {
-        Clock { changed_at: Time(0), reading: Time(0), rate_ppm: TRUE_RATE_PPM, setback: Span(0) }
+        Clock {
+            changed_at: Time(0),
+            reading: Time(0),
+            rate_ppm: TRUE_RATE_PPM,
+            setback: Span(0),
+        }
     }
 }
 
 impl Clock {
     /// Returns what the clock shows at the real time `real`.
     pub fn now(&self, real: Time) -> Time {
-        self.reading.after(Span(self.elapsed(real).0.saturating_sub(self.setback.0)))
+        self.reading
+            .after(Span(self.elapsed(real).0.saturating_sub(self.setback.0)))
     }
 
     /// Returns how much real time passes after `real` until the clock shows `due`, or `None` if it never will.
@@ -43,9 +49,10 @@ impl Clock {
             return Some(Span(0));
         }
         let setback_left = self.setback.0.saturating_sub(self.elapsed(real).0);
-        let distance = u128::from(remaining.saturating_add(setback_left)) * u128::from(TRUE_RATE_PPM);
-        let span =
-            distance.checked_add(u128::from(self.rate_ppm).checked_sub(1)?)? / u128::from(self.rate_ppm);
+        let distance =
+            u128::from(remaining.saturating_add(setback_left)) * u128::from(TRUE_RATE_PPM);
+        let span = distance.checked_add(u128::from(self.rate_ppm).checked_sub(1)?)?
+            / u128::from(self.rate_ppm);
         Some(Span(u64::try_from(span).unwrap_or(u64::MAX)))
     }
 

@@ -15,7 +15,9 @@ mod profile;
 use std::io;
 
 #[cfg(unix)]
-pub use directory::{Directory, LOCK, LOST_AND_FOUND, PROFILE, create_durably, replace_file, sync_parent};
+pub use directory::{
+    Directory, LOCK, LOST_AND_FOUND, PROFILE, create_durably, replace_file, sync_parent,
+};
 pub use memory::{Fault, MemoryDisk};
 #[cfg(unix)]
 pub use profile::SharedDiskFault;
@@ -124,13 +126,19 @@ pub struct Reader<'a, D> {
 impl<'a, D> Reader<'a, D> {
     /// Returns a reader for the file `name`. If that does not exist, the first read fails.
     pub fn new(disk: &'a D, name: String) -> Reader<'a, D> {
-        Reader { disk, name, offset: 0 }
+        Reader {
+            disk,
+            name,
+            offset: 0,
+        }
     }
 }
 
 impl<D: Disk> io::Read for Reader<'_, D> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let bytes = self.disk.read_at(&self.name, self.offset, buffer.len() as u64)?;
+        let bytes = self
+            .disk
+            .read_at(&self.name, self.offset, buffer.len() as u64)?;
         buffer[..bytes.len()].copy_from_slice(&bytes);
         self.offset += bytes.len() as u64;
         Ok(bytes.len())

@@ -109,12 +109,20 @@ impl EventKind {
 impl Event {
     /// Returns the new role, if this event is a change of role or term.
     pub fn role(&self) -> Option<Role> {
-        if let EventKind::Role { to, .. } = self.kind { Some(to) } else { None }
+        if let EventKind::Role { to, .. } = self.kind {
+            Some(to)
+        } else {
+            None
+        }
     }
 
     /// Returns the reason, if this event is a change of role or term.
     pub fn role_reason(&self) -> Option<RoleReason> {
-        if let EventKind::Role { reason, .. } = self.kind { Some(reason) } else { None }
+        if let EventKind::Role { reason, .. } = self.kind {
+            Some(reason)
+        } else {
+            None
+        }
     }
 
     /// Returns whether the server starts an election because its leader asked it to.
@@ -124,7 +132,11 @@ impl Event {
 
     /// Returns the leader, if the server learned of it in this event.
     pub fn leader(&self) -> Option<&str> {
-        if let EventKind::Leader { leader } = &self.kind { Some(leader) } else { None }
+        if let EventKind::Leader { leader } = &self.kind {
+            Some(leader)
+        } else {
+            None
+        }
     }
 
     /// Returns the first half of the event's sentence: what happened.
@@ -133,7 +145,9 @@ impl Event {
             index.map_or(String::new(), |index| format!(" {words} {index}"))
         };
         match &self.kind {
-            EventKind::Role { from, to, .. } if from == to => format!("{to} moves to term {}", self.term),
+            EventKind::Role { from, to, .. } if from == to => {
+                format!("{to} moves to term {}", self.term)
+            }
             EventKind::Role { from, to, .. } => format!("{from} ⇨ {to} in term {}", self.term),
             EventKind::Leader { leader } => format!("{leader} leads"),
             EventKind::Members { members, since } => format!("{members}{}", suffix("since", since)),
@@ -141,29 +155,42 @@ impl Event {
             EventKind::SnapshotFailed => "gave up a snapshot".into(),
             EventKind::Removed => "is no longer a member, and can be stopped".into(),
             EventKind::Restored { through } => {
-                format!("installed the leader's snapshot{}", suffix("up to", through))
+                format!(
+                    "installed the leader's snapshot{}",
+                    suffix("up to", through)
+                )
             }
             EventKind::Truncated { count: Some(1), .. } => "1 uncommitted entry truncated".into(),
-            EventKind::Truncated { count: Some(count), .. } => {
+            EventKind::Truncated {
+                count: Some(count), ..
+            } => {
                 format!("{count} uncommitted entries truncated")
             }
-            EventKind::Truncated { from, .. } => format!("entries{} truncated", suffix("from index", from)),
+            EventKind::Truncated { from, .. } => {
+                format!("entries{} truncated", suffix("from index", from))
+            }
             EventKind::Refused { learner } => format!("ignores the request to add {learner}"),
             EventKind::Fault { request } => format!("injecting a fault: {request:?}"),
             EventKind::Stopping { signal } => format!("shutdown requested: {signal}"),
-            EventKind::Panicked { message: text } | EventKind::Ended { error: text } => text.clone(),
+            EventKind::Panicked { message: text } | EventKind::Ended { error: text } => {
+                text.clone()
+            }
         }
     }
 
     /// Returns the second half of the event's sentence, if it has one: why it happened.
     pub fn because(&self) -> Option<String> {
         match self.kind {
-            EventKind::Role { reason, .. } if reason != RoleReason::Unknown => Some(reason.to_string()),
+            EventKind::Role { reason, .. } if reason != RoleReason::Unknown => {
+                Some(reason.to_string())
+            }
             EventKind::Truncated { .. } => Some("conflict with the leader's log (§5.3)".into()),
             EventKind::SnapshotFailed => {
                 Some("the disk is full; free some space before the log needs it".into())
             }
-            EventKind::Refused { .. } => Some("another change is in progress (dissertation 4.1)".into()),
+            EventKind::Refused { .. } => {
+                Some("another change is in progress (dissertation 4.1)".into())
+            }
             _ => None,
         }
     }
@@ -186,6 +213,7 @@ impl Event {
 impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.summary())?;
-        self.because().map_or(Ok(()), |because| write!(f, ": {because}"))
+        self.because()
+            .map_or(Ok(()), |because| write!(f, ": {because}"))
     }
 }

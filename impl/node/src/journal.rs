@@ -104,7 +104,10 @@ pub fn name(server: NodeId, incarnation: u64) -> String {
 
 /// Parses the file name of a journal into the server and the number of its incarnation.
 pub fn named(name: &str) -> Option<(NodeId, u64)> {
-    let (server, incarnation) = name.strip_suffix(SUFFIX)?.strip_prefix('n')?.split_once('-')?;
+    let (server, incarnation) = name
+        .strip_suffix(SUFFIX)?
+        .strip_prefix('n')?
+        .split_once('-')?;
     let found = (NodeId(server.parse().ok()?), incarnation.parse().ok()?);
     (self::name(found.0, found.1) == name).then_some(found)
 }
@@ -152,8 +155,14 @@ impl Journal {
         fs::create_dir_all(dir)?;
         let incarnation = next_incarnation(dir, identity.server)?;
         let path = dir.join(name(identity.server, incarnation));
-        let mut file = OpenOptions::new().append(true).create_new(true).open(path)?;
-        let head = Head { identity, incarnation };
+        let mut file = OpenOptions::new()
+            .append(true)
+            .create_new(true)
+            .open(path)?;
+        let head = Head {
+            identity,
+            incarnation,
+        };
         file.write_all(&head.encode())?;
         let buffer = Buffer {
             bytes: Vec::new(),
@@ -166,7 +175,15 @@ impl Journal {
         };
         let buffer = Arc::new(Mutex::new(buffer));
         let recorder = Recorder(Arc::clone(&buffer));
-        Ok((Journal { file, incarnation, buffer, has_failed: false }, recorder))
+        Ok((
+            Journal {
+                file,
+                incarnation,
+                buffer,
+                has_failed: false,
+            },
+            recorder,
+        ))
     }
 
     /// Returns the number of the incarnation that this journal records. It is 1 for the first recorded incarnation of a
@@ -286,7 +303,12 @@ impl Buffer {
 
 impl fmt::Debug for Buffer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} records, {} bytes not written yet", self.records, self.bytes.len())
+        write!(
+            f,
+            "{} records, {} bytes not written yet",
+            self.records,
+            self.bytes.len()
+        )
     }
 }
 
@@ -295,7 +317,9 @@ fn next_incarnation(dir: &Path, server: NodeId) -> io::Result<u64> {
     let mut last = 0;
     for entry in fs::read_dir(dir)? {
         let of = entry?.file_name().to_str().and_then(named);
-        last = of.filter(|of| of.0 == server).map_or(last, |of| last.max(of.1));
+        last = of
+            .filter(|of| of.0 == server)
+            .map_or(last, |of| last.max(of.1));
     }
     Ok(last + 1)
 }

@@ -19,7 +19,9 @@ use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use raftlab_core::{Entry, Index, LogId, NodeId, Payload, Request, SessionId, SessionOutcome, Sessions};
+use raftlab_core::{
+    Entry, Index, LogId, NodeId, Payload, Request, SessionId, SessionOutcome, Sessions,
+};
 
 pub use self::command::{Bytes, Command, FoundingId, Malformed, MemberChange, Operation, Response};
 use self::shard::Shard;
@@ -125,13 +127,20 @@ impl Store {
     /// Returns the value of a key, with its revision.
     pub fn get(&self, key: &[u8]) -> Option<Pair> {
         let stored = self.shards[shard_of(key)].get(key)?;
-        Some(Pair { value: stored.value().into(), revision: stored.revision })
+        Some(Pair {
+            value: stored.value().into(),
+            revision: stored.revision,
+        })
     }
 
     /// Returns the keys and values of this store, without the servers, the sessions and the founding id of its cluster.
     #[must_use]
     pub fn for_new_cluster(self) -> Store {
-        Store { applied: self.applied, shards: self.shards, ..Store::default() }
+        Store {
+            applied: self.applied,
+            shards: self.shards,
+            ..Store::default()
+        }
     }
 
     /// Returns the founding id of the cluster, once its entry is applied.
@@ -144,14 +153,24 @@ impl Store {
     /// The index alone would not do: a cluster that is restored from a backup uses the indexes after the backup again. It
     /// would take the commands of an old client for those of a new one. So each cluster adds an offset of its own.
     pub fn session_opened_at(&self, index: Index) -> SessionId {
-        let offset = self.founding_id.map_or(0, |founding_id| founding_id.0 % SESSION_OFFSET_LIMIT);
+        let offset = self
+            .founding_id
+            .map_or(0, |founding_id| founding_id.0 % SESSION_OFFSET_LIMIT);
         SessionId(Index(index.0.saturating_add(offset)))
     }
 
     /// Returns all keys with their values, in no particular order.
     pub fn pairs(&self) -> impl Iterator<Item = (&Bytes, Pair)> {
         let stored = self.shards.iter().flat_map(|shard| shard.iter());
-        stored.map(|(key, stored)| (key, Pair { value: stored.value().into(), revision: stored.revision }))
+        stored.map(|(key, stored)| {
+            (
+                key,
+                Pair {
+                    value: stored.value().into(),
+                    revision: stored.revision,
+                },
+            )
+        })
     }
 
     /// Returns the number of keys.
@@ -201,15 +220,25 @@ impl Store {
     ///
     /// Panics if `entry` is not the one after the last applied entry.
     pub fn apply(&mut self, entry: &Entry) -> Applied {
-        assert_eq!(entry.id.index, self.applied.index.next(), "entries are applied in order, each once");
+        assert_eq!(
+            entry.id.index,
+            self.applied.index.next(),
+            "entries are applied in order, each once"
+        );
         self.applied = entry.id;
         // If another leader has replaced the configuration entry, its no-op is here instead.
-        match self.prepared.take().filter(|_| matches!(entry.payload, Payload::Membership(_))) {
+        match self
+            .prepared
+            .take()
+            .filter(|_| matches!(entry.payload, Payload::Membership(_)))
+        {
             Some(MemberChange::Add(server, address)) => self.peers.insert(server, address),
             Some(MemberChange::Remove(server)) => _ = self.removed.insert(server),
             None => {}
         }
-        let Payload::Command(encoded) = &entry.payload else { return Applied::Nothing };
+        let Payload::Command(encoded) = &entry.payload else {
+            return Applied::Nothing;
+        };
         match Command::decode(encoded) {
             Ok(command) => self.execute(entry.id.index, command, &encoded.0),
             Err(Malformed) => Applied::Invalid,
@@ -220,7 +249,9 @@ impl Store {
         // The table of sessions compares ids with the times of their last use, so both have the offset.
         let SessionId(session_time) = self.session_opened_at(at);
         match command {
-            Command::Open => Applied::Opened(Arc::make_mut(&mut self.sessions).open(session_time).session),
+            Command::Open => {
+                Applied::Opened(Arc::make_mut(&mut self.sessions).open(session_time).session)
+            }
             Command::Probe(_) => Applied::Nothing,
             Command::Found(founding_id) => {
                 self.founding_id.get_or_insert(founding_id);
@@ -244,14 +275,21 @@ impl Store {
                 };
                 let sessions = Arc::make_mut(&mut self.sessions);
                 let mut whole = None;
-                let execute = || whole.insert(operation.execute(at, encoded, shard)).to_kept();
+                let execute = || {
+                    whole
+                        .insert(operation.execute(at, encoded, shard))
+                        .to_kept()
+                };
                 let (kept, is_repeated) = match sessions.apply(session_time, request, execute) {
                     SessionOutcome::Executed(response) => (response, false),
                     SessionOutcome::Repeated(response) => (response, true),
                     SessionOutcome::Discarded => return Applied::Discarded,
                     SessionOutcome::Expired => return Applied::Expired,
                 };
-                Applied::Done { response: whole.unwrap_or_else(|| kept.clone()), is_repeated }
+                Applied::Done {
+                    response: whole.unwrap_or_else(|| kept.clone()),
+                    is_repeated,
+                }
             }
         }
     }
@@ -259,7 +297,11 @@ impl Store {
 
 impl Stored {
     fn new(value: Arc<[u8]>, revision: Index) -> Stored {
-        Stored { bytes: value, start: 0, revision }
+        Stored {
+            bytes: value,
+            start: 0,
+            revision,
+        }
     }
 
     fn value(&self) -> &[u8] {

@@ -32,6 +32,7 @@ impl Lag {
 
     /// Returns whether the server may lag by more than `limit`. Reaching an old target proves nothing.
     pub fn is_behind(&self, limit: Span) -> bool {
-        self.reached.is_none_or(|heard| heard.after(limit) < self.now)
+        self.reached
+            .is_none_or(|heard| heard.after(limit) < self.now)
     }
 }

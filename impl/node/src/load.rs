@@ -79,7 +79,9 @@ pub struct Worker {
 impl Plan {
     /// Returns the clients of a load that starts at `now_us`.
     pub fn workers(&self, now_us: u64) -> impl Iterator<Item = Worker> {
-        self.clients.clone().map(move |id| Worker::new(id, self.clone(), now_us))
+        self.clients
+            .clone()
+            .map(move |id| Worker::new(id, self.clone(), now_us))
     }
 
     /// Returns a key by its number.
@@ -102,7 +104,16 @@ impl Worker {
             interval_us = micros(interval);
             due_at_us += interval_us + micros(delay);
         }
-        Worker { id, plan, rng, written: 0, seen: BTreeMap::new(), interval_us, due_at_us, in_progress: None }
+        Worker {
+            id,
+            plan,
+            rng,
+            written: 0,
+            seen: BTreeMap::new(),
+            interval_us,
+            due_at_us,
+            in_progress: None,
+        }
     }
 
     /// Gives the values of this client another size than the plan has, in bytes.
@@ -120,7 +131,11 @@ impl Worker {
         let (reads, writes) = (u64::from(self.plan.reads.0), u64::from(self.plan.reads.1));
         let number = self.below(self.plan.keys);
         let key = self.plan.key(number);
-        let action = if self.below(reads + writes) < reads { Action::Get } else { self.next_write(&key) };
+        let action = if self.below(reads + writes) < reads {
+            Action::Get
+        } else {
+            self.next_write(&key)
+        };
         let (key, action, _) = self.in_progress.insert((key, action, now_us));
         (key, action)
     }
@@ -132,18 +147,29 @@ impl Worker {
 
     /// Ends the request in progress, if there is one, and returns it. `reason` says why it failed, or why its outcome
     /// is unknown.
-    pub fn end(&mut self, now_us: u64, outcome: Outcome, reason: Option<String>) -> Option<Operation> {
+    pub fn end(
+        &mut self,
+        now_us: u64,
+        outcome: Outcome,
+        reason: Option<String>,
+    ) -> Option<Operation> {
         let (key, action, start_us) = self.in_progress.take()?;
         // After a slow response, a client sends no burst of requests to make up for its rate.
         self.due_at_us = now_us.max(self.due_at_us + self.interval_us);
         // A read changes nothing, so without a value it counts as failed, not as unknown.
-        let outcome =
-            if action == Action::Get && outcome == Outcome::Unknown { Outcome::Failed } else { outcome };
+        let outcome = if action == Action::Get && outcome == Outcome::Unknown {
+            Outcome::Failed
+        } else {
+            outcome
+        };
         let operation = Operation::new(self.id, key, action, (start_us, now_us), outcome);
         if self.plan.mix == Mix::All {
             self.remember(&operation);
         }
-        Some(Operation { reason, ..operation })
+        Some(Operation {
+            reason,
+            ..operation
+        })
     }
 
     fn next_write(&mut self, key: &str) -> Action {
@@ -154,7 +180,10 @@ impl Worker {
             ..CAS_PERCENT => {
                 let expected = self.seen.get(key).cloned().flatten();
                 // One in eight compare-and-swaps deletes the key.
-                Action::Cas { expected, value: (self.below(8) > 0).then(|| self.next_value()) }
+                Action::Cas {
+                    expected,
+                    value: (self.below(8) > 0).then(|| self.next_value()),
+                }
             }
             percent if percent < CAS_PERCENT + DELETE_PERCENT => Action::Delete,
             _ => Action::Put(self.next_value()),

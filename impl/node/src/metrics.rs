@@ -54,7 +54,9 @@ impl Metrics {
         StatusDocument {
             server: status.server.to_string(),
             cluster: format!("{:032x}", self.cluster),
-            founding_id: status.founding_id.map(|founding_id| founding_id.to_string()),
+            founding_id: status
+                .founding_id
+                .map(|founding_id| founding_id.to_string()),
             version: env!("CARGO_PKG_VERSION").into(),
             pid: self.pid.unwrap_or(0),
             uptime_ms: self.now_us.saturating_sub(self.started_us) / 1000,

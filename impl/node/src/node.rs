@@ -32,9 +32,9 @@ use std::mem;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Answer, Apply, Batch, Body, Change, Compaction, Config, DiskIo, Driver, Durable, Effects, Entry, Ignored,
-    Index, Input, LogId, Membership, Message, NodeId, Options, Raft, ReadAt, ReadId, Refusal, Snapshot, Span,
-    Standing, Term, Time, Timing, Write,
+    Answer, Apply, Batch, Body, Change, Compaction, Config, DiskIo, Driver, Durable, Effects,
+    Entry, Ignored, Index, Input, LogId, Membership, Message, NodeId, Options, Raft, ReadAt,
+    ReadId, Refusal, Snapshot, Span, Standing, Term, Time, Timing, Write,
 };
 
 use self::catch_up::Round;
@@ -79,7 +79,11 @@ pub struct NodeLimits {
 
 impl Default for NodeLimits {
     fn default() -> NodeLimits {
-        NodeLimits { wait: WAIT_MAX, uncommitted: UNCOMMITTED_MAX, applied_at_once: APPLIED_AT_ONCE }
+        NodeLimits {
+            wait: WAIT_MAX,
+            uncommitted: UNCOMMITTED_MAX,
+            applied_at_once: APPLIED_AT_ONCE,
+        }
     }
 }
 
@@ -278,13 +282,23 @@ impl Node {
         now: Time,
         mut observer: Option<Box<dyn Observer>>,
     ) -> Node {
-        let Settings { timing, seed, disk_io, compaction } = settings;
+        let Settings {
+            timing,
+            seed,
+            disk_io,
+            compaction,
+        } = settings;
         if let Some(observer) = &mut observer {
             observer.before_recovery(&config, disk_io, &durable);
         }
         let compaction = compaction.or(Some(Compaction::Entries(u64::MAX)));
-        let options =
-            Options { timing: Some(timing), seed, disk_io, compaction, applied: store.applied().index };
+        let options = Options {
+            timing: Some(timing),
+            seed,
+            disk_io,
+            compaction,
+            applied: store.applied().index,
+        };
         let driver = Driver::start_observed(config, durable, options, now, |raft, effects| {
             if let Some(observer) = &mut observer {
                 observer.after_step(raft, effects);
@@ -325,7 +339,10 @@ impl Node {
     /// random.
     #[must_use]
     pub fn with_founding_id(self, candidate: FoundingId) -> Node {
-        Node { founding_id: Some(candidate), ..self }
+        Node {
+            founding_id: Some(candidate),
+            ..self
+        }
     }
 
     /// Returns the limits.
@@ -340,7 +357,11 @@ impl Node {
 
     /// Returns the time at which the host must call [`wake`](Node::wake) and [`output`](Node::output), even without an input.
     pub fn next_due(&self) -> Option<Time> {
-        if self.unapplied.is_empty() { self.driver.next_due() } else { Some(Time(0)) }
+        if self.unapplied.is_empty() {
+            self.driver.next_due()
+        } else {
+            Some(Time(0))
+        }
     }
 
     /// Returns the core.
@@ -391,7 +412,11 @@ impl Node {
     pub fn step(&mut self, now: Time, input: NodeInput) {
         match input {
             NodeInput::Core(Input::Receive {
-                message: Message { body: Body::InstallSnapshot(_), .. },
+                message:
+                    Message {
+                        body: Body::InstallSnapshot(_),
+                        ..
+                    },
                 ..
             }) if now < self.paused_until => {
                 self.counters.chunks_ignored += 1;
@@ -407,7 +432,8 @@ impl Node {
                 let is_installed =
                     self.raft().snapshot().map(Arc::as_ptr) != snapshot.as_ref().map(Arc::as_ptr);
                 self.space.has_snapshot_failed &= !is_taken && !is_installed;
-                self.received.extend(store.filter(|_| is_installed).map(|store| *store));
+                self.received
+                    .extend(store.filter(|_| is_installed).map(|store| *store));
             }
             NodeInput::Snapshot(SnapshotInput::Damaged(chunk)) => {
                 self.counters.chunks_ignored += 1;
@@ -418,7 +444,8 @@ impl Node {
                 self.space.has_snapshot_failed = true;
                 match chunk {
                     Some(chunk) => {
-                        self.paused_until = now.after(Span(self.timing.election().0 * FULL_DISK_PAUSE));
+                        self.paused_until =
+                            now.after(Span(self.timing.election().0 * FULL_DISK_PAUSE));
                         self.step_core(now, chunk.failed());
                     }
                     None => self.driver.snapshot_failed(),
@@ -457,16 +484,22 @@ impl Node {
             let proposal = (self.raft().term(), address.clone());
             if is_outdated && self.proposed_addresses.get(&server) != Some(&proposal) {
                 self.proposed_addresses.insert(server, proposal);
-                self.step_core(now, Input::Propose(Command::Note { server, address }.encode()));
+                self.step_core(
+                    now,
+                    Input::Propose(Command::Note { server, address }.encode()),
+                );
             }
         }
     }
 
     /// Lets a leader propose its founding id, once per term, while its store has none.
     fn propose_founding_id(&mut self, now: Time) {
-        let Some(candidate) = self.founding_id else { return };
+        let Some(candidate) = self.founding_id else {
+            return;
+        };
         let term = self.raft().term();
-        if !self.raft().is_leader() || self.store.founding_id().is_some() || self.founded_in == term {
+        if !self.raft().is_leader() || self.store.founding_id().is_some() || self.founded_in == term
+        {
             return;
         }
 
@@ -489,7 +522,9 @@ impl Node {
         }
         self.unapplied.extend(output.apply);
         for _ in 0..limit {
-            let Some(apply) = self.unapplied.pop_front() else { break };
+            let Some(apply) = self.unapplied.pop_front() else {
+                break;
+            };
             match apply {
                 Apply::Restore(snapshot) => self.restore(&snapshot),
                 Apply::Entry(entry) => self.apply(&entry),
@@ -501,14 +536,22 @@ impl Node {
         let leader = self.raft().leader();
         for (waiter, _) in output.refused.iter().filter_map(|id| self.reads.remove(id)) {
             self.counters.reads_refused += 1;
-            self.output.replies.push((waiter.request_id, Reply::NotLeader(leader)));
+            self.output
+                .replies
+                .push((waiter.request_id, Reply::NotLeader(leader)));
         }
-        self.output.jobs.extend(output.chunks_to_send.into_iter().map(Job::Send));
+        self.output
+            .jobs
+            .extend(output.chunks_to_send.into_iter().map(Job::Send));
         for chunk in output.chunks_to_store {
             let present = chunk.is_last().then(|| self.store.clone());
             self.output.jobs.push(Job::Receive(chunk, present));
         }
-        Output { messages: output.messages, batch: output.batch, ..mem::take(&mut self.output) }
+        Output {
+            messages: output.messages,
+            batch: output.batch,
+            ..mem::take(&mut self.output)
+        }
     }
 
     fn request(&mut self, now: Time, id: RequestId, request: Request) {
@@ -522,12 +565,18 @@ impl Node {
         let reply = match request {
             Request::GetStale(key) => self.value(&key),
             Request::Export => Reply::Store(Box::new(self.store.clone())),
-            Request::Execute(_) | Request::Get(_) if self.backlog() >= self.limits.uncommitted => Reply::Busy,
+            Request::Execute(_) | Request::Get(_) if self.backlog() >= self.limits.uncommitted => {
+                Reply::Busy
+            }
             Request::Get(key) => return self.read(now, id, key),
-            Request::Execute(command) => return self.ask(now, id, Input::Propose(command.encode())),
+            Request::Execute(command) => {
+                return self.ask(now, id, Input::Propose(command.encode()));
+            }
             Request::Change(Change::Promote(learner)) => return self.promote(now, id, learner),
             Request::Change(change) => return self.change(now, id, change, None),
-            Request::Add(server, at) => return self.change(now, id, Change::AddLearner(server), Some(at)),
+            Request::Add(server, at) => {
+                return self.change(now, id, Change::AddLearner(server), Some(at));
+            }
             Request::Transfer(to) => return self.ask(now, id, Input::Transfer(to)),
         };
         self.output.replies.push((id, reply));
@@ -540,22 +589,37 @@ impl Node {
         }
         match &input {
             Input::Receive {
-                message: Message { term, body: Body::AppendEntries { commit, .. } }, ..
+                message:
+                    Message {
+                        term,
+                        body: Body::AppendEntries { commit, .. },
+                    },
+                ..
             } if *term >= self.raft().term() => {
                 self.lag.hear(*commit, now);
             }
             Input::Persisted(_) => {
-                let snapshots = self.driver.writing().into_iter().flatten().filter_map(|write| match write {
-                    Write::Snapshot(snapshot) => Some(Job::Remove(snapshot.last.index)),
-                    _ => None,
-                });
+                let snapshots = self
+                    .driver
+                    .writing()
+                    .into_iter()
+                    .flatten()
+                    .filter_map(|write| match write {
+                        Write::Snapshot(snapshot) => Some(Job::Remove(snapshot.last.index)),
+                        _ => None,
+                    });
                 self.output.jobs.extend(snapshots);
             }
             _ => {}
         }
-        let (before, last) = (Before::new(self.raft(), &input), self.raft().log().last().index);
+        let (before, last) = (
+            Before::new(self.raft(), &input),
+            self.raft().log().last().index,
+        );
         let answer = self.driver.step_observed(now, input, |raft, effects| {
-            self.observer.iter_mut().for_each(|observer| observer.after_step(raft, effects));
+            self.observer
+                .iter_mut()
+                .for_each(|observer| observer.after_step(raft, effects));
             self.counters.count(effects, last);
         });
         self.role_reason = before.reason(self.raft()).unwrap_or(self.role_reason);
@@ -564,7 +628,13 @@ impl Node {
 
     /// Changes the membership. `address` belongs to the server that is added, if any. Appends nothing unless the whole
     /// change is allowed.
-    fn change(&mut self, now: Time, request_id: RequestId, change: Change, address: Option<Address>) {
+    fn change(
+        &mut self,
+        now: Time,
+        request_id: RequestId,
+        change: Change,
+        address: Option<Address>,
+    ) {
         match self.prepare_change(&change, address) {
             Ok(Some(prepared)) => {
                 _ = self.step_core(now, Input::Propose(Command::Prepare(prepared).encode()));
@@ -586,14 +656,20 @@ impl Node {
         address: Option<Address>,
     ) -> Result<Option<MemberChange>, Reply> {
         let raft = self.raft();
-        let Ok(next) = raft.check_change(change) else { return Ok(None) };
+        let Ok(next) = raft.check_change(change) else {
+            return Ok(None);
+        };
         let (log, applied) = (raft.log(), self.store.applied().index);
         // The previous change is committed, but the store may not know yet which server it removed.
-        if log.membership_at_or_below(log.last().index).is_some_and(|(at, _)| at > applied) {
+        if log
+            .membership_at_or_below(log.last().index)
+            .is_some_and(|(at, _)| at > applied)
+        {
             return Err(Reply::Busy);
         }
         let only_in = |one: &Membership, other: &Membership| {
-            one.servers().find(|server| other.standing(*server) == Standing::NonMember)
+            one.servers()
+                .find(|server| other.standing(*server) == Standing::NonMember)
         };
         match only_in(&next, raft.membership()) {
             Some(added) if self.store.is_removed(added) => Err(Reply::WasRemoved(added)),
@@ -607,7 +683,13 @@ impl Node {
         let reply = match self.step_core(now, input) {
             Some(Answer::Proposed(id)) => {
                 self.counters.proposed += 1;
-                self.proposals.insert(id, Waiter { request_id, since: now });
+                self.proposals.insert(
+                    id,
+                    Waiter {
+                        request_id,
+                        since: now,
+                    },
+                );
                 None
             }
             Some(Answer::NotLeader { leader }) => Some(Reply::NotLeader(leader)),
@@ -615,9 +697,13 @@ impl Node {
             Some(Answer::StaysLeader) => Some(Reply::Transferring(self.raft().id())),
             Some(Answer::NotAVoter(server)) => Some(Reply::NoPeer(server)),
             Some(Answer::Refused(refusal)) => Some(Reply::Refused(refusal)),
-            Some(Answer::Reading | Answer::Compacted(_) | Answer::NotCompacted { .. }) | None => None,
+            Some(Answer::Reading | Answer::Compacted(_) | Answer::NotCompacted { .. }) | None => {
+                None
+            }
         };
-        self.output.replies.extend(reply.map(|reply| (request_id, reply)));
+        self.output
+            .replies
+            .extend(reply.map(|reply| (request_id, reply)));
     }
 
     fn read(&mut self, now: Time, request_id: RequestId, key: Bytes) {
@@ -625,13 +711,28 @@ impl Node {
         let id = ReadId(self.last_read);
         match self.step_core(now, Input::Read(id)) {
             Some(Answer::NotLeader { leader }) => {
-                self.output.replies.push((request_id, Reply::NotLeader(leader)));
+                self.output
+                    .replies
+                    .push((request_id, Reply::NotLeader(leader)));
             }
             // In the read mode `log`, reads are refused during a leadership transfer. Redirect to the successor.
             Some(Answer::Transferring { to }) => {
-                self.output.replies.push((request_id, Reply::NotLeader(Some(to))));
+                self.output
+                    .replies
+                    .push((request_id, Reply::NotLeader(Some(to))));
             }
-            _ => _ = self.reads.insert(id, (Waiter { request_id, since: now }, key)),
+            _ => {
+                _ = self.reads.insert(
+                    id,
+                    (
+                        Waiter {
+                            request_id,
+                            since: now,
+                        },
+                        key,
+                    ),
+                )
+            }
         }
     }
 
@@ -641,7 +742,11 @@ impl Node {
         let proposer = self.proposals.remove(&entry.id);
         let replaced = self.take_proposals_up_to(entry.id);
         self.counters.replaced += replaced.len() as u64;
-        self.output.replies.extend(replaced.into_values().map(|waiter| (waiter.request_id, Reply::Replaced)));
+        self.output.replies.extend(
+            replaced
+                .into_values()
+                .map(|waiter| (waiter.request_id, Reply::Replaced)),
+        );
         self.output
             .replies
             .extend(proposer.map(|waiter| (waiter.request_id, Reply::Done(entry.id, outcome))));
@@ -653,10 +758,16 @@ impl Node {
     /// Each of them is either in the log before `last`, or can never be committed: any log with both entries has them
     /// in this order (§5.4.1).
     fn take_proposals_up_to(&mut self, last: LogId) -> BTreeMap<LogId, Waiter> {
-        if self.proposals.first_key_value().is_none_or(|(first, _)| *first > last) {
+        if self
+            .proposals
+            .first_key_value()
+            .is_none_or(|(first, _)| *first > last)
+        {
             return BTreeMap::new();
         }
-        let later = self.proposals.split_off(&LogId::new(last.term, last.index.next()));
+        let later = self
+            .proposals
+            .split_off(&LogId::new(last.term, last.index.next()));
         mem::replace(&mut self.proposals, later)
     }
 
@@ -670,9 +781,17 @@ impl Node {
         });
         let reads = std::iter::from_fn(|| {
             let first = self.reads.first_entry()?;
-            first.get().0.has_timed_out(now, wait).then(|| first.remove().0)
+            first
+                .get()
+                .0
+                .has_timed_out(now, wait)
+                .then(|| first.remove().0)
         });
-        self.output.replies.extend(proposals.chain(reads).map(|waiter| (waiter.request_id, Reply::Unknown)));
+        self.output.replies.extend(
+            proposals
+                .chain(reads)
+                .map(|waiter| (waiter.request_id, Reply::Unknown)),
+        );
     }
 
     /// Returns the number of this leader's uncommitted entries or of its unconfirmed reads, whichever is higher.
@@ -694,7 +813,11 @@ impl Node {
             .expect("an installed snapshot was loaded");
         self.counters.snapshots_installed += 1;
         let covered = self.take_proposals_up_to(snapshot.last);
-        self.output.replies.extend(covered.into_values().map(|waiter| (waiter.request_id, Reply::Unknown)));
+        self.output.replies.extend(
+            covered
+                .into_values()
+                .map(|waiter| (waiter.request_id, Reply::Unknown)),
+        );
     }
 
     fn answer(&mut self, read: ReadAt) {
@@ -704,7 +827,9 @@ impl Node {
         );
         if let Some((waiter, key)) = self.reads.remove(&read.id) {
             self.counters.reads += 1;
-            self.output.replies.push((waiter.request_id, self.value(&key)));
+            self.output
+                .replies
+                .push((waiter.request_id, self.value(&key)));
         }
     }
 
@@ -721,7 +846,10 @@ impl Counters {
             Write::Vote { .. } | Write::Snapshot(_) | Write::Promise(_) => None,
         });
         self.truncated += kept.min().map_or(0, |kept| last.0.saturating_sub(kept.0));
-        self.chunks_ignored +=
-            u64::from(effects.ignored.is_some_and(|why| !matches!(why, Ignored::OtherTerm(_))));
+        self.chunks_ignored += u64::from(
+            effects
+                .ignored
+                .is_some_and(|why| !matches!(why, Ignored::OtherTerm(_))),
+        );
     }
 }

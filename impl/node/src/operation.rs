@@ -78,9 +78,21 @@ impl Operation {
         (start_us, end_us): (u64, u64),
         outcome: Outcome,
     ) -> Operation {
-        let (end_us, gave_up_us) =
-            if outcome == Outcome::Unknown { (None, Some(end_us)) } else { (Some(end_us), None) };
-        Operation { client, key, action, start_us, end_us, outcome, gave_up_us, reason: None }
+        let (end_us, gave_up_us) = if outcome == Outcome::Unknown {
+            (None, Some(end_us))
+        } else {
+            (Some(end_us), None)
+        };
+        Operation {
+            client,
+            key,
+            action,
+            start_us,
+            end_us,
+            outcome,
+            gave_up_us,
+            reason: None,
+        }
     }
 
     /// Returns whether the operation completed: its outcome is neither failed nor unknown.
@@ -114,7 +126,9 @@ impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Action::Put(value) => write!(f, "put {value:?}"),
-            Action::Cas { expected, value } => write!(f, "cas {} → {}", Shown(expected), Shown(value)),
+            Action::Cas { expected, value } => {
+                write!(f, "cas {} → {}", Shown(expected), Shown(value))
+            }
             Action::Get | Action::Delete => f.write_str(self.name()),
         }
     }
@@ -132,7 +146,9 @@ impl fmt::Display for Operation {
             Outcome::Unequal(value) => write!(f, " not swapped: {}", Shown(value)),
             Outcome::Failed => {
                 f.write_str(" failed")?;
-                self.reason.iter().try_for_each(|reason| write!(f, ": {reason}"))
+                self.reason
+                    .iter()
+                    .try_for_each(|reason| write!(f, ": {reason}"))
             }
             Outcome::Unknown => f.write_str(" ?"),
         }

@@ -96,9 +96,12 @@ pub enum PeersError {
 ///
 /// Returns an error if the name is invalid.
 pub fn server_name(text: &str) -> Result<NodeId, PeersError> {
-    let digits = text.strip_prefix('n').filter(|digits| !digits.starts_with(['0', '+']));
+    let digits = text
+        .strip_prefix('n')
+        .filter(|digits| !digits.starts_with(['0', '+']));
     let id = digits.and_then(|digits| digits.parse().ok());
-    id.map(NodeId).ok_or_else(|| PeersError::Name(text.to_string()))
+    id.map(NodeId)
+        .ok_or_else(|| PeersError::Name(text.to_string()))
 }
 
 impl Peers {
@@ -109,7 +112,9 @@ impl Peers {
 
     /// Returns all servers with their addresses, in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = (NodeId, Address)> + '_ {
-        self.0.iter().map(|(server, address)| (*server, address.clone()))
+        self.0
+            .iter()
+            .map(|(server, address)| (*server, address.clone()))
     }
 
     /// Returns the names in ascending order.
@@ -119,13 +124,17 @@ impl Peers {
 
     /// Sets the addresses of `server`. If the new client address is missing, the old one stays.
     pub fn insert(&mut self, server: NodeId, address: Address) {
-        let http = address.http.or_else(|| self.get(server).and_then(|known| known.http));
+        let http = address
+            .http
+            .or_else(|| self.get(server).and_then(|known| known.http));
         self.0.insert(server, Address { http, ..address });
     }
 
     /// Adds all addresses from `newer`, which replace older ones.
     pub fn extend(&mut self, newer: &Peers) {
-        newer.iter().for_each(|(server, address)| self.insert(server, address));
+        newer
+            .iter()
+            .for_each(|(server, address)| self.insert(server, address));
     }
 
     /// Returns an error if two servers have the same UDP address.
@@ -150,15 +159,23 @@ impl FromStr for Peers {
     /// Parses `n1=127.0.0.1:7001,n2=127.0.0.1:7002`. A server's client address can follow after `@`.
     fn from_str(text: &str) -> Result<Peers, PeersError> {
         let mut peers = Peers::default();
-        for server in text.split(',').map(str::trim).filter(|server| !server.is_empty()) {
-            let (name, addresses) =
-                server.split_once('=').ok_or_else(|| PeersError::NoAddress(server.to_string()))?;
+        for server in text
+            .split(',')
+            .map(str::trim)
+            .filter(|server| !server.is_empty())
+        {
+            let (name, addresses) = server
+                .split_once('=')
+                .ok_or_else(|| PeersError::NoAddress(server.to_string()))?;
             let name = server_name(name.trim())?;
             let (peer, http) = match addresses.split_once('@') {
                 Some((peer, http)) => (peer, Some(address(name, http)?)),
                 None => (addresses, None),
             };
-            let address = Address { peer: address(name, peer)?, http };
+            let address = Address {
+                peer: address(name, peer)?,
+                http,
+            };
             if peers.0.insert(name, address).is_some() {
                 return Err(PeersError::Twice(name));
             }
@@ -172,7 +189,10 @@ impl FromStr for Peers {
 
 fn address(server: NodeId, text: &str) -> Result<HostPort, PeersError> {
     let read = text.trim().parse().ok().filter(HostPort::is_specific);
-    read.ok_or_else(|| PeersError::Address { server, address: text.trim().to_string() })
+    read.ok_or_else(|| PeersError::Address {
+        server,
+        address: text.trim().to_string(),
+    })
 }
 
 impl fmt::Display for Peers {

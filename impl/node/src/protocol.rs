@@ -11,7 +11,11 @@ use crate::wire::MTU_MIN;
 /// Flags that [`Protocol::set`] accepts: name, placeholder of the value, and help. A flag that means the same as in
 /// etcd has etcd's name.
 pub const FLAGS: [(&str, &str, &str); 10] = [
-    ("heartbeat-interval", "TIME", "Time between heartbeats of the leader [default: 100ms]"),
+    (
+        "heartbeat-interval",
+        "TIME",
+        "Time between heartbeats of the leader [default: 100ms]",
+    ),
     (
         "election-timeout",
         "TIME",
@@ -127,7 +131,8 @@ impl Protocol {
             }
             "mtu" => {
                 let mtu = value.parse().ok().filter(|mtu| *mtu >= MTU_MIN);
-                self.mtu = Some(mtu.ok_or_else(|| format!("it must be {MTU_MIN} to {}", u16::MAX))?);
+                self.mtu =
+                    Some(mtu.ok_or_else(|| format!("it must be {MTU_MIN} to {}", u16::MAX))?);
             }
             "disk-io" => {
                 self.disk_io = match value {
@@ -148,21 +153,35 @@ impl Protocol {
     /// Returns an error if the timeouts contradict each other.
     pub fn settings(&self, seed: u64) -> Result<Settings, TimingError> {
         let timing = Timing::new(self.heartbeat, self.election)?;
-        Ok(Settings { timing, seed, disk_io: self.disk_io, compaction: self.compaction })
+        Ok(Settings {
+            timing,
+            seed,
+            disk_io: self.disk_io,
+            compaction: self.compaction,
+        })
     }
 
     /// Returns the optional features of the core.
     pub fn features(&self) -> Features {
         let promise = self.election;
         // `drift` is how far two servers' clocks can move apart during one `promise`.
-        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a share of a timeout")]
+        #[expect(
+            clippy::cast_possible_truncation,
+            clippy::cast_sign_loss,
+            reason = "a share of a timeout"
+        )]
         let drift = Span((raftlab_units::format::float(promise.0) * self.drift).ceil() as u64);
         let reads = match self.reads {
             Reads::Index => ReadMode::Index,
             Reads::Log => ReadMode::Log,
             Reads::Lease => ReadMode::Lease(Lease { promise, drift }),
         };
-        Features { pre_vote: self.pre_vote, check_quorum: self.check_quorum, reads, ..Features::default() }
+        Features {
+            pre_vote: self.pre_vote,
+            check_quorum: self.check_quorum,
+            reads,
+            ..Features::default()
+        }
     }
 }
 
@@ -177,9 +196,14 @@ pub fn parse<T: FromStr>(value: &str, expected: &str) -> Result<T, String> {
 
 /// Parses `10%` as 0.1.
 fn share(text: &str) -> Result<f64, String> {
-    let number: f64 = parse(text.strip_suffix('%').unwrap_or_default().trim(), "a percentage, such as 10%")?;
+    let number: f64 = parse(
+        text.strip_suffix('%').unwrap_or_default().trim(),
+        "a percentage, such as 10%",
+    )?;
     if !(0.0..=100.0).contains(&number) {
-        return Err(format!("{number}% is out of range: the drift must be 0% to 100%"));
+        return Err(format!(
+            "{number}% is out of range: the drift must be 0% to 100%"
+        ));
     }
     Ok(number / 100.0)
 }

@@ -15,7 +15,10 @@ pub struct Queue<T> {
 
 impl<T> Default for Queue<T> {
     fn default() -> Queue<T> {
-        Queue { events: BTreeMap::new(), count: 0 }
+        Queue {
+            events: BTreeMap::new(),
+            count: 0,
+        }
     }
 }
 
@@ -33,14 +36,20 @@ impl<T> Queue<T> {
 
     /// Removes and returns the next event, if it happens no later than `until`.
     pub fn pop(&mut self, until: Time) -> Option<(Time, T)> {
-        let next = self.events.first_entry().filter(|next| next.key().0 <= until)?;
+        let next = self
+            .events
+            .first_entry()
+            .filter(|next| next.key().0 <= until)?;
         Some((next.key().0, next.remove()))
     }
 
     /// Removes and returns one of the events after `now` for which `is_wanted` holds. `place` is its position among
     /// them, from 0, in the order in which they were added.
     pub fn take(&mut self, now: Time, place: usize, is_wanted: impl Fn(&T) -> bool) -> Option<T> {
-        let wanted = self.events.iter().filter(|((at, _), event)| *at > now && is_wanted(event));
+        let wanted = self
+            .events
+            .iter()
+            .filter(|((at, _), event)| *at > now && is_wanted(event));
         let mut keys: Vec<_> = wanted.map(|(key, _)| *key).collect();
         keys.sort_unstable_by_key(|(_, number)| *number);
         self.events.remove(keys.get(place)?)

@@ -78,7 +78,12 @@ impl Quota {
     /// Returns a quota of whole MiB that is at least twice this one, and twice `store_bytes`.
     #[must_use]
     pub fn doubled(self, store_bytes: u64) -> Quota {
-        Quota(self.0.max(store_bytes).div_ceil(MIB).saturating_mul(2 * MIB))
+        Quota(
+            self.0
+                .max(store_bytes)
+                .div_ceil(MIB)
+                .saturating_mul(2 * MIB),
+        )
     }
 
     /// Returns the quota in bytes.
@@ -88,7 +93,9 @@ impl Quota {
 
     /// Returns the disk space in bytes that a server's files never exceed.
     pub fn disk_bytes(self) -> u64 {
-        self.0.saturating_mul(DISK_FACTOR).saturating_add(DISK_BASE_BYTES)
+        self.0
+            .saturating_mul(DISK_FACTOR)
+            .saturating_add(DISK_BASE_BYTES)
     }
 
     /// Returns the length of a log segment, in bytes.

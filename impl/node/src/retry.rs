@@ -70,14 +70,24 @@ pub enum Step {
 
 impl Default for Retry {
     fn default() -> Retry {
-        Retry { server: 0, deadline: Time(0), failures: 0, backoff: BACKOFF_MIN, is_unknown: false }
+        Retry {
+            server: 0,
+            deadline: Time(0),
+            failures: 0,
+            backoff: BACKOFF_MIN,
+            is_unknown: false,
+        }
     }
 }
 
 impl Retry {
     /// Starts a new request, which fails at `deadline`.
     pub fn begin(&mut self, deadline: Time) {
-        *self = Retry { server: self.server, deadline, ..Retry::default() };
+        *self = Retry {
+            server: self.server,
+            deadline,
+            ..Retry::default()
+        };
     }
 
     /// Returns the index of the server for the next attempt.
@@ -119,10 +129,18 @@ impl Retry {
 
     /// Returns the next step after a backoff: send the request again, or give up after the deadline.
     pub fn resume(&self, now: Time) -> Step {
-        if now >= self.deadline { self.give_up() } else { Step::Send }
+        if now >= self.deadline {
+            self.give_up()
+        } else {
+            Step::Send
+        }
     }
 
     fn give_up(&self) -> Step {
-        if self.is_unknown { Step::Unknown } else { Step::NotDone }
+        if self.is_unknown {
+            Step::Unknown
+        } else {
+            Step::NotDone
+        }
     }
 }

@@ -119,7 +119,11 @@ impl Before {
             )),
             _ => Trigger::Other,
         };
-        Before { role: Role::of(raft), term: raft.term(), input }
+        Before {
+            role: Role::of(raft),
+            term: raft.term(),
+            input,
+        }
     }
 
     /// Returns why the step changed the role or the term, or `None` if it changed neither.
@@ -152,17 +156,24 @@ impl Before {
 
 impl fmt::Display for RoleReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name =
-            |server: &Option<NodeId>| server.map_or("another server".into(), |server| server.to_string());
+        let name = |server: &Option<NodeId>| {
+            server.map_or("another server".into(), |server| server.to_string())
+        };
         match self {
             RoleReason::Started => f.write_str("it has started"),
             RoleReason::NoLeader => f.write_str("it hears from no leader (§5.2)"),
             RoleReason::PreVotes => f.write_str("a majority would vote for it (dissertation 9.6)"),
             RoleReason::Transfer(leader) => {
-                write!(f, "{} transfers leadership to it (dissertation 3.10)", name(leader))
+                write!(
+                    f,
+                    "{} transfers leadership to it (dissertation 3.10)",
+                    name(leader)
+                )
             }
             RoleReason::Votes => f.write_str("a majority voted for it (§5.2)"),
-            RoleReason::NewerTerm(from, term) => write!(f, "{} is in term {term} (§5.1)", name(from)),
+            RoleReason::NewerTerm(from, term) => {
+                write!(f, "{} is in term {term} (§5.1)", name(from))
+            }
             RoleReason::Follows(leader) => write!(f, "{} leads this term (§5.2)", name(leader)),
             RoleReason::VotedFor(candidate) => write!(f, "it voted for {candidate} (§5.2)"),
             RoleReason::NoMajority => f.write_str("it hears from no majority (dissertation 6.2)"),

@@ -110,7 +110,12 @@ struct Writer<D: Disk> {
 impl<D: Disk> Snapshots<D> {
     /// Returns a runner for the directory of a log.
     pub fn new(disk: D) -> Snapshots<D> {
-        Snapshots { disk, receiving: None, received_checksum: 0, checked: None }
+        Snapshots {
+            disk,
+            receiving: None,
+            received_checksum: 0,
+            checked: None,
+        }
     }
 
     /// Runs a job.
@@ -142,29 +147,51 @@ impl<D: Disk> Snapshots<D> {
                 }
             }
             Job::Publish(last, Summary { length, checksum }) => {
-                let compact = Input::Compact { through: last.index, length, reference: checksum.into() };
+                let compact = Input::Compact {
+                    through: last.index,
+                    length,
+                    reference: checksum.into(),
+                };
                 let published = self.unless_full(TAKING, publish(&self.disk, TAKING, last))?;
-                published.map_or(FULL, |()| Done::Input(SnapshotInput::Finished(compact, None)))
+                published.map_or(FULL, |()| {
+                    Done::Input(SnapshotInput::Finished(compact, None))
+                })
             }
-            Job::Send(chunk) => Done::Message(chunk.to, chunk.message(self.read_chunk(&chunk)?.into())),
+            Job::Send(chunk) => {
+                Done::Message(chunk.to, chunk.message(self.read_chunk(&chunk)?.into()))
+            }
             Job::Receive(chunk, present) => self.receive(chunk, present.as_ref())?,
             Job::Remove(before) => {
-                let mut names = self.disk.names().map_err(WriteError::of("listing the directory"))?;
+                let mut names = self
+                    .disk
+                    .names()
+                    .map_err(WriteError::of("listing the directory"))?;
                 names.retain(|name| snapshot_index(name).is_some_and(|index| index < before));
                 let removed = names.iter().try_for_each(|name| self.disk.remove(name));
-                removed.map(|()| Done::Nothing).map_err(WriteError::of("removing a snapshot"))?
+                removed
+                    .map(|()| Done::Nothing)
+                    .map_err(WriteError::of("removing a snapshot"))?
             }
         }))
     }
 
     /// Reads a chunk. Before the last one, checks the whole file: a follower must not complete a damaged snapshot.
     fn read_chunk(&mut self, chunk: &ChunkToSend) -> Result<Vec<u8>, JobError> {
-        let ChunkToSend { snapshot, offset, length, .. } = chunk;
+        let ChunkToSend {
+            snapshot,
+            offset,
+            length,
+            ..
+        } = chunk;
         let name = snapshot_name(snapshot.last);
-        let data =
-            self.disk.read_at(&name, *offset, *length).map_err(WriteError::of(format!("reading {name}")))?;
+        let data = self
+            .disk
+            .read_at(&name, *offset, *length)
+            .map_err(WriteError::of(format!("reading {name}")))?;
         let is_last = *length > 0 && offset + length == snapshot.length;
-        self.checked = self.checked.filter(|last| *last == snapshot.last && *offset > 0);
+        self.checked = self
+            .checked
+            .filter(|last| *last == snapshot.last && *offset > 0);
         if is_last && self.checked.is_none() || data.len() as u64 != *length {
             verify(&self.disk, snapshot)?;
             self.checked = Some(snapshot.last);
@@ -178,7 +205,11 @@ impl<D: Disk> Snapshots<D> {
             return Ok(Done::Nothing);
         }
 
-        let checksum_before = if chunk.offset == 0 { 0 } else { self.received_checksum };
+        let checksum_before = if chunk.offset == 0 {
+            0
+        } else {
+            self.received_checksum
+        };
         self.received_checksum = crc32c::crc32c_append(checksum_before, &chunk.data);
         if chunk.is_last() && self.received_checksum != INTACT_CHECKSUM {
             self.receiving = None;
@@ -195,7 +226,10 @@ impl<D: Disk> Snapshots<D> {
             return Ok(Done::Input(SnapshotInput::Finished(chunk.stored(), None)));
         };
         let (store, checksum) = read(&self.disk, chunk.last, present)?;
-        Ok(Done::Input(SnapshotInput::Finished(chunk.completed(checksum.into()), Some(store.into()))))
+        Ok(Done::Input(SnapshotInput::Finished(
+            chunk.completed(checksum.into()),
+            Some(store.into()),
+        )))
     }
 
     fn append(&mut self, chunk: &Chunk) -> io::Result<()> {
@@ -234,20 +268,27 @@ impl<D: Disk> Snapshots<D> {
 /// Returns an error if the file cannot be read.
 pub fn load(disk: &impl Disk, snapshot: Option<&Snapshot>) -> Result<Store, RestoreError> {
     let empty = Store::default();
-    snapshot.map_or(Ok(empty.clone()), |snapshot| Ok(read(disk, snapshot.last, &empty)?.0))
+    snapshot.map_or(Ok(empty.clone()), |snapshot| {
+        Ok(read(disk, snapshot.last, &empty)?.0)
+    })
 }
 
 /// Writes `store` to its snapshot file, and returns the file's length and checksum.
 pub(crate) fn save(disk: &impl Disk, store: Store) -> Result<Summary, WriteError> {
     let last = store.applied();
-    let saved = write(disk, store).and_then(|summary| publish(disk, TAKING, last).map(|()| summary));
+    let saved =
+        write(disk, store).and_then(|summary| publish(disk, TAKING, last).map(|()| summary));
     saved.map_err(WriteError::of("writing the snapshot"))
 }
 
 fn read(disk: &impl Disk, last: LogId, similar: &Store) -> Result<(Store, [u8; 4]), RestoreError> {
     let file = BufReader::with_capacity(256 << 10, Reader::new(disk, snapshot_name(last)));
     let (store, checksum) = Store::restore(file, similar)?;
-    if store.applied() == last { Ok((store, checksum)) } else { Err(RestoreError::Malformed) }
+    if store.applied() == last {
+        Ok((store, checksum))
+    } else {
+        Err(RestoreError::Malformed)
+    }
 }
 
 /// Writes a store to the file [`TAKING`], and syncs it.
@@ -264,15 +305,25 @@ fn write<D: Disk>(disk: &D, store: Store) -> io::Result<Summary> {
 fn publish(disk: &impl Disk, name: &str, last: LogId) -> io::Result<()> {
     disk.rename(name, &snapshot_name(last))?;
     // A failed sync of the directory may lose the log's new names too, so it is never just a full disk.
-    disk.sync().map_err(|error| io::Error::other(error.to_string()))
+    disk.sync()
+        .map_err(|error| io::Error::other(error.to_string()))
 }
 
 impl<D: Disk> Writer<D> {
     /// Creates a file, in place of an unfinished one.
     fn create(disk: &D, name: &str) -> io::Result<Writer<D>> {
-        disk.remove(name)
-            .or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })?;
-        Ok(Writer { file: disk.create(name)?, length: 0, synced: 0 })
+        disk.remove(name).or_else(|error| {
+            if error.kind() == ErrorKind::NotFound {
+                Ok(())
+            } else {
+                Err(error)
+            }
+        })?;
+        Ok(Writer {
+            file: disk.create(name)?,
+            length: 0,
+            synced: 0,
+        })
     }
 
     fn append(&mut self, disk: &D, bytes: &[u8]) -> io::Result<()> {

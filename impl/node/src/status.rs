@@ -75,7 +75,10 @@ impl Status {
     /// Returns the current status of a server.
     pub fn of(node: &Node) -> Status {
         let raft = node.raft();
-        let progress = raft.membership().servers().filter_map(|peer| Some((peer, raft.progress(peer)?)));
+        let progress = raft
+            .membership()
+            .servers()
+            .filter_map(|peer| Some((peer, raft.progress(peer)?)));
         Status {
             server: raft.id(),
             term: raft.term(),
@@ -115,7 +118,12 @@ impl Status {
     pub fn is_outdated(&self, node: &Node) -> bool {
         let raft = node.raft();
         let noted = |count: Counters| {
-            [count.snapshots_taken, count.snapshots_installed, count.snapshots_failed, count.truncated]
+            [
+                count.snapshots_taken,
+                count.snapshots_installed,
+                count.snapshots_failed,
+                count.truncated,
+            ]
         };
         (self.term, self.role, self.leader) != (raft.term(), Role::of(raft), raft.leader())
             || noted(self.counters) != noted(node.counters())
@@ -127,12 +135,18 @@ impl Status {
     pub fn changes(&self, after: &Status) -> Vec<EventKind> {
         let mut changes = Vec::new();
         if (self.role, self.term) != (after.role, after.term) {
-            changes.push(EventKind::Role { from: self.role, to: after.role, reason: after.role_reason });
+            changes.push(EventKind::Role {
+                from: self.role,
+                to: after.role,
+                reason: after.role_reason,
+            });
         }
         if let Some(leader) = after.leader
             && (self.leader, self.term) != (Some(leader), after.term)
         {
-            changes.push(EventKind::Leader { leader: leader.to_string() });
+            changes.push(EventKind::Leader {
+                leader: leader.to_string(),
+            });
         }
         if self.membership != after.membership {
             let (members, since) = (after.membership.clone(), Some(after.membership_at.0));
@@ -142,13 +156,17 @@ impl Status {
             changes.push(EventKind::Removed);
         }
         if self.counters.snapshots_taken != after.counters.snapshots_taken {
-            changes.push(EventKind::Snapshot { through: after.base.0 });
+            changes.push(EventKind::Snapshot {
+                through: after.base.0,
+            });
         }
         if self.counters.snapshots_failed != after.counters.snapshots_failed {
             changes.push(EventKind::SnapshotFailed);
         }
         if self.counters.snapshots_installed != after.counters.snapshots_installed {
-            changes.push(EventKind::Restored { through: Some(after.base.0) });
+            changes.push(EventKind::Restored {
+                through: Some(after.base.0),
+            });
         }
         if self.counters.truncated < after.counters.truncated {
             let count = Some(after.counters.truncated - self.counters.truncated);

@@ -12,8 +12,8 @@ const RECENT_SYNCS: usize = 1024;
 
 /// Upper limits of the histogram's buckets in microseconds, from a write cache to a stalled disk.
 pub const SYNC_BUCKETS_US: [u64; 17] = [
-    50, 100, 200, 400, 800, 1_600, 3_200, 6_400, 12_500, 25_000, 50_000, 100_000, 200_000, 400_000, 800_000,
-    1_600_000, 3_200_000,
+    50, 100, 200, 400, 800, 1_600, 3_200, 6_400, 12_500, 25_000, 50_000, 100_000, 200_000, 400_000,
+    800_000, 1_600_000, 3_200_000,
 ];
 
 /// Histogram and recent durations of disk syncs.
@@ -50,7 +50,11 @@ impl SyncDurations {
     /// Returns the histogram since the start.
     pub fn counts(&self) -> SyncCounts {
         SyncCounts {
-            buckets: self.buckets.iter().map(|bucket| bucket.load(Ordering::Relaxed)).collect(),
+            buckets: self
+                .buckets
+                .iter()
+                .map(|bucket| bucket.load(Ordering::Relaxed))
+                .collect(),
             sum_us: self.sum_us.load(Ordering::Relaxed),
         }
     }
@@ -66,5 +70,8 @@ impl SyncDurations {
 /// Returns a percentile of sorted values, or 0 if there are none.
 pub fn percentile(sorted: &[u64], percent: usize) -> u64 {
     let last = sorted.len().saturating_sub(1);
-    sorted.get((sorted.len() * percent / 100).min(last)).copied().unwrap_or(0)
+    sorted
+        .get((sorted.len() * percent / 100).min(last))
+        .copied()
+        .unwrap_or(0)
 }

@@ -128,10 +128,13 @@ impl Traffic {
         if let Some(message) = &received.message {
             self.received[Kind::of(&message.body) as usize].fetch_add(1, Ordering::Relaxed);
         }
-        self.received_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+        self.received_bytes
+            .fetch_add(bytes as u64, Ordering::Relaxed);
         let mut peers = self.peers.lock();
         let peer = peers.entry(received.from).or_default();
-        let arrival = peer.arrivals.note(received.incarnation, received.header.sequence);
+        let arrival = peer
+            .arrivals
+            .note(received.incarnation, received.header.sequence);
         match arrival {
             Arrival::New { skipped } => peer.missing += skipped,
             Arrival::Late => peer.missing = peer.missing.saturating_sub(1),
@@ -139,7 +142,9 @@ impl Traffic {
             Arrival::Restarted => peer.restarts += 1,
             Arrival::Old | Arrival::Outdated => {}
         }
-        if arrival == Arrival::Late && now.saturating_sub(peer.newest_at) > LATE_MAX || !arrival.is_first() {
+        if arrival == Arrival::Late && now.saturating_sub(peer.newest_at) > LATE_MAX
+            || !arrival.is_first()
+        {
             return false;
         }
         if arrival != Arrival::Late {
@@ -156,7 +161,8 @@ impl Traffic {
     pub fn explain(&self, peer: NodeId, now: u64) -> bool {
         let mut peers = self.peers.lock();
         let explained_at = &mut peers.entry(peer).or_default().explained_at;
-        let is_time = explained_at.is_none_or(|last| now.saturating_sub(last) >= EXPLANATION_INTERVAL);
+        let is_time =
+            explained_at.is_none_or(|last| now.saturating_sub(last) >= EXPLANATION_INTERVAL);
         if is_time {
             *explained_at = Some(now);
         }
@@ -175,7 +181,12 @@ impl Traffic {
 
     /// Returns the number of messages sent, by kind.
     pub fn sent_by_kind(&self) -> impl Iterator<Item = (&'static str, u64)> + '_ {
-        Kind::ALL.iter().map(|kind| (kind.name(), self.sent[*kind as usize].load(Ordering::Relaxed)))
+        Kind::ALL.iter().map(|kind| {
+            (
+                kind.name(),
+                self.sent[*kind as usize].load(Ordering::Relaxed),
+            )
+        })
     }
 
     /// Returns the state of each peer.

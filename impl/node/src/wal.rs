@@ -159,15 +159,27 @@ impl<D: Disk> Wal<D> {
     ///
     /// Returns an error in the cases that the table in [`wal`](crate::wal) lists.
     pub fn open(disk: D, identity: Identity, segment_bytes: u64) -> Result<Opened<D>, OpenError> {
-        let Recovered { durable, known, starts, last, leftovers, report: recovery, .. } =
-            recover::recover(&disk, identity, &mut |_| {})?;
-        let (unfinished, covered): (Vec<_>, Vec<_>) =
-            leftovers.into_iter().partition(|name| name.ends_with(UNFINISHED));
+        let Recovered {
+            durable,
+            known,
+            starts,
+            last,
+            leftovers,
+            report: recovery,
+            ..
+        } = recover::recover(&disk, identity, &mut |_| {})?;
+        let (unfinished, covered): (Vec<_>, Vec<_>) = leftovers
+            .into_iter()
+            .partition(|name| name.ends_with(UNFINISHED));
         remove(&disk, &unfinished)?;
         let room = ROOM_BYTES.min(segment_bytes);
         let Last { header, payloads } = last.unwrap_or_else(|| Last {
             header: checkpoint_header(identity, 1, LogId::ZERO, 1),
-            payloads: vec![encode(Vec::new(), &recover::checkpoint(&durable, true), &known)],
+            payloads: vec![encode(
+                Vec::new(),
+                &recover::checkpoint(&durable, true),
+                &known,
+            )],
         });
         let (header, bytes) = new_segment(&header, &payloads, |used| used + room);
         let name = segment_name(header.number);
@@ -175,7 +187,9 @@ impl<D: Disk> Wal<D> {
         mark_newest(&disk, header.number)?;
         // Remove the obsolete files only now: recovery needed them until the new segment's name was durable.
         remove(&disk, &covered)?;
-        let file = disk.open(&name).map_err(OpenError::io(format!("opening {name} for writing")))?;
+        let file = disk
+            .open(&name)
+            .map_err(OpenError::io(format!("opening {name} for writing")))?;
         let wal = Wal {
             disk,
             identity,
@@ -194,7 +208,11 @@ impl<D: Disk> Wal<D> {
             reusable: Vec::new(),
             failed: None,
         };
-        Ok(Opened { wal, durable, recovery })
+        Ok(Opened {
+            wal,
+            durable,
+            recovery,
+        })
     }
 
     /// Appends these writes as one record. When it returns, they are durable.
@@ -232,7 +250,10 @@ impl<D: Disk> Wal<D> {
         if let Some(failed) = &self.failed {
             return Err(failed.clone());
         }
-        match self.prepare_some().map_err(WriteError::of("preparing the next segment")) {
+        match self
+            .prepare_some()
+            .map_err(WriteError::of("preparing the next segment"))
+        {
             Err(full) if full.is_full => {
                 self.delete_spare();
                 Ok(false)
@@ -246,7 +267,11 @@ impl<D: Disk> Wal<D> {
     }
 
     fn prepare_some(&mut self) -> std::io::Result<bool> {
-        let snapshot_bytes = self.durable.snapshot.as_ref().map_or(0, |snapshot| snapshot.length);
+        let snapshot_bytes = self
+            .durable
+            .snapshot
+            .as_ref()
+            .map_or(0, |snapshot| snapshot.length);
         if !self.reusable.is_empty()
             && self.disk.free_bytes()?.saturating_sub(AMPLE_BYTES) / 2 < snapshot_bytes
         {
@@ -258,7 +283,9 @@ impl<D: Disk> Wal<D> {
         let spare = match &mut self.spare {
             Some(spare) => spare,
             none => none.insert(match self.reusable.pop() {
-                Some((name, written)) => Spare::recycle(&self.disk, &name, self.segment_bytes, written)?,
+                Some((name, written)) => {
+                    Spare::recycle(&self.disk, &name, self.segment_bytes, written)?
+                }
                 None => Spare::create(&self.disk, self.segment_bytes)?,
             }),
         };
@@ -266,7 +293,9 @@ impl<D: Disk> Wal<D> {
     }
 
     fn remove_reusable(&mut self) -> std::io::Result<()> {
-        self.reusable.drain(..).try_for_each(|(name, _)| self.disk.remove(&name))
+        self.reusable
+            .drain(..)
+            .try_for_each(|(name, _)| self.disk.remove(&name))
     }
 
     /// Deletes the spare segment, so that its space is available for records.
@@ -304,7 +333,10 @@ impl<D: Disk> Wal<D> {
 
     /// Writes a checkpoint for each snapshot, and all writes between two snapshots as one record.
     fn write_all(&mut self, mut writes: &[Write], known: &KnownWrites) -> Result<(), WriteError> {
-        while let Some(at) = writes.iter().position(|write| matches!(write, Write::Snapshot(_))) {
+        while let Some(at) = writes
+            .iter()
+            .position(|write| matches!(write, Write::Snapshot(_)))
+        {
             self.append(&writes[..at], &KnownWrites::default())?;
             self.durable.apply(&writes[at]);
             writes = &writes[at + 1..];
@@ -335,9 +367,19 @@ impl<D: Disk> Wal<D> {
         self.starts.note(self.header.number, writes);
         self.frame.clear();
         frame::append(&mut self.frame, &self.payload, self.header.seed(), self.at);
-        let operation = || format!("writing to {} at byte {}", segment_name(self.header.number), self.at);
-        self.file.write_at(self.at, &self.frame).map_err(|error| WriteError::of(operation())(error))?;
-        self.file.sync().map_err(|error| WriteError::of(operation())(error))?;
+        let operation = || {
+            format!(
+                "writing to {} at byte {}",
+                segment_name(self.header.number),
+                self.at
+            )
+        };
+        self.file
+            .write_at(self.at, &self.frame)
+            .map_err(|error| WriteError::of(operation())(error))?;
+        self.file
+            .sync()
+            .map_err(|error| WriteError::of(operation())(error))?;
         self.at += len;
         Ok(())
     }
@@ -359,8 +401,11 @@ impl<D: Disk> Wal<D> {
         let (number, log) = (self.header.number + 1, &self.durable.log);
         let is_short =
             log.entries().iter().map(Entry::size).sum::<u64>() <= self.segment_bytes / COPIED_SHARE;
-        let entries_from =
-            self.starts.segment_after(log.base().index).filter(|_| !is_short).unwrap_or(number);
+        let entries_from = self
+            .starts
+            .segment_after(log.base().index)
+            .filter(|_| !is_short)
+            .unwrap_or(number);
         let writes = recover::checkpoint(&self.durable, entries_from == number);
         let header = checkpoint_header(self.identity, number, log.base(), entries_from);
         let payload = encode(Vec::new(), &writes, &self.known);
@@ -369,7 +414,8 @@ impl<D: Disk> Wal<D> {
         self.starts.forget_before(entries_from);
         self.starts.note(number, &writes);
         self.is_disk_full = false;
-        self.retire_before(entries_from).map_err(WriteError::of("removing old segments"))
+        self.retire_before(entries_from)
+            .map_err(WriteError::of("removing old segments"))
     }
 
     /// Keeps the segments before this number for reuse, or removes them if they are short. Those that were not reused since
@@ -377,7 +423,9 @@ impl<D: Disk> Wal<D> {
     fn retire_before(&mut self, first: u64) -> std::io::Result<()> {
         self.remove_reusable()?;
         for name in self.disk.names()? {
-            let Some(number) = segment_number(&name).filter(|number| *number < first) else { continue };
+            let Some(number) = segment_number(&name).filter(|number| *number < first) else {
+                continue;
+            };
             if let Some(written) = self.finished.remove(&number) {
                 let temporary = format!("{name}{UNFINISHED}");
                 self.disk.rename(&name, &temporary)?;
@@ -394,7 +442,10 @@ impl<D: Disk> Wal<D> {
     /// This is the full length if the spare segment is ready and at least half of it stays free. Otherwise the segment
     /// is short, because a write is waiting for it.
     fn segment_len(&self, used: u64) -> u64 {
-        let is_ready = self.spare.as_ref().is_some_and(|spare| spare.is_ready(self.segment_bytes));
+        let is_ready = self
+            .spare
+            .as_ref()
+            .is_some_and(|spare| spare.is_ready(self.segment_bytes));
         if is_ready && 2 * used <= self.segment_bytes {
             self.segment_bytes
         } else {
@@ -411,7 +462,9 @@ impl<D: Disk> Wal<D> {
             made.map_err(WriteError::of(format!("writing {name}")))?
         } else {
             write_file(&self.disk, &name, bytes, header.len)?;
-            self.disk.open(&name).map_err(WriteError::of(format!("opening {name} for writing")))?
+            self.disk
+                .open(&name)
+                .map_err(WriteError::of(format!("opening {name} for writing")))?
         };
         mark_newest(&self.disk, header.number)?;
         if self.header.len == self.segment_bytes {
@@ -438,10 +491,21 @@ fn encode(bytes: Vec<u8>, writes: &[Write], known: &KnownWrites) -> Vec<u8> {
 
 /// Encodes a segment that begins with these records. Returns its header, and its bytes up to the end of the records.
 /// `len` computes the length of the file from the number of these bytes.
-fn new_segment(header: &Header, payloads: &[Vec<u8>], len: impl Fn(u64) -> u64) -> (Header, Vec<u8>) {
-    let records: usize = payloads.iter().map(|payload| frame::framed_len(payload.len())).sum();
+fn new_segment(
+    header: &Header,
+    payloads: &[Vec<u8>],
+    len: impl Fn(u64) -> u64,
+) -> (Header, Vec<u8>) {
+    let records: usize = payloads
+        .iter()
+        .map(|payload| frame::framed_len(payload.len()))
+        .sum();
     let initial_end = (HEADER_BYTES + records) as u64;
-    let header = Header { initial_end, len: len(initial_end), ..header.clone() };
+    let header = Header {
+        initial_end,
+        len: len(initial_end),
+        ..header.clone()
+    };
     let (seed, mut bytes) = (header.seed(), header.encode().to_vec());
     for payload in payloads {
         let at = bytes.len() as u64;
@@ -451,8 +515,21 @@ fn new_segment(header: &Header, payloads: &[Vec<u8>], len: impl Fn(u64) -> u64) 
 }
 
 /// Returns the header of a checkpoint, without its lengths.
-fn checkpoint_header(identity: Identity, number: u64, snapshot: LogId, entries_from: u64) -> Header {
-    Header { identity, number, len: 0, initial_end: 0, is_checkpoint: true, snapshot, entries_from }
+fn checkpoint_header(
+    identity: Identity,
+    number: u64,
+    snapshot: LogId,
+    entries_from: u64,
+) -> Header {
+    Header {
+        identity,
+        number,
+        len: 0,
+        initial_end: 0,
+        is_checkpoint: true,
+        snapshot,
+        entries_from,
+    }
 }
 
 /// Records that a segment exists, so that recovery notices its loss. The segment's name must already be durable, and
@@ -460,7 +537,11 @@ fn checkpoint_header(identity: Identity, number: u64, snapshot: LogId, entries_f
 fn mark_newest<D: Disk>(disk: &D, number: u64) -> Result<(), WriteError> {
     let name = marker_name(number);
     let marked = (|| {
-        match disk.names()?.iter().rfind(|old| marker_number(old).is_some()) {
+        match disk
+            .names()?
+            .iter()
+            .rfind(|old| marker_number(old).is_some())
+        {
             Some(old) if *old == name => {}
             Some(old) => disk.rename(old, &name)?,
             None => drop(disk.create(&name)?),
@@ -486,11 +567,17 @@ fn write_file<D: Disk>(disk: &D, name: &str, bytes: &[u8], len: u64) -> Result<(
 }
 
 fn write_free(file: &mut impl File, from: u64, to: u64) -> std::io::Result<()> {
-    let free =
-        vec![frame::FREE; usize::try_from(to.saturating_sub(from)).unwrap_or(FILL_BYTES).min(FILL_BYTES)];
+    let free = vec![
+        frame::FREE;
+        usize::try_from(to.saturating_sub(from))
+            .unwrap_or(FILL_BYTES)
+            .min(FILL_BYTES)
+    ];
     let mut at = from;
     while at < to {
-        let some = usize::try_from(to - at).unwrap_or(FILL_BYTES).min(FILL_BYTES);
+        let some = usize::try_from(to - at)
+            .unwrap_or(FILL_BYTES)
+            .min(FILL_BYTES);
         file.write_at(at, &free[..some])?;
         at += some as u64;
     }
@@ -498,5 +585,8 @@ fn write_free(file: &mut impl File, from: u64, to: u64) -> std::io::Result<()> {
 }
 
 fn remove<D: Disk>(disk: &D, names: &[String]) -> Result<(), WriteError> {
-    names.iter().try_for_each(|name| disk.remove(name).map_err(WriteError::of(format!("removing {name}"))))
+    names.iter().try_for_each(|name| {
+        disk.remove(name)
+            .map_err(WriteError::of(format!("removing {name}")))
+    })
 }

@@ -154,7 +154,9 @@ pub struct Announcement {
 }
 
 /// Reason why a datagram was dropped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display, strum::VariantArray)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display, strum::VariantArray,
+)]
 #[strum(serialize_all = "snake_case")]
 pub enum Dropped {
     /// The datagram is too short.
@@ -193,7 +195,11 @@ pub fn limits(mtu: u16) -> Limits {
     let bytes = usize::from(mtu.max(MTU_MIN)) - PACKET_HEADER_BYTES - FRAME_BYTES_MAX;
     // A chunk also names the members. Only the longest datagram has no room for more than a few dozen.
     let members = (bytes / 16).min(SERVERS_MAX * SERVER_BYTES_MAX);
-    Limits { message_bytes: bytes as u64, chunk_bytes: (bytes - members) as u64, ..Limits::default() }
+    Limits {
+        message_bytes: bytes as u64,
+        chunk_bytes: (bytes - members) as u64,
+        ..Limits::default()
+    }
 }
 
 /// Returns the length of the datagram that carries a message, in bytes.
@@ -205,7 +211,12 @@ pub fn length(incarnation: u64, header: &Header, message: &Message) -> usize {
 impl Codec {
     /// Creates a codec for the server `own`. The incarnation must be higher than in all earlier starts.
     pub fn new(cluster: u128, own: NodeId, incarnation: u64, key: Key) -> Codec {
-        Codec { cluster, own, incarnation, key }
+        Codec {
+            cluster,
+            own,
+            incarnation,
+            key,
+        }
     }
 
     /// Returns the name of this server.
@@ -284,10 +295,14 @@ impl Codec {
     /// Returns the reason if the datagram must be dropped.
     pub fn decode(&self, bytes: &[u8]) -> Result<Received, Dropped> {
         let check = |holds: bool, or: Dropped| if holds { Ok(()) } else { Err(or) };
-        let u64_at = |at: usize| u64::from_le_bytes(bytes[at..at + 8].try_into().unwrap_or_default());
+        let u64_at =
+            |at: usize| u64::from_le_bytes(bytes[at..at + 8].try_into().unwrap_or_default());
         check(bytes.len() >= COMMON_BYTES, Dropped::Short)?;
         check(&bytes[..4] == MAGIC, Dropped::NotOurs)?;
-        check(bytes[8..24] == self.cluster.to_le_bytes(), Dropped::OtherCluster)?;
+        check(
+            bytes[8..24] == self.cluster.to_le_bytes(),
+            Dropped::OtherCluster,
+        )?;
         check(u64_at(32) == self.own.0, Dropped::OtherReceiver)?;
         check(bytes[4] == VERSION, Dropped::OtherVersion)?;
         check(bytes.len() >= COMMON_BYTES + TAG_BYTES, Dropped::Short)?;
@@ -298,7 +313,13 @@ impl Codec {
         let ((incarnation, header), body) =
             postcard::take_from_bytes(&sealed[COMMON_BYTES..]).map_err(|_| Dropped::Malformed)?;
 
-        let mut received = Received { from, incarnation, header, message: None, announcement: None };
+        let mut received = Received {
+            from,
+            incarnation,
+            header,
+            message: None,
+            announcement: None,
+        };
         if bytes[ANNOUNCES_AT] == 1 {
             received.announcement = Some(decode_whole(body)?);
         } else if !body.is_empty() {

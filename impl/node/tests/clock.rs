@@ -31,7 +31,11 @@ fn after_a_negative_jump_the_clock_stands_still_for_that_long() {
     assert_eq!(clock.now(Time(1_300)), Time(1_000));
     assert_eq!(clock.now(Time(1_400)), Time(1_100));
     clock.jump(500, Time(1_100));
-    assert_eq!(clock.now(Time(1_100)), Time(1_300), "200 of the negative jump remained");
+    assert_eq!(
+        clock.now(Time(1_100)),
+        Time(1_300),
+        "200 of the negative jump remained"
+    );
 }
 
 proptest! {

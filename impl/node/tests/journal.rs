@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_core::{
-    Body, Change, Command, Config, DiskIo, Durable, Features, Index, Input, Lease, Limits, LogId, Message,
-    NodeId, Part, Raft, ReadId, ReadMode, Round, Span, Term, Time, Timer, Voters,
+    Body, Change, Command, Config, DiskIo, Durable, Features, Index, Input, Lease, Limits, LogId,
+    Message, NodeId, Part, Raft, ReadId, ReadMode, Round, Span, Term, Time, Timer, Voters,
 };
 use raftlab_node::journal::{
     self, CoreConfig, Journal, Kind, ReadError, Reader, Record, Recorder, StepDigest,
@@ -18,10 +18,15 @@ use raftlab_node::protocol::Protocol;
 use raftlab_node::wal::Identity;
 
 const N1: NodeId = NodeId(1);
-const IDENTITY: Identity = Identity { cluster: 9, server: N1 };
+const IDENTITY: Identity = Identity {
+    cluster: 9,
+    server: N1,
+};
 
 fn empty_dir(name: &str) -> PathBuf {
-    let dir = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("journal").join(name);
+    let dir = PathBuf::from(env!("CARGO_TARGET_TMPDIR"))
+        .join("journal")
+        .join(name);
     let _ = fs::remove_dir_all(&dir);
     dir
 }
@@ -29,16 +34,27 @@ fn empty_dir(name: &str) -> PathBuf {
 /// Creates a journal whose clock advances by one at each reading.
 fn create(dir: &Path) -> (Journal, Recorder) {
     let clock = Arc::new(AtomicU64::new(100));
-    Journal::create_with_clock(dir, IDENTITY, move || clock.fetch_add(1, Ordering::Relaxed)).unwrap()
+    Journal::create_with_clock(dir, IDENTITY, move || clock.fetch_add(1, Ordering::Relaxed))
+        .unwrap()
 }
 
 fn config() -> Config {
-    let lease = Lease { promise: Span(100), drift: Span(10) };
-    let features = Features { check_quorum: true, reads: ReadMode::Lease(lease), ..Features::default() };
+    let lease = Lease {
+        promise: Span(100),
+        drift: Span(10),
+    };
+    let features = Features {
+        check_quorum: true,
+        reads: ReadMode::Lease(lease),
+        ..Features::default()
+    };
     Config::new(N1, Voters::new([N1, NodeId(2)]))
         .unwrap()
         .with(features)
-        .with_limits(Limits { chunk_bytes: 77, ..Limits::default() })
+        .with_limits(Limits {
+            chunk_bytes: 77,
+            ..Limits::default()
+        })
         .unwrap()
 }
 
@@ -49,17 +65,31 @@ fn records(path: &Path) -> Vec<Record> {
 
 /// Returns one input of each kind. The first ones make n1 the leader.
 fn inputs() -> Vec<Input> {
-    let message = |body| Input::Receive { from: NodeId(2), message: Message { term: Term(1), body } };
+    let message = |body| Input::Receive {
+        from: NodeId(2),
+        message: Message {
+            term: Term(1),
+            body,
+        },
+    };
     let round = Round(3);
     let answer = raftlab_core::AppendResult::Accepted { matched: Index(1) };
     vec![
         Input::Timeout(Timer::LeaderContact),
         Input::Timeout(Timer::Election),
         message(Body::VoteReply { granted: true }),
-        message(Body::AppendReply { answer, round, promise: Span(100) }),
+        message(Body::AppendReply {
+            answer,
+            round,
+            promise: Span(100),
+        }),
         Input::Propose(Command::new(b"\x00\xffvalue")),
         Input::Read(ReadId(7)),
-        Input::Compact { through: Index(1), length: 9, reference: vec![1, 2, 3].into() },
+        Input::Compact {
+            through: Index(1),
+            length: 9,
+            reference: vec![1, 2, 3].into(),
+        },
         Input::Reconfigure(Change::AddLearner(NodeId(3))),
         Input::Transfer(NodeId(2)),
         message(Body::AppendEntries {
@@ -74,7 +104,14 @@ fn inputs() -> Vec<Input> {
 /// Drives a node with a disk that writes at once. Returns all steps, computed by a second core.
 fn drive(observer: Option<Box<dyn Observer>>) -> Vec<(Time, Input, StepDigest)> {
     let settings = Protocol::default().settings(0).unwrap();
-    let mut node = Node::recover(config(), Durable::default(), Store::default(), settings, Time(0), observer);
+    let mut node = Node::recover(
+        config(),
+        Durable::default(),
+        Store::default(),
+        settings,
+        Time(0),
+        observer,
+    );
     let (mut second_core, _) = Raft::recover(config(), Durable::default());
     let mut steps = Vec::new();
     let mut expect = |now, input: Input| {
@@ -88,7 +125,10 @@ fn drive(observer: Option<Box<dyn Observer>>) -> Vec<(Time, Input, StepDigest)> 
         let persisted = expect(now, input.clone());
         node.step(now, NodeInput::Core(input));
         while let Some(batch) = node.output().batch {
-            node.step(now, NodeInput::Core(batch.write(|_| Ok::<(), ()>(())).unwrap()));
+            node.step(
+                now,
+                NodeInput::Core(batch.write(|_| Ok::<(), ()>(())).unwrap()),
+            );
         }
         if let Some(persisted) = persisted {
             expect(now, Input::Persisted(persisted));
@@ -105,7 +145,9 @@ fn inputs_and_outcomes_are_read_back() {
     let steps = drive(Some(Box::new(recorder)));
     journal.close().unwrap();
     let records = records(&dir.join("n1-1.journal"));
-    let Record::CoreStart(start) = &records[0] else { panic!("{:?}", records[0]) };
+    let Record::CoreStart(start) = &records[0] else {
+        panic!("{:?}", records[0])
+    };
     let expected_config = CoreConfig {
         initial_voters: Voters::new([N1, NodeId(2)]),
         ..CoreConfig::of(&config(), DiskIo::Parallel)
@@ -115,15 +157,29 @@ fn inputs_and_outcomes_are_read_back() {
         (&expected_config, &Durable::default(), 100)
     );
     assert_eq!(start.config.config(N1).unwrap(), config());
-    assert_eq!(records.last(), Some(&Record::End { steps: steps.len() as u64 }));
+    assert_eq!(
+        records.last(),
+        Some(&Record::End {
+            steps: steps.len() as u64
+        })
+    );
     let read = records.iter().filter_map(|record| match record {
         Record::Step(step, outcome) => Some((step.now, step.input.clone(), outcome.unwrap())),
         _ => None,
     });
     assert_eq!(read.collect::<Vec<_>>(), steps);
-    let outputs = records.iter().filter(|record| **record == Record::Output).count();
-    let confirmed = steps.iter().filter(|(_, input, _)| matches!(input, Input::Persisted(_))).count();
-    assert!(confirmed >= 4 && outputs >= confirmed, "{outputs} outputs, {confirmed} confirmed");
+    let outputs = records
+        .iter()
+        .filter(|record| **record == Record::Output)
+        .count();
+    let confirmed = steps
+        .iter()
+        .filter(|(_, input, _)| matches!(input, Input::Persisted(_)))
+        .count();
+    assert!(
+        confirmed >= 4 && outputs >= confirmed,
+        "{outputs} outputs, {confirmed} confirmed"
+    );
 }
 
 #[test]
@@ -137,7 +193,11 @@ fn a_compressed_journal_has_the_same_records() {
     journal::compress(&path).unwrap();
     assert!(fs::read(&path).unwrap().len() < bytes.len());
     assert_eq!(records(&path), before);
-    assert_eq!(fs::read_dir(&dir).unwrap().count(), 1, "no other file is left");
+    assert_eq!(
+        fs::read_dir(&dir).unwrap().count(),
+        1,
+        "no other file is left"
+    );
 }
 
 #[test]
@@ -150,8 +210,15 @@ fn recording_does_not_change_the_steps() {
 fn each_part_of_the_effects_has_its_own_checksum() {
     let steps = drive(None);
     for part in Part::ALL {
-        let all: Vec<u32> = steps.iter().map(|(_, _, outcome)| outcome.parts[part as usize]).collect();
-        assert!(all.iter().any(|other| *other != all[0]), "no step changes {}", part.name());
+        let all: Vec<u32> = steps
+            .iter()
+            .map(|(_, _, outcome)| outcome.parts[part as usize])
+            .collect();
+        assert!(
+            all.iter().any(|other| *other != all[0]),
+            "no step changes {}",
+            part.name()
+        );
     }
 }
 
@@ -164,7 +231,9 @@ fn records_reach_the_file_when_it_is_flushed() {
     assert!(records(&path).is_empty(), "only a header");
     journal.flush().unwrap();
     let flushed = records(&path);
-    assert!(flushed.len() > 10 && matches!(flushed.last(), Some(Record::Step(..) | Record::Output)));
+    assert!(
+        flushed.len() > 10 && matches!(flushed.last(), Some(Record::Step(..) | Record::Output))
+    );
     journal.flush().unwrap();
     assert_eq!(records(&path), flushed, "each record is written once");
     drop(journal);
@@ -181,8 +250,13 @@ fn the_last_record_is_the_input_in_which_the_core_panicked() {
     recorder.before_step(Time(5), &Input::Timeout(Timer::Heartbeat));
     drop(journal);
     let records = records(&dir.join("n1-1.journal"));
-    let Some(Record::Unfinished(step)) = records.last() else { panic!("{records:?}") };
-    assert_eq!((step.now, &step.input, records.len()), (Time(5), &Input::Timeout(Timer::Heartbeat), 2));
+    let Some(Record::Unfinished(step)) = records.last() else {
+        panic!("{records:?}")
+    };
+    assert_eq!(
+        (step.now, &step.input, records.len()),
+        (Time(5), &Input::Timeout(Timer::Heartbeat), 2)
+    );
 }
 
 #[test]
@@ -195,12 +269,20 @@ fn each_incarnation_has_its_own_file() {
         let (journal, _) = Journal::create(&dir, IDENTITY).unwrap();
         assert_eq!(journal.incarnation(), incarnation);
         let reader = Reader::open(&dir.join(journal::name(N1, incarnation))).unwrap();
-        assert_eq!((reader.identity(), reader.incarnation()), (IDENTITY, incarnation));
+        assert_eq!(
+            (reader.identity(), reader.incarnation()),
+            (IDENTITY, incarnation)
+        );
     }
     assert_eq!(journal::named("n1-11.journal"), Some((N1, 11)));
-    for other in
-        ["n1-01.journal", "n1-.journal", "1-1.journal", "n1-1.journal.bak", "n1.journal", "n+1-1.journal"]
-    {
+    for other in [
+        "n1-01.journal",
+        "n1-.journal",
+        "1-1.journal",
+        "n1-1.journal.bak",
+        "n1.journal",
+        "n+1-1.journal",
+    ] {
         assert_eq!(journal::named(other), None, "{other}");
     }
 }
@@ -215,7 +297,9 @@ fn journals_share_one_monotonic_clock() {
         recorder.after_step(&raft, &effects);
         let path = dir.join(journal::name(N1, journal.incarnation()));
         journal.close().unwrap();
-        let Record::CoreStart(start) = records(&path).swap_remove(0) else { panic!("no begin record") };
+        let Record::CoreStart(start) = records(&path).swap_remove(0) else {
+            panic!("no begin record")
+        };
         start.real_time
     });
     let times: Vec<u64> = times.collect();
@@ -247,7 +331,10 @@ fn a_truncated_or_damaged_journal_is_read_up_to_that_point() {
             Err(ReadError::Empty(_)) => assert_eq!(len, 0),
             Err(ReadError::Cut { .. }) => assert!(len < 72),
             Ok((read, None | Some(ReadError::Cut { .. }))) => {
-                assert!(read.len() < all.len() && all.starts_with(&read), "truncated to {len} bytes");
+                assert!(
+                    read.len() < all.len() && all.starts_with(&read),
+                    "truncated to {len} bytes"
+                );
             }
             other => panic!("truncated to {len} bytes: {other:?}"),
         }
@@ -257,14 +344,22 @@ fn a_truncated_or_damaged_journal_is_read_up_to_that_point() {
         changed[at] ^= 0x41;
         match read(&changed) {
             Err(ReadError::Damaged { .. } | ReadError::OtherFormat { .. }) => assert!(at < 72),
-            Ok((read, Some(ReadError::Damaged { .. }))) => assert!(at >= 72 && all.starts_with(&read)),
+            Ok((read, Some(ReadError::Damaged { .. }))) => {
+                assert!(at >= 72 && all.starts_with(&read))
+            }
             other => panic!("byte {at}: {other:?}"),
         }
     }
     let longer = [&bytes[..], &bytes[bytes.len() - 14..]].concat();
-    assert!(matches!(read(&longer), Ok((_, Some(ReadError::Damaged { .. })))), "a record after the end");
+    assert!(
+        matches!(read(&longer), Ok((_, Some(ReadError::Damaged { .. })))),
+        "a record after the end"
+    );
     fs::write(&path, &bytes).unwrap();
     let mut reader = Reader::open(&path).unwrap();
     let kinds: Vec<Kind> = std::iter::from_fn(|| reader.skip_record().unwrap()).collect();
-    assert_eq!((kinds.len(), kinds.first(), kinds.last()), (all.len(), Some(&Kind::Begin), Some(&Kind::End)));
+    assert_eq!(
+        (kinds.len(), kinds.first(), kinds.last()),
+        (all.len(), Some(&Kind::Begin), Some(&Kind::End))
+    );
 }

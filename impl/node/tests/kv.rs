@@ -6,7 +6,9 @@ use std::num::NonZeroUsize;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use raftlab_core::{Entry, Index, LogId, NodeId, Payload, Request, Sequence, SessionId, Term};
-use raftlab_node::kv::{Applied, Bytes, Command, MemberChange, Operation, Response, RestoreError, Store};
+use raftlab_node::kv::{
+    Applied, Bytes, Command, MemberChange, Operation, Response, RestoreError, Store,
+};
 use raftlab_node::peers::{Address, Peers};
 
 use crate::wording::wording;
@@ -22,7 +24,10 @@ pub fn restore(bytes: &[u8]) -> Result<Store, RestoreError> {
 }
 
 fn entry(index: u64, payload: Payload) -> Entry {
-    Entry { id: LogId::new(Term(1), Index(index)), payload }
+    Entry {
+        id: LogId::new(Term(1), Index(index)),
+        payload,
+    }
 }
 
 fn apply(store: &mut Store, command: &Command) -> Applied {
@@ -31,37 +36,65 @@ fn apply(store: &mut Store, command: &Command) -> Applied {
 }
 
 fn request(session: u64, sequence: u64) -> Request {
-    Request { session: SessionId(Index(session)), sequence: Sequence(sequence), unanswered: Sequence(0) }
+    Request {
+        session: SessionId(Index(session)),
+        sequence: Sequence(sequence),
+        unanswered: Sequence(0),
+    }
 }
 
 fn put(key: &str, value: &str) -> Operation {
-    Operation::Put { key: key.into(), value: value.into() }
+    Operation::Put {
+        key: key.into(),
+        value: value.into(),
+    }
 }
 
 fn swap(key: &str, expected: Option<&str>, value: Option<&str>) -> Operation {
     let (expected, value) = (expected.map(Bytes::from), value.map(Bytes::from));
-    Operation::CompareAndSwap { key: key.into(), expected, value }
+    Operation::CompareAndSwap {
+        key: key.into(),
+        expected,
+        value,
+    }
 }
 
 fn done(revision: u64, existed: bool) -> Applied {
-    let response = Response::Done { revision: Index(revision), existed };
-    Applied::Done { response, is_repeated: false }
+    let response = Response::Done {
+        revision: Index(revision),
+        existed,
+    };
+    Applied::Done {
+        response,
+        is_repeated: false,
+    }
 }
 
 #[test]
 fn values_are_put_swapped_and_deleted() {
     let mut store = store();
     assert_eq!(store.apply(&entry(1, Payload::Noop)), Applied::Nothing);
-    assert_eq!(apply(&mut store, &Command::Open), Applied::Opened(SessionId(Index(2))));
+    assert_eq!(
+        apply(&mut store, &Command::Open),
+        Applied::Opened(SessionId(Index(2)))
+    );
     let mut sequence = 0;
     let mut run = |operation| {
         sequence += 1;
-        apply(&mut store, &Command::Execute { request: Some(request(2, sequence)), operation })
+        apply(
+            &mut store,
+            &Command::Execute {
+                request: Some(request(2, sequence)),
+                operation,
+            },
+        )
     };
     assert_eq!(run(put("k", "a")), done(3, false));
     assert_eq!(run(put("k", "b")), done(4, true));
     let unequal = |value: Option<&str>| Applied::Done {
-        response: Response::Mismatch { value: value.map(Bytes::from) },
+        response: Response::Mismatch {
+            value: value.map(Bytes::from),
+        },
         is_repeated: false,
     };
     assert_eq!(run(swap("k", Some("a"), Some("c"))), unequal(Some("b")));
@@ -78,19 +111,52 @@ fn values_are_put_swapped_and_deleted() {
 fn a_retry_gets_the_first_response_unless_its_session_has_expired() {
     let mut store = store();
     apply(&mut store, &Command::Open);
-    let command = Command::Execute { request: Some(request(1, 1)), operation: swap("k", None, Some("v")) };
+    let command = Command::Execute {
+        request: Some(request(1, 1)),
+        operation: swap("k", None, Some("v")),
+    };
     assert_eq!(apply(&mut store, &command), done(2, false));
-    let Applied::Done { response, is_repeated: true } = apply(&mut store, &command) else {
+    let Applied::Done {
+        response,
+        is_repeated: true,
+    } = apply(&mut store, &command)
+    else {
         panic!("the retry was not recognized")
     };
-    assert_eq!(response, Response::Done { revision: Index(2), existed: false });
-    let later = Request { unanswered: Sequence(2), ..request(1, 2) };
-    apply(&mut store, &Command::Execute { request: Some(later), operation: put("x", "y") });
+    assert_eq!(
+        response,
+        Response::Done {
+            revision: Index(2),
+            existed: false
+        }
+    );
+    let later = Request {
+        unanswered: Sequence(2),
+        ..request(1, 2)
+    };
+    apply(
+        &mut store,
+        &Command::Execute {
+            request: Some(later),
+            operation: put("x", "y"),
+        },
+    );
     assert_eq!(apply(&mut store, &command), Applied::Discarded);
     // A second session in use fills the table, so the third expires the first.
-    let Applied::Opened(second) = apply(&mut store, &Command::Open) else { panic!("no session was opened") };
-    let in_second = Some(Request { session: second, ..request(1, 1) });
-    apply(&mut store, &Command::Execute { request: in_second, operation: put("x", "z") });
+    let Applied::Opened(second) = apply(&mut store, &Command::Open) else {
+        panic!("no session was opened")
+    };
+    let in_second = Some(Request {
+        session: second,
+        ..request(1, 1)
+    });
+    apply(
+        &mut store,
+        &Command::Execute {
+            request: in_second,
+            operation: put("x", "z"),
+        },
+    );
     apply(&mut store, &Command::Open);
     assert!(!store.is_open(SessionId(Index(1))));
     assert_eq!(apply(&mut store, &command), Applied::Expired);
@@ -102,35 +168,70 @@ fn a_session_keeps_only_short_values() {
     for (len, is_kept) in [(128, true), (129, false), (60_000, false)] {
         let (mut store, value) = (store(), "v".repeat(len));
         apply(&mut store, &Command::Open);
-        apply(&mut store, &Command::Execute { request: None, operation: put("k", &value) });
+        apply(
+            &mut store,
+            &Command::Execute {
+                request: None,
+                operation: put("k", &value),
+            },
+        );
         let fails = |sequence| Command::Execute {
             request: Some(request(1, sequence)),
             operation: swap("k", None, None),
         };
-        let whole = Response::Mismatch { value: Some(value.as_str().into()) };
+        let whole = Response::Mismatch {
+            value: Some(value.as_str().into()),
+        };
         for sequence in 1..=64 {
-            let first = Applied::Done { response: whole.clone(), is_repeated: false };
+            let first = Applied::Done {
+                response: whole.clone(),
+                is_repeated: false,
+            };
             assert_eq!(apply(&mut store, &fails(sequence)), first);
         }
         assert!(store.snapshot().len() < len + 64 * 150, "{len}");
         // Executed again, the retry would succeed.
         apply(
             &mut store,
-            &Command::Execute { request: None, operation: Operation::Delete { key: "k".into() } },
+            &Command::Execute {
+                request: None,
+                operation: Operation::Delete { key: "k".into() },
+            },
         );
         let mut store = restore(&store.snapshot()).unwrap();
-        let response = if is_kept { whole } else { Response::MismatchValueOmitted };
-        assert_eq!(apply(&mut store, &fails(1)), Applied::Done { response, is_repeated: true });
+        let response = if is_kept {
+            whole
+        } else {
+            Response::MismatchValueOmitted
+        };
+        assert_eq!(
+            apply(&mut store, &fails(1)),
+            Applied::Done {
+                response,
+                is_repeated: true
+            }
+        );
     }
 }
 
 #[test]
 fn an_invalid_command_has_no_effect() {
     let mut store = store();
-    for bytes in [&b""[..], b"\x00", b"\x01", b"\x01\x09", b"\x01\x00\x00", b"\x02\x00"] {
+    for bytes in [
+        &b""[..],
+        b"\x00",
+        b"\x01",
+        b"\x01\x09",
+        b"\x01\x00\x00",
+        b"\x02\x00",
+    ] {
         let next = store.applied().index.next().0;
         let command = raftlab_core::Command::new(bytes);
-        assert_eq!(store.apply(&entry(next, Payload::Command(command))), Applied::Invalid, "{bytes:?}");
+        assert_eq!(
+            store.apply(&entry(next, Payload::Command(command))),
+            Applied::Invalid,
+            "{bytes:?}"
+        );
     }
     let bytes = store.snapshot();
     assert_eq!(restore(&bytes).unwrap(), store);
@@ -140,9 +241,21 @@ fn an_invalid_command_has_no_effect() {
 fn a_clone_does_not_change_with_the_store() {
     let mut store = store();
     apply(&mut store, &Command::Open);
-    apply(&mut store, &Command::Execute { request: Some(request(1, 1)), operation: put("k", "a") });
+    apply(
+        &mut store,
+        &Command::Execute {
+            request: Some(request(1, 1)),
+            operation: put("k", "a"),
+        },
+    );
     let (clone, bytes) = (store.clone(), store.snapshot());
-    apply(&mut store, &Command::Execute { request: Some(request(1, 2)), operation: put("k", "b") });
+    apply(
+        &mut store,
+        &Command::Execute {
+            request: Some(request(1, 2)),
+            operation: put("k", "b"),
+        },
+    );
     assert_eq!(clone.snapshot(), bytes);
     assert_ne!(store.snapshot(), bytes);
 }
@@ -159,13 +272,21 @@ fn operation() -> impl Strategy<Value = Operation> {
     prop_oneof![
         (key(), value()).prop_map(|(key, value)| Operation::Put { key, value }),
         key().prop_map(|key| Operation::Delete { key }),
-        (key(), prop::option::of(value()), prop::option::of(value()))
-            .prop_map(|(key, expected, value)| Operation::CompareAndSwap { key, expected, value }),
+        (key(), prop::option::of(value()), prop::option::of(value())).prop_map(
+            |(key, expected, value)| Operation::CompareAndSwap {
+                key,
+                expected,
+                value
+            }
+        ),
     ]
 }
 
 fn command() -> impl Strategy<Value = Command> {
-    let address = Address { peer: "127.0.0.1:7001".parse().unwrap(), http: None };
+    let address = Address {
+        peer: "127.0.0.1:7001".parse().unwrap(),
+        http: None,
+    };
     let request = (1u64..8, 1u64..6, 0u64..6).prop_map(|(session, sequence, unanswered)| Request {
         session: SessionId(Index(session)),
         sequence: Sequence(sequence),
@@ -183,7 +304,11 @@ fn execute(model: &mut BTreeMap<Bytes, Bytes>, operation: &Operation) {
     match operation {
         Operation::Put { key, value } => _ = model.insert(key.clone(), value.clone()),
         Operation::Delete { key } => _ = model.remove(key),
-        Operation::CompareAndSwap { key, expected, value } if model.get(key) == expected.as_ref() => {
+        Operation::CompareAndSwap {
+            key,
+            expected,
+            value,
+        } if model.get(key) == expected.as_ref() => {
             model.remove(key);
             model.extend(value.clone().map(|value| (key.clone(), value)));
         }
@@ -245,7 +370,13 @@ fn an_unknown_snapshot_format_is_reported() {
 /// request had no effect.
 #[test]
 fn half_of_a_membership_change_leaves_no_trace() {
-    let (server, address) = (NodeId(4), Address { peer: "127.0.0.1:7004".parse().unwrap(), http: None });
+    let (server, address) = (
+        NodeId(4),
+        Address {
+            peer: "127.0.0.1:7004".parse().unwrap(),
+            http: None,
+        },
+    );
     let after = |first: Payload, second: Payload| {
         let mut store = store();
         store.apply(&entry(1, first));
@@ -255,11 +386,22 @@ fn half_of_a_membership_change_leaves_no_trace() {
     };
     let prepare = |change| Payload::Command(Command::Prepare(change).encode());
     let configuration = || Payload::Membership(std::sync::Arc::default());
-    for change in [MemberChange::Add(server, address.clone()), MemberChange::Remove(server)] {
-        assert_eq!(after(prepare(change), Payload::Noop), after(Payload::Noop, Payload::Noop));
+    for change in [
+        MemberChange::Add(server, address.clone()),
+        MemberChange::Remove(server),
+    ] {
+        assert_eq!(
+            after(prepare(change), Payload::Noop),
+            after(Payload::Noop, Payload::Noop)
+        );
     }
     assert_eq!(
-        after(prepare(MemberChange::Add(server, address.clone())), configuration()).peers().get(server),
+        after(
+            prepare(MemberChange::Add(server, address.clone())),
+            configuration()
+        )
+        .peers()
+        .get(server),
         Some(address)
     );
     assert!(after(prepare(MemberChange::Remove(server)), configuration()).is_removed(server));
@@ -270,9 +412,24 @@ fn half_of_a_membership_change_leaves_no_trace() {
 fn snapshot_format_is_stable() {
     let mut store = store();
     apply(&mut store, &Command::Open);
-    let address = Address { peer: "127.0.0.1:7001".parse().unwrap(), http: None };
-    apply(&mut store, &Command::Note { server: NodeId(4), address });
-    apply(&mut store, &Command::Execute { request: Some(request(1, 1)), operation: put("key", "value") });
+    let address = Address {
+        peer: "127.0.0.1:7001".parse().unwrap(),
+        http: None,
+    };
+    apply(
+        &mut store,
+        &Command::Note {
+            server: NodeId(4),
+            address,
+        },
+    );
+    apply(
+        &mut store,
+        &Command::Execute {
+            request: Some(request(1, 1)),
+            operation: put("key", "value"),
+        },
+    );
     assert_eq!(
         store.snapshot().escape_ascii().to_string(),
         r"\x04\x1a\x00\x00\x00\x01\x03\x02\x01\x01\x03\x00\x01\x01\x00\x03\x00\x01\x04\x00\x7f\x00\x00\x01\xd96\x00\x00\x00\x00\x01\x0b\x00\x00\x00\x03key\x05value\x03w~\xb9@"

@@ -7,12 +7,15 @@ mod quota;
 use std::collections::BTreeMap;
 
 use raftlab_core::{
-    Batch, Body, Change, Compaction, Config, DiskIo, Entry, Features, Index, Input, Limits, LogId, Message,
-    NodeId, Payload, Request, Round, Sequence, SessionId, Span, Term, Time, Timing, Voters,
+    Batch, Body, Change, Compaction, Config, DiskIo, Entry, Features, Index, Input, Limits, LogId,
+    Message, NodeId, Payload, Request, Round, Sequence, SessionId, Span, Term, Time, Timing,
+    Voters,
 };
 use raftlab_node::disk::{Fault, MemoryDisk};
 use raftlab_node::kv::{Applied, Bytes, Command, Operation, Response};
-use raftlab_node::node::{self, Node, NodeInput, Reply, RequestId, Settings, UNCOMMITTED_MAX, WAIT_MAX};
+use raftlab_node::node::{
+    self, Node, NodeInput, Reply, RequestId, Settings, UNCOMMITTED_MAX, WAIT_MAX,
+};
 use raftlab_node::snapshots::{self, Done, Job, Snapshots};
 use raftlab_node::wal::{Identity, Wal};
 use rand_chacha::ChaCha8Rng;
@@ -58,7 +61,16 @@ impl World {
     }
 
     fn with_check_quorum(seed: u64, disk_io: DiskIo, check_quorum: bool) -> World {
-        let server = |id| (NodeId(id), Server { disk: MemoryDisk::default(), process: None, starts: 0 });
+        let server = |id| {
+            (
+                NodeId(id),
+                Server {
+                    disk: MemoryDisk::default(),
+                    process: None,
+                    starts: 0,
+                },
+            )
+        };
         let mut world = World {
             now: Time(0),
             rng: ChaCha8Rng::seed_from_u64(seed),
@@ -84,23 +96,43 @@ impl World {
         let seed = self.rng.next_u64();
         let server = self.servers.get_mut(&id).unwrap();
         server.starts += 1;
-        let identity = Identity { cluster: 7, server: id };
+        let identity = Identity {
+            cluster: 7,
+            server: id,
+        };
         let opened = Wal::open(server.disk.clone(), identity, 4096).unwrap();
-        let features = Features { pre_vote: true, check_quorum: self.check_quorum, ..Features::default() };
+        let features = Features {
+            pre_vote: true,
+            check_quorum: self.check_quorum,
+            ..Features::default()
+        };
         let config = if id == NodeId(4) {
             Config::joining(id)
         } else {
             Config::new(id, Voters::new([1, 2, 3].map(NodeId))).unwrap()
         };
-        let limits = Limits { message_entries: 8, chunk_bytes: 30, ..Limits::default() };
+        let limits = Limits {
+            message_entries: 8,
+            chunk_bytes: 30,
+            ..Limits::default()
+        };
         let config = config.with(features).with_limits(limits).unwrap();
         let timing = Timing::new(Span(10 * MS), Span(100 * MS)).unwrap();
-        let settings =
-            Settings { timing, seed, disk_io: self.disk_io, compaction: Some(Compaction::Entries(25)) };
+        let settings = Settings {
+            timing,
+            seed,
+            disk_io: self.disk_io,
+            compaction: Some(Compaction::Entries(25)),
+        };
         let store = snapshots::load(&server.disk, opened.durable.snapshot.as_deref()).unwrap();
         let node = Node::recover(config, opened.durable, store, settings, self.now, None);
         let snapshots = Snapshots::new(server.disk.clone());
-        server.process = Some(Process { node, wal: opened.wal, snapshots, writing: None });
+        server.process = Some(Process {
+            node,
+            wal: opened.wal,
+            snapshots,
+            writing: None,
+        });
         self.carry_out(id);
     }
 
@@ -109,7 +141,11 @@ impl World {
     fn crash(&mut self, id: NodeId) {
         let mut bits = self.rng.next_u64();
         let server = self.servers.get_mut(&id).unwrap();
-        if let Some(Process { mut wal, writing: Some((_, batch)), .. }) = server.process.take()
+        if let Some(Process {
+            mut wal,
+            writing: Some((_, batch)),
+            ..
+        }) = server.process.take()
             && bits & 1 == 0
         {
             drop(batch.write(|writes| wal.write(writes)));
@@ -126,12 +162,18 @@ impl World {
 
     fn carry_out(&mut self, id: NodeId) {
         let output = self.process(id).node.output();
-        output.messages.into_iter().for_each(|(to, message)| self.send(id, to, &message));
+        output
+            .messages
+            .into_iter()
+            .for_each(|(to, message)| self.send(id, to, &message));
         for (request_id, reply) in output.replies {
             let before = self.replies.insert(request_id, reply);
             assert_eq!(before, None, "{request_id:?} got two replies");
         }
-        output.batch.into_iter().for_each(|batch| self.begin_write(id, batch));
+        output
+            .batch
+            .into_iter()
+            .for_each(|batch| self.begin_write(id, batch));
         for job in output.jobs {
             // Only the job finds the disk full, not the log.
             let is_full = self.full == Some(id) && matches!(job, Job::Take(_) | Job::Receive(..));
@@ -148,29 +190,50 @@ impl World {
     }
 
     fn send(&mut self, from: NodeId, to: NodeId, message: &Message) {
-        if self.disconnected.is_some_and(|disconnected| disconnected == from || disconnected == to) {
+        if self
+            .disconnected
+            .is_some_and(|disconnected| disconnected == from || disconnected == to)
+        {
             return;
         }
-        let (is_lost, copies) =
-            if self.is_healthy { (false, 1) } else { (self.below(10) == 0, 1 + self.below(10) / 9) };
+        let (is_lost, copies) = if self.is_healthy {
+            (false, 1)
+        } else {
+            (self.below(10) == 0, 1 + self.below(10) / 9)
+        };
         for _ in 0..if is_lost { 0 } else { copies } {
-            let delay = if self.is_healthy { 500 } else { self.below(20 * MS) };
-            self.network.push((self.now.after(Span(delay)), from, to, message.clone()));
+            let delay = if self.is_healthy {
+                500
+            } else {
+                self.below(20 * MS)
+            };
+            self.network
+                .push((self.now.after(Span(delay)), from, to, message.clone()));
         }
     }
 
     fn begin_write(&mut self, id: NodeId, batch: Batch) {
         // With inline disk I/O, a leader whose writes take longer than its heartbeat interval is soon
         // replaced.
-        let slowest = if self.disk_io == DiskIo::Inline { 5 } else { 30 };
-        let duration = if self.is_healthy { MS } else { 1 + self.below(slowest * MS) };
+        let slowest = if self.disk_io == DiskIo::Inline {
+            5
+        } else {
+            30
+        };
+        let duration = if self.is_healthy {
+            MS
+        } else {
+            1 + self.below(slowest * MS)
+        };
         let done = self.now.after(Span(duration));
         self.process(id).writing = Some((done, batch));
     }
 
     fn step(&mut self, id: NodeId, event: NodeInput) {
         let now = self.now;
-        let Some(process) = &mut self.servers.get_mut(&id).unwrap().process else { return };
+        let Some(process) = &mut self.servers.get_mut(&id).unwrap().process else {
+            return;
+        };
         process.node.step(now, event);
         self.carry_out(id);
     }
@@ -180,12 +243,24 @@ impl World {
     fn next(&mut self, until: Time) -> bool {
         let message = (0..self.network.len()).min_by_key(|at| self.network[*at].0);
         let message_at = message.map(|at| self.network[at].0);
-        let running = || self.servers.iter().filter_map(|(id, server)| Some((*id, server.process.as_ref()?)));
+        let running = || {
+            self.servers
+                .iter()
+                .filter_map(|(id, server)| Some((*id, server.process.as_ref()?)))
+        };
         let is_free = |process: &Process| process.node.driver().accepts_input();
-        let disk = running().filter_map(|(id, process)| Some((process.writing.as_ref()?.0, id))).min();
-        let timer =
-            running().filter(|(_, p)| is_free(p)).filter_map(|(id, p)| Some((p.node.next_due()?, id))).min();
-        let due = [message_at, disk.map(|disk| disk.0), timer.map(|timer| timer.0)];
+        let disk = running()
+            .filter_map(|(id, process)| Some((process.writing.as_ref()?.0, id)))
+            .min();
+        let timer = running()
+            .filter(|(_, p)| is_free(p))
+            .filter_map(|(id, p)| Some((p.node.next_due()?, id)))
+            .min();
+        let due = [
+            message_at,
+            disk.map(|disk| disk.0),
+            timer.map(|timer| timer.0),
+        ];
         let Some(at) = due.into_iter().flatten().min().filter(|at| *at <= until) else {
             self.now = until;
             return false;
@@ -197,7 +272,8 @@ impl World {
                 let (_, from, to, message) = self.network.swap_remove(next);
                 let waits = |process: &Process| !process.node.driver().accepts_input();
                 if self.servers[&to].process.as_ref().is_some_and(waits) {
-                    self.network.push((self.now.after(Span(MS)), from, to, message));
+                    self.network
+                        .push((self.now.after(Span(MS)), from, to, message));
                 } else {
                     self.step(to, NodeInput::Core(Input::Receive { from, message }));
                 }
@@ -215,7 +291,12 @@ impl World {
 
     fn disk_is_done(&mut self, id: NodeId) {
         let Process { wal, writing, .. } = self.process(id);
-        let written = writing.take().unwrap().1.write(|writes| wal.write(writes)).unwrap();
+        let written = writing
+            .take()
+            .unwrap()
+            .1
+            .write(|writes| wal.write(writes))
+            .unwrap();
         self.step(id, NodeInput::Core(written));
     }
 
@@ -229,21 +310,32 @@ impl World {
             let raft = server.process.as_ref()?.node.raft();
             raft.is_leader().then(|| raft.term())
         };
-        let leaders = self.servers.iter().filter_map(|(id, server)| Some((leads(server)?, *id)));
+        let leaders = self
+            .servers
+            .iter()
+            .filter_map(|(id, server)| Some((leads(server)?, *id)));
         leaders.max().map(|(_, id)| id)
     }
 
     /// Sends a request to a server, and does not wait for the reply.
     fn begin(&mut self, server: NodeId, request: node::Request) -> RequestId {
         self.request_id += 1;
-        self.step(server, NodeInput::Request(RequestId(self.request_id), request));
+        self.step(
+            server,
+            NodeInput::Request(RequestId(self.request_id), request),
+        );
         RequestId(self.request_id)
     }
 
     /// Returns the number of waiting clients, for each running server.
     fn waiting(&self) -> Vec<usize> {
-        let running = self.servers.values().filter_map(|server| server.process.as_ref());
-        running.map(|process| process.node.proposals() + process.node.reads()).collect()
+        let running = self
+            .servers
+            .values()
+            .filter_map(|server| server.process.as_ref());
+        running
+            .map(|process| process.node.proposals() + process.node.reads())
+            .collect()
     }
 
     /// Sends a request to the leader, and waits for the reply. Returns `None` if there is no leader, or no reply in
@@ -252,7 +344,13 @@ impl World {
         self.request_id += 1;
         let request_id = RequestId(self.request_id);
         let leader = self.leader()?;
-        if !self.servers[&leader].process.as_ref()?.node.driver().accepts_input() {
+        if !self.servers[&leader]
+            .process
+            .as_ref()?
+            .node
+            .driver()
+            .accepts_input()
+        {
             return None;
         }
         self.step(leader, NodeInput::Request(request_id, request));
@@ -278,7 +376,11 @@ impl World {
 }
 
 fn put(session: SessionId, sequence: u64, key: &str, value: u64) -> node::Request {
-    let request = Request { session, sequence: Sequence(sequence), unanswered: Sequence(sequence) };
+    let request = Request {
+        session,
+        sequence: Sequence(sequence),
+        unanswered: Sequence(sequence),
+    };
     let (key, value) = (Bytes::from(key), Bytes::from(value.to_string().as_str()));
     node::Request::Execute(Command::Execute {
         request: Some(request),
@@ -290,7 +392,9 @@ fn put(session: SessionId, sequence: u64, key: &str, value: u64) -> node::Reques
 /// was acknowledged. Returns how many snapshots were taken and installed.
 fn run_with_faults(seed: u64, disk_io: DiskIo) -> (u64, u64) {
     let mut world = World::new(seed, disk_io);
-    let Reply::Done(_, Applied::Opened(session)) = world.retry(&node::Request::Execute(Command::Open)) else {
+    let Reply::Done(_, Applied::Opened(session)) =
+        world.retry(&node::Request::Execute(Command::Open))
+    else {
         panic!("no session was opened")
     };
     for count in 1..=60 {
@@ -303,18 +407,32 @@ fn run_with_faults(seed: u64, disk_io: DiskIo) -> (u64, u64) {
             world.start(id);
         }
         let done = world.retry(&put(session, count, "count", count));
-        let Reply::Done(_, Applied::Done { response: Response::Done { existed, .. }, .. }) = done else {
+        let Reply::Done(
+            _,
+            Applied::Done {
+                response: Response::Done { existed, .. },
+                ..
+            },
+        ) = done
+        else {
             panic!("seed {seed}: {done:?}")
         };
         assert_eq!(existed, count > 1, "seed {seed}: not executed exactly once");
         let Reply::Value(Some(pair)) = world.retry(&node::Request::Get("count".into())) else {
             panic!("seed {seed}")
         };
-        assert_eq!(pair.value, count.to_string().as_str().into(), "seed {seed}: a stale read");
+        assert_eq!(
+            pair.value,
+            count.to_string().as_str().into(),
+            "seed {seed}: a stale read"
+        );
     }
     world.is_healthy = true;
     let added = world.retry(&node::Request::Change(Change::AddLearner(NodeId(4))));
-    assert!(matches!(added, Reply::Done(_, Applied::Nothing)), "seed {seed}: {added:?}");
+    assert!(
+        matches!(added, Reply::Done(_, Applied::Nothing)),
+        "seed {seed}: {added:?}"
+    );
     world.run(Span(2000 * MS));
     assert!(
         world.waiting().iter().all(|count| *count == 0),
@@ -326,19 +444,36 @@ fn run_with_faults(seed: u64, disk_io: DiskIo) -> (u64, u64) {
         .values()
         .map(|server| server.process.as_ref().unwrap().node.store().snapshot())
         .collect();
-    assert!(states.iter().all(|state| *state == states[0]), "seed {seed}: the stores differ");
-    let counters = world.servers.values().map(|server| server.process.as_ref().unwrap().node.counters());
+    assert!(
+        states.iter().all(|state| *state == states[0]),
+        "seed {seed}: the stores differ"
+    );
+    let counters = world
+        .servers
+        .values()
+        .map(|server| server.process.as_ref().unwrap().node.counters());
 
     counters.fold((0, 0), |(taken, installed), counters| {
-        (taken + counters.snapshots_taken, installed + counters.snapshots_installed)
+        (
+            taken + counters.snapshots_taken,
+            installed + counters.snapshots_installed,
+        )
     })
 }
 
 #[test]
 fn acknowledged_writes_survive_crashes_lost_messages_and_slow_disks() {
-    let snapshots: Vec<_> = (1..=40).map(|seed| run_with_faults(seed, DiskIo::Parallel)).collect();
-    assert!(snapshots.iter().any(|(taken, _)| *taken > 0), "no log was compacted");
-    assert!(snapshots.iter().all(|(_, installed)| *installed > 0), "the joining server received no snapshot");
+    let snapshots: Vec<_> = (1..=40)
+        .map(|seed| run_with_faults(seed, DiskIo::Parallel))
+        .collect();
+    assert!(
+        snapshots.iter().any(|(taken, _)| *taken > 0),
+        "no log was compacted"
+    );
+    assert!(
+        snapshots.iter().all(|(_, installed)| *installed > 0),
+        "the joining server received no snapshot"
+    );
 }
 
 #[test]
@@ -349,7 +484,10 @@ fn acknowledged_writes_survive_with_inline_disk_io() {
 }
 
 fn open_and_read() -> [node::Request; 2] {
-    [node::Request::Execute(Command::Open), node::Request::Get("k".into())]
+    [
+        node::Request::Execute(Command::Open),
+        node::Request::Get("k".into()),
+    ]
 }
 
 /// A leader with waiting clients is disconnected, replaced, and later elected again. Then its new clients wait at the
@@ -362,7 +500,11 @@ fn each_request_gets_one_reply_when_a_leader_is_replaced_and_reelected() {
     let mut request_ids = Vec::new();
     for _ in 0..3 {
         world.disconnected = Some(leader);
-        request_ids.extend((0..5).flat_map(|_| open_and_read()).map(|request| world.begin(leader, request)));
+        request_ids.extend(
+            (0..5)
+                .flat_map(|_| open_and_read())
+                .map(|request| world.begin(leader, request)),
+        );
         world.run(Span(1000 * MS));
         world.disconnected = None;
         world.run(Span(1000 * MS));
@@ -371,11 +513,21 @@ fn each_request_gets_one_reply_when_a_leader_is_replaced_and_reelected() {
         world.run(Span(200 * MS));
         assert_eq!(world.leader(), Some(leader));
     }
-    request_ids.extend((0..5).flat_map(|_| open_and_read()).map(|request| world.begin(leader, request)));
+    request_ids.extend(
+        (0..5)
+            .flat_map(|_| open_and_read())
+            .map(|request| world.begin(leader, request)),
+    );
     world.run(Span(1000 * MS));
-    let unanswered: Vec<_> =
-        request_ids.iter().filter(|request_id| !world.replies.contains_key(request_id)).collect();
-    assert!(unanswered.is_empty(), "{unanswered:?} of {}", request_ids.len());
+    let unanswered: Vec<_> = request_ids
+        .iter()
+        .filter(|request_id| !world.replies.contains_key(request_id))
+        .collect();
+    assert!(
+        unanswered.is_empty(),
+        "{unanswered:?} of {}",
+        request_ids.len()
+    );
     assert_eq!(world.waiting(), [0; 4]);
 }
 
@@ -388,7 +540,11 @@ fn requests_to_a_disconnected_leader_time_out() {
     world.disconnected = Some(leader);
     let request_ids = open_and_read().map(|request| world.begin(leader, request));
     world.run(Span(WAIT_MAX.0 / 2));
-    assert!(request_ids.iter().all(|request_id| !world.replies.contains_key(request_id)));
+    assert!(
+        request_ids
+            .iter()
+            .all(|request_id| !world.replies.contains_key(request_id))
+    );
     world.run(WAIT_MAX);
     assert_eq!(
         request_ids.map(|request_id| world.replies.remove(&request_id)),
@@ -424,8 +580,14 @@ fn a_run_is_determined_by_its_seed() {
 /// Writes this many keys.
 fn write_keys(world: &mut World, count: u64) {
     for key in 0..count {
-        let operation = Operation::Put { key: key.to_string().as_str().into(), value: "value".into() };
-        world.retry(&node::Request::Execute(Command::Execute { request: None, operation }));
+        let operation = Operation::Put {
+            key: key.to_string().as_str().into(),
+            value: "value".into(),
+        };
+        world.retry(&node::Request::Execute(Command::Execute {
+            request: None,
+            operation,
+        }));
     }
 }
 
@@ -437,10 +599,20 @@ fn a_full_disk_costs_a_leader_only_its_snapshot() {
     world.full = Some(leader);
     write_keys(&mut world, 60);
     let counters = world.process(leader).node.counters();
-    assert_eq!((counters.snapshots_failed, counters.snapshots_taken), (2, 0), "one attempt for 25 entries");
+    assert_eq!(
+        (counters.snapshots_failed, counters.snapshots_taken),
+        (2, 0),
+        "one attempt for 25 entries"
+    );
     world.full = None;
     write_keys(&mut world, 25);
-    assert_eq!((world.leader(), world.process(leader).node.counters().snapshots_taken), (Some(leader), 1));
+    assert_eq!(
+        (
+            world.leader(),
+            world.process(leader).node.counters().snapshots_taken
+        ),
+        (Some(leader), 1)
+    );
 }
 
 #[test]
@@ -451,12 +623,23 @@ fn a_follower_with_a_full_disk_is_behind_and_pauses_between_snapshots() {
     world.retry(&node::Request::Change(Change::AddLearner(n4)));
     world.run(Span(5000 * MS));
     let node = &world.process(n4).node;
-    assert!((2..=6).contains(&node.counters().snapshots_failed), "{:?}", node.counters());
+    assert!(
+        (2..=6).contains(&node.counters().snapshots_failed),
+        "{:?}",
+        node.counters()
+    );
     assert!(node.is_behind() && node.raft().leader().is_some());
     world.full = None;
     world.run(Span(2000 * MS));
     let node = &world.process(n4).node;
-    assert_eq!((node.counters().snapshots_installed, node.store().len(), node.is_behind()), (1, 30, false));
+    assert_eq!(
+        (
+            node.counters().snapshots_installed,
+            node.store().len(),
+            node.is_behind()
+        ),
+        (1, 30, false)
+    );
 }
 
 #[test]
@@ -473,7 +656,12 @@ fn a_removed_server_is_told_and_falls_silent() {
         assert!(world.process(removed).node.raft().is_removed());
         let until = world.now.after(Span(1000 * MS));
         while world.next(until) {
-            assert!(world.network.iter().all(|(_, from, to, _)| ![*from, *to].contains(&removed)));
+            assert!(
+                world
+                    .network
+                    .iter()
+                    .all(|(_, from, to, _)| ![*from, *to].contains(&removed))
+            );
         }
     }
 }
@@ -484,27 +672,68 @@ fn a_follower_that_catches_up_slowly_stays_behind() {
     let mut world = World::new(1, DiskIo::Parallel);
     let mut hear = |ms, index: u64, commit| {
         let id = |index: u64| LogId::new(Term(index.min(1)), Index(index));
-        let entries = vec![Entry { id: id(index), payload: Payload::Noop }];
-        let body =
-            Body::AppendEntries { prev: id(index - 1), entries, commit: Index(commit), round: Round(0) };
+        let entries = vec![Entry {
+            id: id(index),
+            payload: Payload::Noop,
+        }];
+        let body = Body::AppendEntries {
+            prev: id(index - 1),
+            entries,
+            commit: Index(commit),
+            round: Round(0),
+        };
         world.now = Time(ms * MS);
-        let message = Message { term: Term(1), body };
-        world.step(NodeId(4), NodeInput::Core(Input::Receive { from: NodeId(1), message }));
+        let message = Message {
+            term: Term(1),
+            body,
+        };
+        world.step(
+            NodeId(4),
+            NodeInput::Core(Input::Receive {
+                from: NodeId(1),
+                message,
+            }),
+        );
         world.disk_is_done(NodeId(4));
         world.process(NodeId(4)).node.is_behind()
     };
-    assert_eq!([hear(0, 1, 2), hear(500, 2, 4), hear(501, 3, 4), hear(502, 4, 4)], [true, true, true, false]);
+    assert_eq!(
+        [
+            hear(0, 1, 2),
+            hear(500, 2, 4),
+            hear(501, 3, 4),
+            hear(502, 4, 4)
+        ],
+        [true, true, true, false]
+    );
 }
 
 #[test]
 fn a_long_log_is_applied_in_parts() {
     let (mut world, n4) = (World::new(1, DiskIo::Parallel), NodeId(4));
     let count = node::APPLIED_AT_ONCE as u64 + 7;
-    let entry = |index| Entry { id: LogId::new(Term(1), Index(index)), payload: Payload::Noop };
+    let entry = |index| Entry {
+        id: LogId::new(Term(1), Index(index)),
+        payload: Payload::Noop,
+    };
     let entries = (1..=count).map(entry).collect();
-    let body = Body::AppendEntries { prev: LogId::ZERO, entries, commit: Index(count), round: Round(0) };
-    let message = Message { term: Term(1), body };
-    world.step(n4, NodeInput::Core(Input::Receive { from: NodeId(1), message }));
+    let body = Body::AppendEntries {
+        prev: LogId::ZERO,
+        entries,
+        commit: Index(count),
+        round: Round(0),
+    };
+    let message = Message {
+        term: Term(1),
+        body,
+    };
+    world.step(
+        n4,
+        NodeInput::Core(Input::Receive {
+            from: NodeId(1),
+            message,
+        }),
+    );
     world.disk_is_done(n4);
     assert_eq!(world.process(n4).node.counters().applied, count - 7);
     world.run(Span(1));

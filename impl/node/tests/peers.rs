@@ -12,19 +12,31 @@ fn display_and_parse_are_inverse() {
     let peers: Peers = text.parse().unwrap();
     assert_eq!(peers.to_string(), text);
     assert_eq!(peers.names().collect::<Vec<_>>(), [1, 2, 10].map(NodeId));
-    assert_eq!(peers.get(NodeId(1)).unwrap().http, Some("127.0.0.1:9001".parse().unwrap()));
+    assert_eq!(
+        peers.get(NodeId(1)).unwrap().http,
+        Some("127.0.0.1:9001".parse().unwrap())
+    );
 }
 
 #[test]
 fn errors_describe_the_mistake() {
     let error = |text: &str| text.parse::<Peers>().unwrap_err().to_string();
-    assert_eq!(error("a=127.0.0.1:7001"), "`a` is not a server name: use n1, n2, and so on");
-    assert_eq!(error("n01=127.0.0.1:7001"), "`n01` is not a server name: use n1, n2, and so on");
+    assert_eq!(
+        error("a=127.0.0.1:7001"),
+        "`a` is not a server name: use n1, n2, and so on"
+    );
+    assert_eq!(
+        error("n01=127.0.0.1:7001"),
+        "`n01` is not a server name: use n1, n2, and so on"
+    );
     wording(error("n1"));
     wording(error("n1=localhost"));
     wording(error("n1=127.0.0.1:0"));
     assert_eq!(error("n1=127.0.0.1:1,n1=127.0.0.1:2"), "n1 is listed twice");
-    assert_eq!(error("n1=127.0.0.1:1,n2=127.0.0.1:1"), "n1 and n2 have the same address, 127.0.0.1:1");
+    assert_eq!(
+        error("n1=127.0.0.1:1,n2=127.0.0.1:1"),
+        "n1 and n2 have the same address, 127.0.0.1:1"
+    );
     wording(error(" , "));
 }
 
@@ -32,7 +44,10 @@ fn errors_describe_the_mistake() {
 fn a_newer_address_without_http_keeps_the_old_one() {
     let mut peers: Peers = "n1=127.0.0.1:1@127.0.0.1:2".parse().unwrap();
     peers.extend(&"n1=127.0.0.1:3,n2=127.0.0.1:4".parse().unwrap());
-    assert_eq!(peers.to_string(), "n1=127.0.0.1:3@127.0.0.1:2,n2=127.0.0.1:4");
+    assert_eq!(
+        peers.to_string(),
+        "n1=127.0.0.1:3@127.0.0.1:2,n2=127.0.0.1:4"
+    );
 }
 
 #[test]
@@ -55,7 +70,13 @@ fn invalid_hosts_are_refused() {
     ] {
         assert!(text.parse::<HostPort>().is_err(), "{text}");
     }
-    for text in ["n1=0.0.0.0:1", "n1=[::]:1", "n1=a:0", "n1=a:1@0.0.0.0:2", "n1=a:1,n2=A:1"] {
+    for text in [
+        "n1=0.0.0.0:1",
+        "n1=[::]:1",
+        "n1=a:0",
+        "n1=a:1@0.0.0.0:2",
+        "n1=a:1,n2=A:1",
+    ] {
         assert!(text.parse::<Peers>().is_err(), "{text}");
     }
 }
@@ -65,10 +86,14 @@ fn the_longest_addresses_fit_the_limit_of_their_command() {
     for text in [format!("{}a:65535", "a.".repeat(126)), "[::1]:65535".into()] {
         let (server, peer) = (NodeId(u64::MAX), text.parse::<HostPort>().unwrap());
         assert_eq!(serde_json::to_value(&peer).unwrap(), text);
-        let address = Address { http: Some(peer.clone()), peer };
-        for command in
-            [Command::Prepare(MemberChange::Add(server, address.clone())), Command::Note { server, address }]
-        {
+        let address = Address {
+            http: Some(peer.clone()),
+            peer,
+        };
+        for command in [
+            Command::Prepare(MemberChange::Add(server, address.clone())),
+            Command::Note { server, address },
+        ] {
             assert!(command.encode().0.len() <= command.bytes_max());
             assert_eq!(Command::decode(&command.encode()), Ok(command));
         }

@@ -8,7 +8,11 @@ use rand_chacha::rand_core::SeedableRng;
 const DEADLINE: Time = Time(1_000_000);
 
 fn failed(next: NextServer) -> FailedAttempt {
-    FailedAttempt { may_be_done: false, is_final: false, next }
+    FailedAttempt {
+        may_be_done: false,
+        is_final: false,
+        next,
+    }
 }
 
 fn retry_with_rng() -> (Retry, ChaCha8Rng) {
@@ -22,14 +26,21 @@ fn all_servers_are_tried_before_each_backoff_and_backoffs_double() {
     let (mut retry, mut rng) = retry_with_rng();
     for backoff in [10_000, 20_000, 40_000, 80_000, 160_000, 200_000, 200_000] {
         for next in [1, 2] {
-            assert_eq!(retry.fail(failed(NextServer::Following), 3, Time(0), &mut rng), Step::Send);
+            assert_eq!(
+                retry.fail(failed(NextServer::Following), 3, Time(0), &mut rng),
+                Step::Send
+            );
             assert_eq!(retry.server(), next);
         }
-        let Step::Backoff(Time(until)) = retry.fail(failed(NextServer::Following), 3, Time(0), &mut rng)
+        let Step::Backoff(Time(until)) =
+            retry.fail(failed(NextServer::Following), 3, Time(0), &mut rng)
         else {
             panic!("no backoff after a whole round")
         };
-        assert!((backoff / 2..backoff).contains(&until), "{until} of {backoff}");
+        assert!(
+            (backoff / 2..backoff).contains(&until),
+            "{until} of {backoff}"
+        );
         assert_eq!((retry.server(), retry.resume(Time(until))), (0, Step::Send));
     }
 }
@@ -37,7 +48,10 @@ fn all_servers_are_tried_before_each_backoff_and_backoffs_double() {
 #[test]
 fn the_named_leader_is_next_and_an_overloaded_server_gets_a_pause() {
     let (mut retry, mut rng) = retry_with_rng();
-    assert_eq!(retry.fail(failed(NextServer::Leader(2)), 3, Time(0), &mut rng), Step::Send);
+    assert_eq!(
+        retry.fail(failed(NextServer::Leader(2)), 3, Time(0), &mut rng),
+        Step::Send
+    );
     let step = retry.fail(failed(NextServer::Overloaded), 3, Time(0), &mut rng);
     assert!(matches!(step, Step::Backoff(_)), "{step:?}");
     assert_eq!(retry.server(), 2);
@@ -48,11 +62,20 @@ fn the_named_leader_is_next_and_an_overloaded_server_gets_a_pause() {
 #[test]
 fn a_request_fails_as_unknown_if_any_attempt_may_have_taken_effect() {
     let (mut retry, mut rng) = retry_with_rng();
-    assert_eq!(retry.fail(failed(NextServer::Same), 3, DEADLINE, &mut rng), Step::NotDone);
-    let lost = FailedAttempt { may_be_done: true, ..failed(NextServer::Same) };
+    assert_eq!(
+        retry.fail(failed(NextServer::Same), 3, DEADLINE, &mut rng),
+        Step::NotDone
+    );
+    let lost = FailedAttempt {
+        may_be_done: true,
+        ..failed(NextServer::Same)
+    };
     assert_eq!(retry.fail(lost, 3, Time(0), &mut rng), Step::Send);
     assert_eq!(retry.resume(DEADLINE), Step::Unknown);
-    let refused = FailedAttempt { is_final: true, ..failed(NextServer::Same) };
+    let refused = FailedAttempt {
+        is_final: true,
+        ..failed(NextServer::Same)
+    };
     assert_eq!(retry.fail(refused, 3, Time(0), &mut rng), Step::Unknown);
     retry.begin(DEADLINE);
     assert_eq!(retry.fail(refused, 3, Time(0), &mut rng), Step::NotDone);

@@ -10,9 +10,21 @@ use raftlab_node::wal::{Identity, Wal, snapshot_name};
 
 fn store() -> Store {
     let mut store = Store::default();
-    let operation = Operation::Put { key: "k".into(), value: "v".repeat(2000).as_str().into() };
-    let payload = Payload::Command(Command::Execute { request: None, operation }.encode());
-    store.apply(&Entry { id: LogId::new(Term(3), Index(1)), payload });
+    let operation = Operation::Put {
+        key: "k".into(),
+        value: "v".repeat(2000).as_str().into(),
+    };
+    let payload = Payload::Command(
+        Command::Execute {
+            request: None,
+            operation,
+        }
+        .encode(),
+    );
+    store.apply(&Entry {
+        id: LogId::new(Term(3), Index(1)),
+        payload,
+    });
     store
 }
 
@@ -23,8 +35,13 @@ fn take() -> Vec<Job> {
 fn receive() -> Vec<Job> {
     let (last, bytes) = (store().applied(), store().snapshot());
     let job = |(offset, data): (u64, &[u8])| {
-        let chunk =
-            Chunk { last, membership: Arc::default(), offset, length: bytes.len() as u64, data: data.into() };
+        let chunk = Chunk {
+            last,
+            membership: Arc::default(),
+            offset,
+            length: bytes.len() as u64,
+            data: data.into(),
+        };
         let present = chunk.is_last().then(Store::default);
         Job::Receive(chunk, present)
     };
@@ -34,7 +51,9 @@ fn receive() -> Vec<Job> {
 /// Runs jobs, and returns whether one has found the disk full.
 fn run(snapshots: &mut Snapshots<MemoryDisk>, jobs: Vec<Job>) -> Result<bool, JobError> {
     let done: Result<Vec<_>, _> = jobs.into_iter().map(|job| snapshots.run(job)).collect();
-    Ok(done?.iter().any(|done| matches!(done, Done::Input(SnapshotInput::DiskFull(_)))))
+    Ok(done?
+        .iter()
+        .any(|done| matches!(done, Done::Input(SnapshotInput::DiskFull(_)))))
 }
 
 #[test]
@@ -47,12 +66,22 @@ fn a_full_disk_at_any_operation_costs_only_that_snapshot() {
             let mut snapshots = Snapshots::new(disk.clone());
             disk.inject_fault(operation, Fault::Full);
             let Ok(is_full) = run(&mut snapshots, jobs()) else {
-                assert_eq!(operation, healthy.operations(), "only a failed sync of the directory is fatal");
+                assert_eq!(
+                    operation,
+                    healthy.operations(),
+                    "only a failed sync of the directory is fatal"
+                );
                 continue;
             };
-            assert_eq!((is_full, disk.names().unwrap()), (true, vec![]), "operation {operation}");
+            assert_eq!(
+                (is_full, disk.names().unwrap()),
+                (true, vec![]),
+                "operation {operation}"
+            );
             assert!(!run(&mut snapshots, jobs()).unwrap());
-            let file = disk.crash(|| false).read(&snapshot_name(store().applied()), u64::MAX);
+            let file = disk
+                .crash(|| false)
+                .read(&snapshot_name(store().applied()), u64::MAX);
             assert_eq!(file.unwrap(), store().snapshot());
         }
     }
@@ -60,20 +89,52 @@ fn a_full_disk_at_any_operation_costs_only_that_snapshot() {
 
 #[test]
 fn a_snapshot_that_cannot_fit_is_given_up_at_its_first_chunk() {
-    let Job::Receive(first, _) = receive().remove(0) else { panic!("not a chunk") };
-    let jobs = vec![Job::Receive(Chunk { length: u64::MAX, ..first }, None)];
+    let Job::Receive(first, _) = receive().remove(0) else {
+        panic!("not a chunk")
+    };
+    let jobs = vec![Job::Receive(
+        Chunk {
+            length: u64::MAX,
+            ..first
+        },
+        None,
+    )];
     assert!(run(&mut Snapshots::new(MemoryDisk::default()), jobs).unwrap());
 }
 
 #[test]
 fn a_restored_log_has_the_store_and_the_new_members() {
-    let (disk, identity) = (MemoryDisk::default(), Identity { cluster: 7, server: NodeId(5) });
-    raftlab_node::backup::restore(disk.clone(), identity, store(), &"n5=a:1,n6=b:1".parse().unwrap())
-        .unwrap();
+    let (disk, identity) = (
+        MemoryDisk::default(),
+        Identity {
+            cluster: 7,
+            server: NodeId(5),
+        },
+    );
+    raftlab_node::backup::restore(
+        disk.clone(),
+        identity,
+        store(),
+        &"n5=a:1,n6=b:1".parse().unwrap(),
+    )
+    .unwrap();
     let disk = disk.crash(|| false);
     let durable = Wal::open(disk.clone(), identity, 4096).unwrap().durable;
-    assert_eq!((durable.term, load(&disk, durable.snapshot.as_deref()).unwrap()), (Term(3), store()));
-    assert!(durable.snapshot.unwrap().membership.servers().eq([5, 6].map(NodeId)));
+    assert_eq!(
+        (
+            durable.term,
+            load(&disk, durable.snapshot.as_deref()).unwrap()
+        ),
+        (Term(3), store())
+    );
+    assert!(
+        durable
+            .snapshot
+            .unwrap()
+            .membership
+            .servers()
+            .eq([5, 6].map(NodeId))
+    );
 }
 
 #[test]
@@ -81,12 +142,19 @@ fn a_damaged_snapshot_from_the_leader_is_dropped_and_the_next_one_is_accepted() 
     let disk = MemoryDisk::default();
     let mut snapshots = Snapshots::new(disk.clone());
     let mut jobs = receive();
-    let Job::Receive(chunk, _) = &mut jobs[1] else { panic!("not a chunk") };
+    let Job::Receive(chunk, _) = &mut jobs[1] else {
+        panic!("not a chunk")
+    };
     chunk.data = vec![b'?'; chunk.data.len()].into();
 
-    let results: Vec<_> =
-        jobs.into_iter().map(|job| snapshots.run(job).expect("the server goes on")).collect();
-    assert!(matches!(results.last(), Some(Done::Input(SnapshotInput::Damaged(_)))));
+    let results: Vec<_> = jobs
+        .into_iter()
+        .map(|job| snapshots.run(job).expect("the server goes on"))
+        .collect();
+    assert!(matches!(
+        results.last(),
+        Some(Done::Input(SnapshotInput::Damaged(_)))
+    ));
     assert!(disk.names().unwrap().is_empty());
 
     run(&mut snapshots, receive()).unwrap();

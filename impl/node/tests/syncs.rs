@@ -13,5 +13,8 @@ fn syncs_are_counted_in_buckets_and_percentiles() {
     }
     assert_eq!(syncs.percentiles(), (80, 5_000_000));
     let SyncCounts { buckets, sum_us } = syncs.counts();
-    assert_eq!((buckets[1], buckets[SYNC_BUCKETS_US.len()], sum_us), (99, 1, 99 * 80 + 5_000_000));
+    assert_eq!(
+        (buckets[1], buckets[SYNC_BUCKETS_US.len()], sum_us),
+        (99, 1, 99 * 80 + 5_000_000)
+    );
 }

@@ -11,9 +11,18 @@ const LATE_MAX: u64 = 2_000_000;
 fn an_overtaken_datagram_is_accepted_for_two_seconds() {
     let traffic = Traffic::default();
     let is_accepted = |sequence, now| {
-        let header = Header { sequence, ..Header::default() };
+        let header = Header {
+            sequence,
+            ..Header::default()
+        };
         traffic.received(
-            &Received { from: NodeId(2), incarnation: 1, header, message: None, announcement: None },
+            &Received {
+                from: NodeId(2),
+                incarnation: 1,
+                header,
+                message: None,
+                announcement: None,
+            },
             64,
             now,
         )
@@ -21,6 +30,9 @@ fn an_overtaken_datagram_is_accepted_for_two_seconds() {
     assert!(is_accepted(1, 0));
     assert!(is_accepted(9, 10));
     assert!(is_accepted(7, 10 + LATE_MAX));
-    assert!(!is_accepted(8, 11 + LATE_MAX), "an attacker could replay it after the leader has failed");
+    assert!(
+        !is_accepted(8, 11 + LATE_MAX),
+        "an attacker could replay it after the leader has failed"
+    );
     assert!(is_accepted(10, 11 + LATE_MAX));
 }

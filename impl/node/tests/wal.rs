@@ -5,14 +5,18 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use raftlab_core::{
-    Command, Durable, Entry, Index, LogId, Membership, NodeId, Payload, Snapshot, Span, Term, Voters, Write,
+    Command, Durable, Entry, Index, LogId, Membership, NodeId, Payload, Snapshot, Span, Term,
+    Voters, Write,
 };
 use raftlab_node::disk::{Directory, Disk, Fault, File, MemoryDisk};
 use raftlab_node::wal::{Identity, OpenError, Opened, Wal, snapshot_index, snapshot_name};
 
 use crate::wording::wording;
 
-const IDENTITY: Identity = Identity { cluster: 0x5eed, server: NodeId(1) };
+const IDENTITY: Identity = Identity {
+    cluster: 0x5eed,
+    server: NodeId(1),
+};
 
 /// Segment size. A few batches fill a segment.
 const SEGMENT_BYTES: u64 = 4096;
@@ -30,19 +34,34 @@ fn open(disk: &MemoryDisk) -> Result<Opened<MemoryDisk>, OpenError> {
 }
 
 fn entry(term: u64, index: u64, bytes: usize) -> Entry {
-    let command: Vec<u8> = (0..bytes).map(|at| u8::try_from(at % 250 + 1).unwrap()).collect();
+    let command: Vec<u8> = (0..bytes)
+        .map(|at| u8::try_from(at % 250 + 1).unwrap())
+        .collect();
     let id = LogId::new(Term(term), Index(index));
-    let payload = if bytes == 0 { Payload::Noop } else { Payload::Command(Command::new(&command)) };
+    let payload = if bytes == 0 {
+        Payload::Noop
+    } else {
+        Payload::Command(Command::new(&command))
+    };
     Entry { id, payload }
 }
 
 fn log(term: u64, after: u64, lengths: &[usize]) -> Write {
-    let entries = (after + 1..).zip(lengths).map(|(index, bytes)| entry(term, index, *bytes)).collect();
-    Write::Log { after: Index(after), entries }
+    let entries = (after + 1..)
+        .zip(lengths)
+        .map(|(index, bytes)| entry(term, index, *bytes))
+        .collect();
+    Write::Log {
+        after: Index(after),
+        entries,
+    }
 }
 
 fn vote(term: u64) -> Write {
-    Write::Vote { term: Term(term), voted_for: Some(NodeId(1)) }
+    Write::Vote {
+        term: Term(term),
+        voted_for: Some(NodeId(1)),
+    }
 }
 
 /// Returns the write of a snapshot with `bytes` bytes and a checksum.
@@ -51,12 +70,18 @@ pub fn snapshot(term: u64, index: u64, bytes: u64) -> Write {
         last: LogId::new(Term(term), Index(index)),
         membership: Arc::new(Membership::of(Voters::new([1, 2, 3].map(NodeId)))),
         length: bytes + 4,
-        reference: snapshot_file(bytes).last_chunk::<4>().copied().unwrap().into(),
+        reference: snapshot_file(bytes)
+            .last_chunk::<4>()
+            .copied()
+            .unwrap()
+            .into(),
     }))
 }
 
 fn snapshot_file(bytes: u64) -> Vec<u8> {
-    let state: Vec<u8> = (0..bytes).map(|at| u8::try_from(at % 240 + 7).unwrap()).collect();
+    let state: Vec<u8> = (0..bytes)
+        .map(|at| u8::try_from(at % 240 + 7).unwrap())
+        .collect();
     [&state[..], &crc32c::crc32c(&state).to_le_bytes()].concat()
 }
 
@@ -67,18 +92,24 @@ pub fn write<D: Disk>(wal: &mut Wal<D>, batch: &[Write]) -> std::io::Result<()> 
             let mut file = wal.disk().create("new.tmp")?;
             file.write_at(0, &snapshot_file(snapshot.length - 4))?;
             file.sync()?;
-            wal.disk().rename("new.tmp", &snapshot_name(snapshot.last))?;
+            wal.disk()
+                .rename("new.tmp", &snapshot_name(snapshot.last))?;
             wal.disk().sync()?;
         }
     }
     if let Err(error) = wal.write(batch) {
-        wal.write(batch).expect_err("after an error, the log must refuse all writes");
+        wal.write(batch)
+            .expect_err("after an error, the log must refuse all writes");
         return Err(std::io::Error::other(error));
     }
     let base = wal.durable().log.base().index;
     let mut names = wal.disk().names()?.into_iter();
     names.try_for_each(|name| {
-        if snapshot_index(&name).is_some_and(|old| old < base) { wal.disk().remove(&name) } else { Ok(()) }
+        if snapshot_index(&name).is_some_and(|old| old < base) {
+            wal.disk().remove(&name)
+        } else {
+            Ok(())
+        }
     })
 }
 
@@ -101,7 +132,12 @@ fn workload() -> Vec<Batch> {
         vec![log(2, 8, &[700, 10])],
         vec![snapshot(2, 8, 30)],
         vec![snapshot(2, 9, 30)],
-        vec![log(2, 10, &[3]), snapshot(2, 11, 60), vote(3), log(3, 11, &[0])],
+        vec![
+            log(2, 10, &[3]),
+            snapshot(2, 11, 60),
+            vote(3),
+            log(3, 11, &[0]),
+        ],
         vec![log(3, 12, &[5000])],
         vec![log(3, 13, &[8])],
     ]
@@ -142,9 +178,16 @@ fn a_log_is_recovered_and_can_be_continued() {
     let (disk, all) = written();
     let mut opened = open(&disk).unwrap();
     assert_eq!(opened.durable, all);
-    assert_eq!(opened.recovery.snapshot, Some(LogId::new(Term(2), Index(11))));
+    assert_eq!(
+        opened.recovery.snapshot,
+        Some(LogId::new(Term(2), Index(11)))
+    );
     assert_eq!(opened.recovery.torn, None);
-    assert!(needed(&disk).len() < 5, "files before the snapshot remain: {:?}", disk.names());
+    assert!(
+        needed(&disk).len() < 5,
+        "files before the snapshot remain: {:?}",
+        disk.names()
+    );
     opened.wal.write(&[log(3, 14, &[1])]).unwrap();
     assert_eq!(open(&disk).unwrap().durable.log.last().index, Index(15));
 }
@@ -165,7 +208,10 @@ fn a_file_truncated_at_any_length_is_refused() {
         for len in 0..disk.read(&name, u64::MAX).unwrap().len() {
             let cut = disk.with_changed_file(&name, |bytes| bytes.truncate(len));
             let error = open(&cut).map(|opened| opened.durable).unwrap_err();
-            assert!(matches!(error, OpenError::Damaged { .. }), "{name} cut at {len}: {error}");
+            assert!(
+                matches!(error, OpenError::Damaged { .. }),
+                "{name} cut at {len}: {error}"
+            );
         }
     }
 }
@@ -178,7 +224,8 @@ fn a_single_bit_flip_never_loses_data_silently() {
         for at in 0..disk.read(&name, u64::MAX).unwrap().len() {
             for bit in 0..8 {
                 let flipped = disk.with_changed_file(&name, |bytes| bytes[at] ^= 1 << bit);
-                match catch_unwind(AssertUnwindSafe(|| open(&flipped))).expect("it must not panic") {
+                match catch_unwind(AssertUnwindSafe(|| open(&flipped))).expect("it must not panic")
+                {
                     Ok(opened) => {
                         assert_eq!(opened.durable, all, "{name}, byte {at}, bit {bit}");
                         harmless += 1;
@@ -188,7 +235,10 @@ fn a_single_bit_flip_never_loses_data_silently() {
             }
         }
     }
-    assert!(refused > 8 * 5000 && harmless > 0, "{refused} refused, {harmless} harmless");
+    assert!(
+        refused > 8 * 5000 && harmless > 0,
+        "{refused} refused, {harmless} harmless"
+    );
 }
 
 #[test]
@@ -200,14 +250,22 @@ fn a_zeroed_record_before_a_valid_one_is_detected() {
     }
     let name = disk.names().unwrap().remove(0);
     let bytes = disk.read(&name, u64::MAX).unwrap();
-    let heads: Vec<usize> = (128..bytes.len()).step_by(16).filter(|at| bytes[at + 15] == HEAD).collect();
+    let heads: Vec<usize> = (128..bytes.len())
+        .step_by(16)
+        .filter(|at| bytes[at + 15] == HEAD)
+        .collect();
     let zeroed = disk.with_changed_file(&name, |bytes| bytes[heads[1]..heads[2]].fill(0));
-    assert!(matches!(open(&zeroed).unwrap_err(), OpenError::Damaged { .. }));
+    assert!(matches!(
+        open(&zeroed).unwrap_err(),
+        OpenError::Damaged { .. }
+    ));
 }
 
 /// Writes the workload until an operation fails. Returns the number of acknowledged writes.
 fn write_until_it_fails(disk: &MemoryDisk) -> usize {
-    let Ok(Opened { mut wal, .. }) = open(disk) else { return 0 };
+    let Ok(Opened { mut wal, .. }) = open(disk) else {
+        return 0;
+    };
     let mut acknowledged = 0;
     for batch in workload() {
         if write(&mut wal, &batch).is_err() {
@@ -216,7 +274,8 @@ fn write_until_it_fails(disk: &MemoryDisk) -> usize {
         acknowledged += batch.len();
         // Sometimes prepare the next segment. No acknowledged write depends on it.
         if batch.len() == 1 && wal.prepare().is_err() {
-            wal.write(&batch).expect_err("after an error, the log must refuse all writes");
+            wal.write(&batch)
+                .expect_err("after an error, the log must refuse all writes");
             return acknowledged;
         }
     }
@@ -246,14 +305,21 @@ fn batch_of(acknowledged: usize) -> usize {
 /// Checks the log after a crash, then continues the workload on it and checks each state.
 fn check_after_crash(after_crash: &MemoryDisk, acknowledged: usize) {
     let states = states(&workload());
-    let Opened { mut wal, durable, .. } =
-        open(after_crash).unwrap_or_else(|error| panic!("{acknowledged}: {error}"));
+    let Opened {
+        mut wal, durable, ..
+    } = open(after_crash).unwrap_or_else(|error| panic!("{acknowledged}: {error}"));
     let possible = acknowledged..=batch_of(acknowledged);
     let at = possible.clone().find(|at| states[*at] == durable);
-    let at = at.unwrap_or_else(|| panic!("expected a state after {possible:?} writes, found {durable:?}"));
+    let at = at
+        .unwrap_or_else(|| panic!("expected a state after {possible:?} writes, found {durable:?}"));
     for (next, state) in workload().into_iter().flatten().zip(&states[1..]).skip(at) {
         write(&mut wal, &[next]).unwrap();
-        assert_eq!(&Wal::open(after_crash.crash(|| true), IDENTITY, SEGMENT_BYTES).unwrap().durable, state);
+        assert_eq!(
+            &Wal::open(after_crash.crash(|| true), IDENTITY, SEGMENT_BYTES)
+                .unwrap()
+                .durable,
+            state
+        );
         wal.prepare().unwrap();
     }
 }
@@ -318,9 +384,16 @@ fn a_checkpoint_leaves_many_entries_in_their_segments_and_needs_these() {
     let before = needed(&disk);
     write(&mut wal, &[snapshot(1, 5, 10)]).unwrap();
     let after = needed(&disk);
-    assert_eq!(after[..3], before[before.len() - 3..], "the segments of entries 6 to 8");
+    assert_eq!(
+        after[..3],
+        before[before.len() - 3..],
+        "the segments of entries 6 to 8"
+    );
     let checkpoint = disk.read(&after[3], u64::MAX).unwrap();
-    assert!(checkpoint.iter().rposition(|byte| *byte != FREE) < Some(512), "no entry was copied");
+    assert!(
+        checkpoint.iter().rposition(|byte| *byte != FREE) < Some(512),
+        "no entry was copied"
+    );
     assert_eq!(&open(&disk.crash(|| false)).unwrap().durable, wal.durable());
     for name in &after[..3] {
         let damaged = open(&disk.with_changed_file(name, |bytes| bytes[1000] ^= 1));
@@ -369,7 +442,10 @@ fn a_value_that_imitates_record_headers_does_not_make_a_torn_write_look_like_dam
         wal.write(&[log(1, 0, &[0])]).unwrap();
         let name = disk.names().unwrap().remove(0);
         let segment = disk.read(&name, u64::MAX).unwrap();
-        let start = (128..).step_by(16).find(|at| segment[*at..][..16] == [FREE; 16]).unwrap();
+        let start = (128..)
+            .step_by(16)
+            .find(|at| segment[*at..][..16] == [FREE; 16])
+            .unwrap();
         let seed = crc32c::crc32c(&segment[16..128]);
         let mut value = vec![7; shift];
         for at in (start + 16..start + 1600).step_by(16) {
@@ -382,13 +458,21 @@ fn a_value_that_imitates_record_headers_does_not_make_a_torn_write_look_like_dam
             value.extend(head);
         }
         let payload = Payload::Command(Command::new(&value));
-        let entries = vec![Entry { id: LogId::new(Term(1), Index(2)), payload }];
-        wal.write(&[Write::Log { after: Index(1), entries }]).unwrap();
+        let entries = vec![Entry {
+            id: LogId::new(Term(1), Index(2)),
+            payload,
+        }];
+        wal.write(&[Write::Log {
+            after: Index(1),
+            entries,
+        }])
+        .unwrap();
         for missing in [start / 512, start / 512 + 1] {
             let from = start.max(missing * 512);
-            let torn = disk.with_changed_file(&name, |bytes| bytes[from..(missing + 1) * 512].fill(FREE));
-            let opened =
-                open(&torn).unwrap_or_else(|error| panic!("shift {shift}, sector {missing}: {error}"));
+            let torn =
+                disk.with_changed_file(&name, |bytes| bytes[from..(missing + 1) * 512].fill(FREE));
+            let opened = open(&torn)
+                .unwrap_or_else(|error| panic!("shift {shift}, sector {missing}: {error}"));
             assert_eq!(opened.durable.log.last().index, Index(1));
             assert!(opened.recovery.torn.is_some());
         }
@@ -425,7 +509,10 @@ fn a_segment_that_is_no_longer_needed_becomes_the_spare_one() {
     while wal.prepare().unwrap() {}
     assert!(disk.names().unwrap().contains(&"spare.tmp".into()));
     let prepared = operations_of(&mut wal, &[snapshot(1, 9, 10)]);
-    assert!(prepared < unprepared, "{prepared} operations instead of {unprepared}");
+    assert!(
+        prepared < unprepared,
+        "{prepared} operations instead of {unprepared}"
+    );
     while wal.prepare().unwrap() {}
     wal.write(&[log(1, 9, &[3000, 3000])]).unwrap();
     let all = wal.durable().clone();
@@ -442,7 +529,11 @@ fn old_segments_are_reused_until_the_next_checkpoint_and_then_removed() {
     let disk = MemoryDisk::default();
     let mut wal = open(&disk).unwrap().wal;
     let files = || {
-        disk.names().unwrap().iter().filter(|name| name.starts_with("log-") || *name == "spare.tmp").count()
+        disk.names()
+            .unwrap()
+            .iter()
+            .filter(|name| name.starts_with("log-") || *name == "spare.tmp")
+            .count()
     };
     let append = |wal: &mut Wal<MemoryDisk>, indexes: std::ops::Range<u64>| {
         for after in indexes {
@@ -480,8 +571,19 @@ fn a_disk_too_full_for_a_spare_segment_is_not_an_error() {
 #[test]
 fn the_log_of_another_server_or_cluster_is_refused() {
     let (disk, _) = written();
-    for theirs in [Identity { server: NodeId(2), ..IDENTITY }, Identity { cluster: 7, ..IDENTITY }] {
-        let error = Wal::open(disk.clone(), theirs, SEGMENT_BYTES).map(|opened| opened.durable).unwrap_err();
+    for theirs in [
+        Identity {
+            server: NodeId(2),
+            ..IDENTITY
+        },
+        Identity {
+            cluster: 7,
+            ..IDENTITY
+        },
+    ] {
+        let error = Wal::open(disk.clone(), theirs, SEGMENT_BYTES)
+            .map(|opened| opened.durable)
+            .unwrap_err();
         assert!(matches!(error, OpenError::Foreign { .. }), "{error}");
     }
 }
@@ -493,11 +595,17 @@ fn a_log_without_any_one_of_its_files_is_refused() {
     let mut wal = open(&disk).unwrap().wal;
     for batch in workload() {
         write(&mut wal, &batch).unwrap();
-        for (name, keeps_unsynced) in needed(&disk).iter().flat_map(|name| [(name, true), (name, false)]) {
+        for (name, keeps_unsynced) in needed(&disk)
+            .iter()
+            .flat_map(|name| [(name, true), (name, false)])
+        {
             let copy = disk.crash(|| keeps_unsynced);
             copy.remove(name).unwrap();
             let opened = open(&copy).map(|opened| opened.durable);
-            assert!(matches!(opened, Err(OpenError::Missing(_))), "{name}: {opened:?}");
+            assert!(
+                matches!(opened, Err(OpenError::Missing(_))),
+                "{name}: {opened:?}"
+            );
         }
     }
 }
@@ -509,10 +617,18 @@ fn zeros_are_never_taken_for_the_end_of_the_log() {
     for batch in workload() {
         write(&mut wal, &batch).unwrap();
         for name in needed(&disk).iter().filter(|name| name.starts_with("log-")) {
-            let used = disk.read(name, u64::MAX).unwrap().iter().rposition(|byte| *byte != FREE).unwrap();
+            let used = disk
+                .read(name, u64::MAX)
+                .unwrap()
+                .iter()
+                .rposition(|byte| *byte != FREE)
+                .unwrap();
             for from in (0..used).step_by(8) {
                 let opened = open(&disk.with_changed_file(name, |bytes| bytes[from..].fill(0)));
-                assert!(matches!(opened, Err(OpenError::Damaged { .. })), "{name}, from byte {from}");
+                assert!(
+                    matches!(opened, Err(OpenError::Damaged { .. })),
+                    "{name}, from byte {from}"
+                );
             }
         }
     }
@@ -589,8 +705,14 @@ fn log_format_is_stable() {
 fn measure_write_and_recovery_speed() {
     use std::time::Instant;
     let path = std::env::temp_dir().join(format!("raftlab-wal-speed-{}", std::process::id()));
-    let open =
-        || Wal::open(Directory::open(&path).unwrap(), IDENTITY, raftlab_node::wal::SEGMENT_BYTES).unwrap();
+    let open = || {
+        Wal::open(
+            Directory::open(&path).unwrap(),
+            IDENTITY,
+            raftlab_node::wal::SEGMENT_BYTES,
+        )
+        .unwrap()
+    };
     let mut wal = open().wal;
     let mut micros: Vec<u128> = (0..2000)
         .map(|index| {
@@ -600,7 +722,10 @@ fn measure_write_and_recovery_speed() {
         })
         .collect();
     micros.sort_unstable();
-    println!("write and sync: p50 {} us, p99 {} us", micros[1000], micros[1980]);
+    println!(
+        "write and sync: p50 {} us, p99 {} us",
+        micros[1000], micros[1980]
+    );
     let mut index = 2000;
     while index < 2000 + 5_000_000 {
         wal.write(&[log(1, index, &vec![200; 5000])]).unwrap();

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use raftlab_core::{
-    AppendResult, Body, Chunk, Command, Entry, Index, Limits, LogId, Membership, Message, NodeId, Payload,
-    Round, Span, Term, Voters,
+    AppendResult, Body, Chunk, Command, Entry, Index, Limits, LogId, Membership, Message, NodeId,
+    Payload, Round, Span, Term, Voters,
 };
 use raftlab_node::amnesia::{Claims, WriteId};
 use raftlab_node::kv::FoundingId;
 use raftlab_node::wire::{
-    Arrival, Arrivals, COMMAND_BYTES_MAX, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, Key, MTU_MIN, Received,
-    RoundTrip, SERVERS_MAX, Stamps, WINDOW, length, limits,
+    Arrival, Arrivals, COMMAND_BYTES_MAX, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, Key, MTU_MIN,
+    Received, RoundTrip, SERVERS_MAX, Stamps, WINDOW, length, limits,
 };
 use strum::VariantArray;
 
@@ -35,18 +35,37 @@ fn codec(own: NodeId, key: [u8; 32]) -> Codec {
 
 fn encoded(from: &Codec, message: &Message) -> Vec<u8> {
     let mut bytes = vec![9; 3];
-    from.encode(N2, HEADER, Some(message), &mut bytes).expect("it fits");
+    from.encode(N2, HEADER, Some(message), &mut bytes)
+        .expect("it fits");
     bytes
 }
 
-const STAMPS: Stamps = Stamps { sent: u32::MAX, echo: 3, held: 4 };
+const STAMPS: Stamps = Stamps {
+    sent: u32::MAX,
+    echo: 3,
+    held: 4,
+};
 const CLAIMS: Claims = Claims {
     founding_id: Some(FoundingId(9)),
-    last: WriteId { incarnation: 77, number: 9 },
-    earlier: WriteId { incarnation: 70, number: 8 },
-    of_receiver: WriteId { incarnation: 6, number: 4 },
+    last: WriteId {
+        incarnation: 77,
+        number: 9,
+    },
+    earlier: WriteId {
+        incarnation: 70,
+        number: 8,
+    },
+    of_receiver: WriteId {
+        incarnation: 6,
+        number: 4,
+    },
 };
-const HEADER: Header = Header { receiver_incarnation: 6, sequence: 5, stamps: STAMPS, claims: CLAIMS };
+const HEADER: Header = Header {
+    receiver_incarnation: 6,
+    sequence: 5,
+    stamps: STAMPS,
+    claims: CLAIMS,
+};
 
 fn decode(to: &Codec, bytes: &[u8]) -> Result<Received, Dropped> {
     to.decode(bytes)
@@ -88,42 +107,66 @@ fn body() -> impl Strategy<Value = Body> {
         (id(), any::<bool>()).prop_map(|(last, transfer)| Body::RequestVote { last, transfer }),
         any::<bool>().prop_map(|granted| Body::VoteReply { granted }),
         id().prop_map(|last| Body::PreVote { last }),
-        (any::<u64>(), any::<bool>())
-            .prop_map(|(asked, granted)| Body::PreVoteReply { asked: Term(asked), granted }),
-        (id(), vec(entry(), 0..5), index(), round())
-            .prop_map(|(prev, entries, commit, round)| Body::AppendEntries { prev, entries, commit, round }),
+        (any::<u64>(), any::<bool>()).prop_map(|(asked, granted)| Body::PreVoteReply {
+            asked: Term(asked),
+            granted
+        }),
+        (id(), vec(entry(), 0..5), index(), round()).prop_map(|(prev, entries, commit, round)| {
+            Body::AppendEntries {
+                prev,
+                entries,
+                commit,
+                round,
+            }
+        }),
         (index(), round(), promise()).prop_map(|(matched, round, promise)| Body::AppendReply {
             answer: AppendResult::Accepted { matched },
             round,
             promise
         }),
-        (index(), id(), round(), promise()).prop_map(|(prev, hint, round, promise)| Body::AppendReply {
-            answer: AppendResult::Rejected { prev, hint },
-            round,
-            promise
+        (index(), id(), round(), promise()).prop_map(|(prev, hint, round, promise)| {
+            Body::AppendReply {
+                answer: AppendResult::Rejected { prev, hint },
+                round,
+                promise,
+            }
         }),
-        (id(), membership(), any::<u64>(), any::<u64>(), vec(any::<u8>(), 0..60)).prop_map(
-            |(last, membership, offset, length, data)| Body::InstallSnapshot(Chunk {
+        (
+            id(),
+            membership(),
+            any::<u64>(),
+            any::<u64>(),
+            vec(any::<u8>(), 0..60)
+        )
+            .prop_map(
+                |(last, membership, offset, length, data)| Body::InstallSnapshot(Chunk {
+                    last,
+                    membership,
+                    offset,
+                    length,
+                    data: data.into()
+                })
+            ),
+        (id(), any::<u64>(), any::<Option<u64>>()).prop_map(|(last, held, refused)| {
+            Body::SnapshotReply {
                 last,
-                membership,
-                offset,
-                length,
-                data: data.into()
-            })
-        ),
-        (id(), any::<u64>(), any::<Option<u64>>()).prop_map(|(last, held, refused)| Body::SnapshotReply {
-            last,
-            held,
-            refused
+                held,
+                refused,
+            }
         }),
-        index().prop_map(|at| Body::Removed { at: raftlab_core::LogId::new(raftlab_core::Term(1), at) }),
+        index().prop_map(|at| Body::Removed {
+            at: raftlab_core::LogId::new(raftlab_core::Term(1), at)
+        }),
         Just(Body::TimeoutNow),
         Just(Body::NewerTerm),
     ]
 }
 
 fn message() -> impl Strategy<Value = Message> {
-    (any::<u64>(), body()).prop_map(|(term, body)| Message { term: Term(term), body })
+    (any::<u64>(), body()).prop_map(|(term, body)| Message {
+        term: Term(term),
+        body,
+    })
 }
 
 proptest! {
@@ -187,7 +230,10 @@ proptest! {
 
 #[test]
 fn every_reason_for_dropping_occurs() {
-    let hello = Message { term: Term(1), body: Body::NewerTerm };
+    let hello = Message {
+        term: Term(1),
+        body: Body::NewerTerm,
+    };
     let good = encoded(&codec(N1, KEY), &hello);
     let changed = |at: usize| {
         let mut bytes = good.clone();
@@ -196,7 +242,9 @@ fn every_reason_for_dropping_occurs() {
     };
     let longer = sealed([&good[..good.len() - 16], &[0]].concat());
     let mut own = Vec::new();
-    codec(N2, KEY).encode(N2, HEADER, Some(&hello), &mut own).unwrap();
+    codec(N2, KEY)
+        .encode(N2, HEADER, Some(&hello), &mut own)
+        .unwrap();
     let dropped = [
         (good[..39].to_vec(), Dropped::Short),
         (changed(0), Dropped::NotOurs),
@@ -212,15 +260,28 @@ fn every_reason_for_dropping_occurs() {
     }
     assert_eq!(decode(&codec(N2, KEY), &good[..55]), Err(Dropped::Short));
     // The remaining reasons depend on earlier datagrams.
-    let later = [Dropped::Replayed, Dropped::OtherIncarnation, Dropped::LostData];
-    assert_eq!([&dropped.map(|(_, reason)| reason)[..], &later].concat(), Dropped::VARIANTS);
+    let later = [
+        Dropped::Replayed,
+        Dropped::OtherIncarnation,
+        Dropped::LostData,
+    ];
+    assert_eq!(
+        [&dropped.map(|(_, reason)| reason)[..], &later].concat(),
+        Dropped::VARIANTS
+    );
     let names: BTreeSet<_> = Dropped::VARIANTS.iter().map(Dropped::to_string).collect();
     assert_eq!(names.len(), Dropped::VARIANTS.len());
 }
 
 #[test]
 fn a_datagram_with_another_key_is_dropped() {
-    let bytes = encoded(&codec(N1, KEY), &Message { term: Term(1), body: Body::NewerTerm });
+    let bytes = encoded(
+        &codec(N1, KEY),
+        &Message {
+            term: Term(1),
+            body: Body::NewerTerm,
+        },
+    );
     assert_eq!(decode(&codec(N2, [2; 32]), &bytes), Err(Dropped::WrongSeal));
 }
 
@@ -228,34 +289,60 @@ fn a_datagram_with_another_key_is_dropped() {
 #[test]
 fn a_greeting_is_the_shortest_datagram() {
     let mut greeting = Vec::new();
-    codec(N1, KEY).encode(N2, HEADER, None, &mut greeting).unwrap();
+    codec(N1, KEY)
+        .encode(N2, HEADER, None, &mut greeting)
+        .unwrap();
     let received = decode(&codec(N2, KEY), &greeting).unwrap();
     assert_eq!((received.message, received.header), (None, HEADER));
-    assert_eq!(decode(&codec(N2, KEY), &greeting[1..]), Err(Dropped::NotOurs));
     assert_eq!(
-        decode(&codec(N2, KEY), &sealed(greeting[..greeting.len() - 17].to_vec())),
+        decode(&codec(N2, KEY), &greeting[1..]),
+        Err(Dropped::NotOurs)
+    );
+    assert_eq!(
+        decode(
+            &codec(N2, KEY),
+            &sealed(greeting[..greeting.len() - 17].to_vec())
+        ),
         Err(Dropped::Malformed)
     );
 }
 
 fn append(entries: Vec<Entry>) -> Message {
     let highest = LogId::new(Term(u64::MAX), Index(u64::MAX));
-    let body = Body::AppendEntries { prev: highest, entries, commit: highest.index, round: Round(u64::MAX) };
-    Message { term: highest.term, body }
+    let body = Body::AppendEntries {
+        prev: highest,
+        entries,
+        commit: highest.index,
+        round: Round(u64::MAX),
+    };
+    Message {
+        term: highest.term,
+        body,
+    }
 }
 
 fn command(bytes: usize) -> Entry {
     let id = LogId::new(Term(u64::MAX), Index(u64::MAX));
-    Entry { id, payload: Payload::Command(Command::new(&vec![7; bytes])) }
+    Entry {
+        id,
+        payload: Payload::Command(Command::new(&vec![7; bytes])),
+    }
 }
 
 /// Returns the length of the packet that carries a message, if every number in its headers is as long as it can be.
 fn packet_bytes(message: &Message) -> Option<usize> {
-    let write = WriteId { incarnation: u64::MAX, number: u64::MAX };
+    let write = WriteId {
+        incarnation: u64::MAX,
+        number: u64::MAX,
+    };
     let header = Header {
         receiver_incarnation: u64::MAX,
         sequence: u64::MAX,
-        stamps: Stamps { sent: u32::MAX, echo: u32::MAX, held: u32::MAX },
+        stamps: Stamps {
+            sent: u32::MAX,
+            echo: u32::MAX,
+            held: u32::MAX,
+        },
         claims: Claims {
             last: write,
             earlier: write,
@@ -264,7 +351,12 @@ fn packet_bytes(message: &Message) -> Option<usize> {
         },
     };
     let mut bytes = Vec::new();
-    Codec::new(u128::MAX, N1, u64::MAX, Key::new(KEY)).encode(N2, header, Some(message), &mut bytes)?;
+    Codec::new(u128::MAX, N1, u64::MAX, Key::new(KEY)).encode(
+        N2,
+        header,
+        Some(message),
+        &mut bytes,
+    )?;
     assert_eq!(bytes.len(), length(u64::MAX, &header, message));
     // The headers of IPv6 and UDP.
     Some(bytes.len() + 48)
@@ -272,24 +364,53 @@ fn packet_bytes(message: &Message) -> Option<usize> {
 
 #[test]
 fn everything_within_the_limits_fits() {
-    for (mtu, servers) in [(MTU_MIN, 1), (1400, 7), (1500, 7), (9000, 50), (u16::MAX, SERVERS_MAX as u64)] {
-        let Limits { message_bytes, chunk_bytes, .. } = limits(mtu);
-        let fits = |message: &Message| packet_bytes(message).is_some_and(|bytes| bytes <= mtu.into());
+    for (mtu, servers) in [
+        (MTU_MIN, 1),
+        (1400, 7),
+        (1500, 7),
+        (9000, 50),
+        (u16::MAX, SERVERS_MAX as u64),
+    ] {
+        let Limits {
+            message_bytes,
+            chunk_bytes,
+            ..
+        } = limits(mtu);
+        let fits =
+            |message: &Message| packet_bytes(message).is_some_and(|bytes| bytes <= mtu.into());
         for count in [1, 2, message_bytes / Entry::OVERHEAD_BYTES] {
-            let entry = command(usize::try_from(message_bytes / count - Entry::OVERHEAD_BYTES).unwrap());
-            assert!(fits(&append((0..count).map(|_| entry.clone()).collect())), "{count} entries in {mtu}");
+            let entry =
+                command(usize::try_from(message_bytes / count - Entry::OVERHEAD_BYTES).unwrap());
+            assert!(
+                fits(&append((0..count).map(|_| entry.clone()).collect())),
+                "{count} entries in {mtu}"
+            );
         }
         let body = Body::InstallSnapshot(Chunk {
             last: LogId::new(Term(u64::MAX), Index(u64::MAX)),
-            membership: Arc::new(Membership::of(Voters::new((0..servers).map(|at| NodeId(u64::MAX - at))))),
+            membership: Arc::new(Membership::of(Voters::new(
+                (0..servers).map(|at| NodeId(u64::MAX - at)),
+            ))),
             offset: u64::MAX,
             length: u64::MAX,
             data: (0..chunk_bytes).map(|_| 7).collect(),
         });
-        assert!(fits(&Message { term: Term(u64::MAX), body }), "a chunk in {mtu}");
+        assert!(
+            fits(&Message {
+                term: Term(u64::MAX),
+                body
+            }),
+            "a chunk in {mtu}"
+        );
     }
-    assert!(packet_bytes(&append(vec![command(COMMAND_BYTES_MAX)])).is_some(), "the longest command fits");
-    assert_eq!(packet_bytes(&append(vec![command(DATAGRAM_BYTES_MAX)])), None);
+    assert!(
+        packet_bytes(&append(vec![command(COMMAND_BYTES_MAX)])).is_some(),
+        "the longest command fits"
+    );
+    assert_eq!(
+        packet_bytes(&append(vec![command(DATAGRAM_BYTES_MAX)])),
+        None
+    );
 }
 
 #[test]
@@ -318,10 +439,16 @@ fn concurrent_creation_of_a_key_file_gives_one_key() {
     let tokens: BTreeSet<_> = std::thread::scope(|scope| {
         let create = || Key::read_or_create(&path).unwrap().fault_token();
         let threads: Vec<_> = (0..16).map(|_| scope.spawn(create)).collect();
-        threads.into_iter().map(|thread| thread.join().unwrap()).collect()
+        threads
+            .into_iter()
+            .map(|thread| thread.join().unwrap())
+            .collect()
     });
     assert_eq!(tokens.len(), 1);
-    let files: Vec<_> = std::fs::read_dir(path.parent().unwrap()).unwrap().map(Result::unwrap).collect();
+    let files: Vec<_> = std::fs::read_dir(path.parent().unwrap())
+        .unwrap()
+        .map(Result::unwrap)
+        .collect();
     assert_eq!(files.len(), 1, "temporary files remain: {files:?}");
     let key = Key::read(&path).unwrap();
     assert!(key.is_fault_token(&tokens.into_iter().next().unwrap()) && !key.is_fault_token(""));
@@ -334,7 +461,11 @@ fn datagram_format_is_stable() {
     let bytes = encoded(&codec(N1, KEY), &append(vec![command(2)]));
     let lines: Vec<String> = bytes
         .chunks(8)
-        .map(|chunk| chunk.iter().fold(String::new(), |text, byte| format!("{text}{byte:02x}")))
+        .map(|chunk| {
+            chunk
+                .iter()
+                .fold(String::new(), |text, byte| format!("{text}{byte:02x}"))
+        })
         .collect();
     let golden = [
         "7261667406000000",
@@ -375,9 +506,26 @@ fn the_round_trip_excludes_the_time_at_the_peer() {
 #[test]
 fn old_or_invalid_timestamps_are_ignored() {
     let mut own = RoundTrip::default();
-    own.receive(5, Stamps { sent: 77, echo: 0, held: 0 });
+    own.receive(
+        5,
+        Stamps {
+            sent: 77,
+            echo: 0,
+            held: 0,
+        },
+    );
     assert_eq!(own.stamps(5 + STAMP_AGE_MAX + 1).echo, 0);
-    assert_eq!(own.receive(9, Stamps { sent: 79, echo: 1_000_000_001, held: 3 }), None);
+    assert_eq!(
+        own.receive(
+            9,
+            Stamps {
+                sent: 79,
+                echo: 1_000_000_001,
+                held: 3
+            }
+        ),
+        None
+    );
     assert_eq!(own.mean(), None);
 }
 
@@ -400,13 +548,27 @@ fn pieces_fit_a_packet_and_lost_ones_block_nothing() {
     assert_eq!(pieces.add(b"raft").as_deref(), Some(&b"raft"[..]));
     for number in 0..1000 {
         assert!(
-            pieces_of(number)[1..].iter().all(|piece| piece.len() <= 1452 && pieces.add(piece).is_none())
+            pieces_of(number)[1..]
+                .iter()
+                .all(|piece| piece.len() <= 1452 && pieces.add(piece).is_none())
         );
     }
     let last = pieces_of(1000);
-    let whole: Vec<_> = last.iter().rev().filter_map(|piece| pieces.add(piece)).collect();
-    assert_eq!(whole, [datagram(1000)], "the order of pieces does not matter");
-    for invalid in [&b"rafp"[..], b"rafp12345678\x00\x00", b"rafp12345678\x02\x02x"] {
+    let whole: Vec<_> = last
+        .iter()
+        .rev()
+        .filter_map(|piece| pieces.add(piece))
+        .collect();
+    assert_eq!(
+        whole,
+        [datagram(1000)],
+        "the order of pieces does not matter"
+    );
+    for invalid in [
+        &b"rafp"[..],
+        b"rafp12345678\x00\x00",
+        b"rafp12345678\x02\x02x",
+    ] {
         assert_eq!(pieces.add(invalid), None);
     }
 }

@@ -43,15 +43,17 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 const TIMEOUT_MAX: Duration = Duration::from_micros(WAIT_MAX.0);
 
 // Error messages for the replies of the core.
-const WAS_REMOVED: &str = "was removed from this cluster, and a name is never used twice: choose a new one";
+const WAS_REMOVED: &str =
+    "was removed from this cluster, and a name is never used twice: choose a new one";
 const SILENT: &str = "does not acknowledge new entries within an election timeout: check that it runs, is \
                       reachable, and can write to its disk, then promote it";
-const REPLACED: &str = "another leader overwrote the entry, so it never takes effect: send the request again";
-const BUSY: &str =
-    "the leader has too many uncommitted entries: check that it reaches a majority, or try again later";
+const REPLACED: &str =
+    "another leader overwrote the entry, so it never takes effect: send the request again";
+const BUSY: &str = "the leader has too many uncommitted entries: check that it reaches a majority, or try again later";
 const LOG_FULL: &str = "the leader's log is at its limit until a snapshot is finished: try again. If this lasts, \
                         check that the leader reaches a majority, and that its disk has room for a snapshot";
-const UNKNOWN: &str = "the outcome is unknown: the change may have taken effect, or may still do so";
+const UNKNOWN: &str =
+    "the outcome is unknown: the change may have taken effect, or may still do so";
 const TIMED_OUT: &str = "timeout: check that there is a leader, and that it reaches a majority";
 
 /// State that the request handlers share.
@@ -85,9 +87,16 @@ pub async fn serve(
 }
 
 fn router(app: App) -> Router {
-    let kv = async |app, body| kv::kv(app, body).await.map_err(|error| error.or_redirect("/v1/kv"));
-    let change =
-        async |app, body| members::change(app, body).await.map_err(|error| error.or_redirect("/v1/members"));
+    let kv = async |app, body| {
+        kv::kv(app, body)
+            .await
+            .map_err(|error| error.or_redirect("/v1/kv"))
+    };
+    let change = async |app, body| {
+        members::change(app, body)
+            .await
+            .map_err(|error| error.or_redirect("/v1/members"))
+    };
     Router::new()
         .route("/v1/kv", post(kv))
         .route("/v1/members", get(members::list).post(change))
@@ -99,9 +108,15 @@ fn router(app: App) -> Router {
         .route("/readyz", get(views::readyz))
         .route("/metrics", get(views::metrics))
         .fallback(|| async {
-            error_response(Code::NotFound, "unknown path: try /status, /metrics or /v1/kv")
+            error_response(
+                Code::NotFound,
+                "unknown path: try /status, /metrics or /v1/kv",
+            )
         })
-        .layer(axum::middleware::from_fn_with_state(Arc::clone(&app.access), guard::check))
+        .layer(axum::middleware::from_fn_with_state(
+            Arc::clone(&app.access),
+            guard::check,
+        ))
         .with_state(app)
 }
 
@@ -119,10 +134,18 @@ impl ErrorResponse {
     /// clients such as `curl -L` follow with the same method and body.
     fn or_redirect(self, path: &str) -> Response {
         // Without a scheme, a client behind a reverse proxy keeps using HTTPS.
-        match self.0.leader_http.as_ref().map(|leader| format!("//{leader}{path}")) {
-            Some(leader) => {
-                (StatusCode::TEMPORARY_REDIRECT, [(header::LOCATION, leader)], self).into_response()
-            }
+        match self
+            .0
+            .leader_http
+            .as_ref()
+            .map(|leader| format!("//{leader}{path}"))
+        {
+            Some(leader) => (
+                StatusCode::TEMPORARY_REDIRECT,
+                [(header::LOCATION, leader)],
+                self,
+            )
+                .into_response(),
             None => self.into_response(),
         }
     }
@@ -130,19 +153,29 @@ impl ErrorResponse {
 
 impl IntoResponse for ErrorResponse {
     fn into_response(self) -> Response {
-        let status = StatusCode::from_u16(self.0.code.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+        let status =
+            StatusCode::from_u16(self.0.code.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         (status, Json(self.0)).into_response()
     }
 }
 
 fn error_response(code: Code, message: impl Into<String>) -> ErrorResponse {
-    ErrorResponse(Box::new(ErrorDocument { code, error: message.into(), leader: None, leader_http: None }))
+    ErrorResponse(Box::new(ErrorDocument {
+        code,
+        error: message.into(),
+        leader: None,
+        leader_http: None,
+    }))
 }
 
 /// Parses a JSON body.
 fn read<T: DeserializeOwned>(body: &Bytes) -> Result<T, ErrorResponse> {
-    serde_json::from_slice(body)
-        .map_err(|error| error_response(Code::Malformed, format!("cannot parse the request: {error}")))
+    serde_json::from_slice(body).map_err(|error| {
+        error_response(
+            Code::Malformed,
+            format!("cannot parse the request: {error}"),
+        )
+    })
 }
 
 impl App {
@@ -168,36 +201,43 @@ impl App {
 
     /// Submits a request to the core, and waits for the reply. After a timeout, the outcome of a change is unknown.
     async fn ask(&self, ask: Request, timeout_ms: Option<u64>) -> Result<Reply, ErrorResponse> {
-        let changes = !matches!(ask, Request::Get(_) | Request::GetStale(_) | Request::Export);
+        let changes = !matches!(
+            ask,
+            Request::Get(_) | Request::GetStale(_) | Request::Export
+        );
         let is_transfer = matches!(ask, Request::Transfer(_));
         let timeout = timeout_ms.map_or(TIMEOUT, Duration::from_millis);
         if timeout > TIMEOUT_MAX {
             let (max, asked) = (TIMEOUT_MAX.as_millis(), timeout.as_millis());
-            let message =
-                format!("timeout_ms is too large: it may be at most {max}, but the request has {asked}");
+            let message = format!(
+                "timeout_ms is too large: it may be at most {max}, but the request has {asked}"
+            );
             return Err(error_response(Code::Malformed, message));
         }
         let (sender, receiver) = oneshot::channel();
         let respond = move |reply| drop(sender.send(reply));
         self.handle.ask(ask, respond).map_err(rejected)?;
-        let (code, message) =
-            match tokio::time::timeout(timeout, receiver).await.unwrap_or(Ok(Reply::Unknown)) {
-                Ok(Reply::NotLeader(leader)) => return Err(self.not_leader(leader)),
-                Ok(Reply::Transferring(to)) if !is_transfer => return Err(self.not_leader(Some(to))),
-                Ok(Reply::Refused(reason)) => (Code::Refused, reason.to_string()),
-                Ok(Reply::NoPeer(to)) => {
-                    (Code::Refused, format!("{to} cannot become leader: name another voter"))
-                }
-                Ok(Reply::WasRemoved(server)) => (Code::Refused, format!("{server} {WAS_REMOVED}")),
-                Ok(Reply::Silent(learner)) => (Code::Refused, format!("{learner} {SILENT}")),
-                Ok(Reply::Replaced) => (Code::Replaced, REPLACED.into()),
-                Ok(Reply::Busy) => (Code::Busy, BUSY.into()),
-                Ok(Reply::OverQuota(exceeded)) => return Err(self.over_quota(exceeded)),
-                Ok(Reply::Unknown) | Err(_) if changes => (Code::Unknown, UNKNOWN.into()),
-                Ok(Reply::Unknown) => (Code::TimedOut, TIMED_OUT.into()),
-                Err(_) => (Code::Stopping, "the server is stopping".into()),
-                Ok(reply) => return Ok(reply),
-            };
+        let (code, message) = match tokio::time::timeout(timeout, receiver)
+            .await
+            .unwrap_or(Ok(Reply::Unknown))
+        {
+            Ok(Reply::NotLeader(leader)) => return Err(self.not_leader(leader)),
+            Ok(Reply::Transferring(to)) if !is_transfer => return Err(self.not_leader(Some(to))),
+            Ok(Reply::Refused(reason)) => (Code::Refused, reason.to_string()),
+            Ok(Reply::NoPeer(to)) => (
+                Code::Refused,
+                format!("{to} cannot become leader: name another voter"),
+            ),
+            Ok(Reply::WasRemoved(server)) => (Code::Refused, format!("{server} {WAS_REMOVED}")),
+            Ok(Reply::Silent(learner)) => (Code::Refused, format!("{learner} {SILENT}")),
+            Ok(Reply::Replaced) => (Code::Replaced, REPLACED.into()),
+            Ok(Reply::Busy) => (Code::Busy, BUSY.into()),
+            Ok(Reply::OverQuota(exceeded)) => return Err(self.over_quota(exceeded)),
+            Ok(Reply::Unknown) | Err(_) if changes => (Code::Unknown, UNKNOWN.into()),
+            Ok(Reply::Unknown) => (Code::TimedOut, TIMED_OUT.into()),
+            Err(_) => (Code::Stopping, "the server is stopping".into()),
+            Ok(reply) => return Ok(reply),
+        };
         Err(error_response(code, message))
     }
 
@@ -241,7 +281,12 @@ impl App {
         );
         let leader_http = leader.and_then(|leader| self.handle.address_of(leader)?.http);
         let leader = leader.map(|leader| leader.to_string());
-        ErrorResponse(Box::new(ErrorDocument { code: Code::NotLeader, error: message, leader, leader_http }))
+        ErrorResponse(Box::new(ErrorDocument {
+            code: Code::NotLeader,
+            error: message,
+            leader,
+            leader_http,
+        }))
     }
 }
 

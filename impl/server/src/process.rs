@@ -122,7 +122,9 @@ pub struct Options {
 impl Options {
     /// Returns the directory of the log.
     pub fn log_dir(&self) -> PathBuf {
-        self.wal_dir.clone().unwrap_or_else(|| self.data_dir.join("log"))
+        self.wal_dir
+            .clone()
+            .unwrap_or_else(|| self.data_dir.join("log"))
     }
 }
 
@@ -158,7 +160,8 @@ struct WaitingClient(Arc<Shared>);
 impl WaitingClient {
     fn admit(shared: &Arc<Shared>) -> Option<WaitingClient> {
         let waiting_client = WaitingClient(Arc::clone(shared));
-        (shared.waiting.fetch_add(1, Ordering::Relaxed) < WAITING_CLIENTS_MAX).then_some(waiting_client)
+        (shared.waiting.fetch_add(1, Ordering::Relaxed) < WAITING_CLIENTS_MAX)
+            .then_some(waiting_client)
     }
 }
 
@@ -209,16 +212,37 @@ impl Process {
         }
         // Create a missing key only at the first start, on loopback. Otherwise the peers would not have the new key.
         let is_first_key = listen.ip().is_loopback() && !incarnation::exists(&options.data_dir);
-        let key = if is_first_key { Key::read_or_create } else { Key::read }(&options.key_file)?;
-        let (fired, is_stopping) = (Arc::new(FaultCounters::default()), Arc::new(AtomicBool::new(false)));
+        let key = if is_first_key {
+            Key::read_or_create
+        } else {
+            Key::read
+        }(&options.key_file)?;
+        let (fired, is_stopping) = (
+            Arc::new(FaultCounters::default()),
+            Arc::new(AtomicBool::new(false)),
+        );
         let (disk, profile, share) = open_disk(&options, &fired, &is_stopping)?;
-        let identity = Identity { cluster: cluster_id(&options.token), server: own };
+        let identity = Identity {
+            cluster: cluster_id(&options.token),
+            server: own,
+        };
         let segment_bytes = share.segment_bytes(options.peers.names().count());
-        let Opened { mut wal, durable, recovery } = Wal::open(disk, identity, segment_bytes)?;
+        let Opened {
+            mut wal,
+            durable,
+            recovery,
+        } = Wal::open(disk, identity, segment_bytes)?;
         initial_members::check_backup(&options, &durable)?;
         warn_of_promise(durable.promise, &options.config);
-        initial_members::check(&options.data_dir, &options.config, options.allow_other_members)?;
-        let socket = open_socket(listen).map_err(|error| StartError::Listen { address: listen, error })?;
+        initial_members::check(
+            &options.data_dir,
+            &options.config,
+            options.allow_other_members,
+        )?;
+        let socket = open_socket(listen).map_err(|error| StartError::Listen {
+            address: listen,
+            error,
+        })?;
         let incarnation = incarnation::next(&options.data_dir)?;
         share.save();
         let amnesia = AmnesiaGuard::start(
@@ -229,22 +253,45 @@ impl Process {
         )?
         .with_initial_members(options.config.initial_membership());
         let codec = Codec::new(identity.cluster, own, incarnation, key.clone());
-        let recording = options.record.as_deref().map(|dir| open_journal(dir, identity));
+        let recording = options
+            .record
+            .as_deref()
+            .map(|dir| open_journal(dir, identity));
         let (journal, observer) = recording.transpose()?.unzip();
-        let mtu = options.mtu.unwrap_or_else(|| mtu::guess(listen, &options.peers));
-        let config =
-            options.config.clone().with_limits(wire::limits(mtu)).expect("every MTU has valid limits");
+        let mtu = options
+            .mtu
+            .unwrap_or_else(|| mtu::guess(listen, &options.peers));
+        let config = options
+            .config
+            .clone()
+            .with_limits(wire::limits(mtu))
+            .expect("every MTU has valid limits");
         let store = snapshots::load(wal.disk(), durable.snapshot.as_deref())?;
         let settings = options.settings;
         let founding_id = amnesia.new_founding_id(RandomState::new().hash_one(incarnation));
         let node = Node::recover(config, durable, store, settings, Time(0), observer)
             .with_founding_id(founding_id)
             .with_quota(share.quota());
-        let shared =
-            Arc::new(Shared::new(Status::of(&node), amnesia, settings.seed, fired, profile, is_stopping));
-        let run =
-            Process::run(options, recovery, (socket, codec, key, mtu), shared, (wal, node, journal), share);
-        run.map_err(|error| StartError::Listen { address: listen, error })
+        let shared = Arc::new(Shared::new(
+            Status::of(&node),
+            amnesia,
+            settings.seed,
+            fired,
+            profile,
+            is_stopping,
+        ));
+        let run = Process::run(
+            options,
+            recovery,
+            (socket, codec, key, mtu),
+            shared,
+            (wal, node, journal),
+            share,
+        );
+        run.map_err(|error| StartError::Listen {
+            address: listen,
+            error,
+        })
     }
 
     /// Starts the threads.
@@ -256,10 +303,23 @@ impl Process {
         (wal, node, journal): (disk_thread::Log, Node, Option<Journal>),
         share: DiskShare,
     ) -> io::Result<Process> {
-        let Options { peers, settings, address, chaos, .. } = options;
+        let Options {
+            peers,
+            settings,
+            address,
+            chaos,
+            ..
+        } = options;
         let (inputs, inbox) = Inbox::new();
         let mut threads = Vec::new();
-        let port = Arc::new(Port::new(socket, codec, mtu, address, share.disk(), Arc::clone(&shared)));
+        let port = Arc::new(Port::new(
+            socket,
+            codec,
+            mtu,
+            address,
+            share.disk(),
+            Arc::clone(&shared),
+        ));
         port.update_addresses(|book| book.listed = peers);
         if chaos {
             let (port, core) = (Arc::clone(&port), inputs.clone());
@@ -276,7 +336,9 @@ impl Process {
         } else {
             let (batches, given) = sync_channel(1);
             let (done, shared) = (inputs.clone(), Arc::clone(&shared));
-            threads.push(thread::spawn(move || disk_thread::write_batches(wal, &given, &done, &shared)));
+            threads.push(thread::spawn(move || {
+                disk_thread::write_batches(wal, &given, &done, &shared)
+            }));
             Disk::Thread(batches)
         };
         let (inputs, inbox) = if is_single_threaded {
@@ -308,8 +370,20 @@ impl Process {
         };
         let core = thread::spawn(move || core.run(inbox));
         let fault_key = chaos.then_some(key);
-        let handle = Handle { inputs, shared, known, book, port: weak_port, fault_key };
-        Ok(Process { handle, recovery, core, threads })
+        let handle = Handle {
+            inputs,
+            shared,
+            known,
+            book,
+            port: weak_port,
+            fault_key,
+        };
+        Ok(Process {
+            handle,
+            recovery,
+            core,
+            threads,
+        })
     }
 
     /// Returns a handle to the server.
@@ -343,12 +417,21 @@ impl Process {
     ///
     /// Returns why the server failed, if it did.
     pub fn join(self) -> Result<(), EndError> {
-        let Process { handle, core, threads, .. } = self;
+        let Process {
+            handle,
+            core,
+            threads,
+            ..
+        } = self;
         let result = core.join().unwrap_or(Err(EndError::Panic));
         handle.shared.stop_all();
         drop(handle);
         let panicked = threads.into_iter().any(|thread| thread.join().is_err());
-        result.and(if panicked { Err(EndError::Panic) } else { Ok(()) })
+        result.and(if panicked {
+            Err(EndError::Panic)
+        } else {
+            Ok(())
+        })
     }
 }
 
@@ -384,9 +467,18 @@ fn open_disk(
     let in_directory = StartError::at(&path);
     create_durably(&options.data_dir).map_err(in_directory)?;
     let directory = Directory::open(path.clone()).map_err(in_directory)?;
-    let profile = SharedDiskFault::read(&path, options.chaos, Arc::clone(fired), Arc::clone(is_stopping))
-        .map_err(in_directory)?;
-    let profile = Arc::new(if options.is_synced { profile } else { profile.without_syncs() });
+    let profile = SharedDiskFault::read(
+        &path,
+        options.chaos,
+        Arc::clone(fired),
+        Arc::clone(is_stopping),
+    )
+    .map_err(in_directory)?;
+    let profile = Arc::new(if options.is_synced {
+        profile
+    } else {
+        profile.without_syncs()
+    });
     let disk = directory.with_faults(Arc::clone(&profile));
     initial_members::check_log(&disk, options)?;
     let is_readable = !profile.fault().stall;
@@ -395,9 +487,16 @@ fn open_disk(
     Ok((disk, profile, share))
 }
 
-fn open_journal(dir: &Path, identity: Identity) -> Result<(Journal, Box<dyn Observer>), StartError> {
+fn open_journal(
+    dir: &Path,
+    identity: Identity,
+) -> Result<(Journal, Box<dyn Observer>), StartError> {
     let (journal, recorder) = Journal::create(dir, identity).map_err(StartError::at(dir))?;
-    tracing::info!("recording incarnation {} of the core in {}", journal.incarnation(), dir.display());
+    tracing::info!(
+        "recording incarnation {} of the core in {}",
+        journal.incarnation(),
+        dir.display()
+    );
     Ok((journal, Box::new(recorder)))
 }
 
@@ -408,19 +507,27 @@ impl Handle {
     /// # Errors
     ///
     /// Returns an error if the request was rejected. Then it has no effect.
-    pub fn ask(&self, ask: Request, respond: impl FnOnce(Reply) + Send + 'static) -> Result<(), Rejected> {
+    pub fn ask(
+        &self,
+        ask: Request,
+        respond: impl FnOnce(Reply) + Send + 'static,
+    ) -> Result<(), Rejected> {
         if let Request::Execute(command) = &ask
             && command.bytes_max() > COMMAND_BYTES_MAX
         {
-            return Err(Rejected::TooLarge { bytes_max: COMMAND_BYTES_MAX });
+            return Err(Rejected::TooLarge {
+                bytes_max: COMMAND_BYTES_MAX,
+            });
         }
-        let taken = WaitingClient::admit(&self.shared).ok_or(Rejected::Busy).and_then(|waiting_client| {
-            let respond = move |reply| {
-                drop(waiting_client);
-                respond(reply);
-            };
-            self.inputs.try_send(Input::Request(ask, Box::new(respond)))
-        });
+        let taken = WaitingClient::admit(&self.shared)
+            .ok_or(Rejected::Busy)
+            .and_then(|waiting_client| {
+                let respond = move |reply| {
+                    drop(waiting_client);
+                    respond(reply);
+                };
+                self.inputs.try_send(Input::Request(ask, Box::new(respond)))
+            });
         taken.inspect_err(|_| _ = self.shared.refused.fetch_add(1, Ordering::Relaxed))
     }
 
@@ -464,7 +571,10 @@ impl Handle {
     /// log. A running member does so once per election timeout.
     pub fn greeted_by(&self, period: Span) -> BTreeMap<NodeId, LogId> {
         let since = self.shared.micros().saturating_sub(period.0);
-        self.port.upgrade().map(|port| port.contacts.greetings_since(since)).unwrap_or_default()
+        self.port
+            .upgrade()
+            .map(|port| port.contacts.greetings_since(since))
+            .unwrap_or_default()
     }
 
     /// Injects a fault, or heals all faults. `token` is the cluster's [token for fault injection](Key::fault_token).
@@ -473,7 +583,11 @@ impl Handle {
     ///
     /// Returns an error if fault injection is disabled, the token is wrong, a duration is too long, the peer is
     /// unknown, or the disk's fault cannot be saved.
-    pub fn inject_fault(&self, request: &ChaosRequest, token: Option<&str>) -> Result<(), ChaosError> {
+    pub fn inject_fault(
+        &self,
+        request: &ChaosRequest,
+        token: Option<&str>,
+    ) -> Result<(), ChaosError> {
         let key = self.fault_key.as_ref().ok_or(ChaosError::NotOffered)?;
         if !token.is_some_and(|token| key.is_fault_token(token)) {
             return Err(ChaosError::NoToken);
@@ -481,27 +595,50 @@ impl Handle {
         if !request.has_valid_durations() {
             return Err(ChaosError::TooLong);
         }
-        self.shared.emit(self.status().term, EventKind::Fault { request: request.clone() });
+        self.shared.emit(
+            self.status().term,
+            EventKind::Fault {
+                request: request.clone(),
+            },
+        );
         match request {
             ChaosRequest::Link { link, .. } if !link.is_valid() => return Err(ChaosError::Link),
-            ChaosRequest::Link { peer, direction, link } => {
+            ChaosRequest::Link {
+                peer,
+                direction,
+                link,
+            } => {
                 for peer in self.select_peers(peer.as_deref())? {
                     self.shared.links.set(peer, *direction, *link);
                 }
             }
             ChaosRequest::Disk { disk } => self.shared.profile.set(*disk)?,
-            ChaosRequest::Pause { ms } => self.send_input(Input::Pause(Duration::from_millis(*ms)))?,
-            ChaosRequest::Clock { rate_percent, jump_ms } => {
+            ChaosRequest::Pause { ms } => {
+                self.send_input(Input::Pause(Duration::from_millis(*ms)))?
+            }
+            ChaosRequest::Clock {
+                rate_percent,
+                jump_ms,
+            } => {
                 let rate_ppm = rate_percent.map(rate_ppm).transpose()?;
-                self.send_input(Input::Clock { rate_ppm, jump_us: jump_ms.saturating_mul(1000) })?;
+                self.send_input(Input::Clock {
+                    rate_ppm,
+                    jump_us: jump_ms.saturating_mul(1000),
+                })?;
             }
             ChaosRequest::Timeout if self.status().leader == Some(self.shared.server) => {
                 return Err(ChaosError::NoTimer);
             }
             ChaosRequest::Timeout => self.send_input(Input::ElectionTimeout)?,
             ChaosRequest::Message { peer, place, drop } => {
-                let (to, port) = (server_name(peer)?, self.port.upgrade().ok_or(ChaosError::Stopped)?);
-                if !place.checked_sub(1).is_some_and(|place| port.release(to, place, *drop)) {
+                let (to, port) = (
+                    server_name(peer)?,
+                    self.port.upgrade().ok_or(ChaosError::Stopped)?,
+                );
+                if !place
+                    .checked_sub(1)
+                    .is_some_and(|place| port.release(to, place, *drop))
+                {
                     return Err(ChaosError::NoMessage(self.shared.server, to));
                 }
             }
@@ -509,7 +646,10 @@ impl Handle {
             ChaosRequest::Heal => {
                 self.shared.links.heal();
                 self.shared.profile.set(DiskFault::default())?;
-                self.send_input(Input::Clock { rate_ppm: Some(TRUE_RATE_PPM), jump_us: 0 })?;
+                self.send_input(Input::Clock {
+                    rate_ppm: Some(TRUE_RATE_PPM),
+                    jump_us: 0,
+                })?;
             }
         }
         Ok(())
@@ -522,20 +662,32 @@ impl Handle {
     fn select_peers(&self, peer: Option<&str>) -> Result<Vec<NodeId>, ChaosError> {
         let known = self.known.read();
         let own = self.shared.server;
-        let Some(name) = peer else { return Ok(known.names().filter(|name| *name != own).collect()) };
+        let Some(name) = peer else {
+            return Ok(known.names().filter(|name| *name != own).collect());
+        };
         let server = server_name(name)?;
         let is_peer = server != own && known.get(server).is_some();
-        if is_peer { Ok(vec![server]) } else { Err(ChaosError::NoPeer(server)) }
+        if is_peer {
+            Ok(vec![server])
+        } else {
+            Err(ChaosError::NoPeer(server))
+        }
     }
 
     /// Returns a description of each active link or disk fault.
     pub fn faults(&self) -> Vec<String> {
-        let DiskFault { sync_delay_ms, sync_jitter_ms, stall } = self.shared.profile.fault();
+        let DiskFault {
+            sync_delay_ms,
+            sync_jitter_ms,
+            stall,
+        } = self.shared.profile.fault();
         let mut faults = self.shared.links.describe();
         if stall {
             faults.push("disk: stalled".into());
         } else if sync_delay_ms + sync_jitter_ms > 0.0 {
-            faults.push(format!("disk: each sync is delayed by {sync_delay_ms} ms + {sync_jitter_ms} ms"));
+            faults.push(format!(
+                "disk: each sync is delayed by {sync_delay_ms} ms + {sync_jitter_ms} ms"
+            ));
         }
         faults
     }
@@ -544,6 +696,9 @@ impl Handle {
 /// Converts a clock rate from percent to parts per million.
 fn rate_ppm(percent: f64) -> Result<u64, ChaosError> {
     let is_rate = (0.0..=10_000.0).contains(&percent);
-    let ppm = Duration::try_from_secs_f64(percent / 100.0).ok().filter(|_| is_rate);
-    ppm.map(raftlab_units::micros).ok_or(ChaosError::Rate(percent))
+    let ppm = Duration::try_from_secs_f64(percent / 100.0)
+        .ok()
+        .filter(|_| is_rate);
+    ppm.map(raftlab_units::micros)
+        .ok_or(ChaosError::Rate(percent))
 }

@@ -56,10 +56,18 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     match run(&flags, &arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            eprintln!("error: {}", raftlab_units::untrusted::printable(&failure.message));
+            eprintln!(
+                "error: {}",
+                raftlab_units::untrusted::printable(&failure.message)
+            );
             if flags.until_stdin_closes {
                 // The program that supervises this one reads events.
-                let error = failure.message.lines().next().unwrap_or_default().to_string();
+                let error = failure
+                    .message
+                    .lines()
+                    .next()
+                    .unwrap_or_default()
+                    .to_string();
                 log_event(flags.name, Term(0), EventKind::Ended { error });
             }
             ExitCode::from(failure.exit)
@@ -69,11 +77,14 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
 
 /// Starts logging to stderr, as text or JSON. `RUST_LOG` overrides `--log-level`.
 fn log(flags: &Flags) {
-    let variable = std::env::var("RUST_LOG").ok().and_then(|filter| filter.parse::<Targets>().ok());
+    let variable = std::env::var("RUST_LOG")
+        .ok()
+        .and_then(|filter| filter.parse::<Targets>().ok());
     let filter = variable.unwrap_or_else(|| flags.log_level.clone());
     let subscriber = tracing_subscriber::registry().with(filter);
-    let lines =
-        tracing_subscriber::fmt::layer().with_writer(io::stderr).with_ansi(io::stderr().is_terminal());
+    let lines = tracing_subscriber::fmt::layer()
+        .with_writer(io::stderr)
+        .with_ansi(io::stderr().is_terminal());
     // This fails only if a program that embeds this one has already set up logging. Its setup then stays in use.
     let _ = match flags.log_format {
         LogFormat::Text => subscriber.with(lines.with_target(false)).try_init(),
@@ -113,22 +124,29 @@ fn run(flags: &Flags, arguments: &[OsString]) -> Result<(), Failure> {
     let _ = server_cell.set(process.handle().clone());
     let handle = process.handle().clone();
     watch::spawn(handle.clone(), remedies.clone(), flags.log_format);
-    let app = App { handle: handle.clone(), cluster, access };
+    let app = App {
+        handle: handle.clone(),
+        cluster,
+        access,
+    };
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(flags.http_threads)
         .enable_all()
         .build()
         .map_err(io("cannot start the HTTP threads"))?;
     let (http_stop, http_stopped) = oneshot::channel::<()>();
-    let clients =
-        runtime.spawn(http::serve(listener, app, flags.max_connections, async { drop(http_stopped.await) }));
+    let clients = runtime.spawn(http::serve(listener, app, flags.max_connections, async {
+        drop(http_stopped.await)
+    }));
     let end = process.join();
     drop(http_stop);
     runtime.block_on(async { drop(tokio::time::timeout(RESPONSE_TIMEOUT, clients).await) });
     runtime.shutdown_background();
 
     match end {
-        Err(error) if error.is_loss() => Err(remedies.add_replacement(error.into(), &handle.address_book())),
+        Err(error) if error.is_loss() => {
+            Err(remedies.add_replacement(error.into(), &handle.address_book()))
+        }
         end => Ok(end?),
     }
 }
@@ -138,7 +156,13 @@ fn log_panics(server: NodeId) {
     let print = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         print(panic);
-        log_event(server, Term(0), EventKind::Panicked { message: panic.to_string().replace('\n', " ") });
+        log_event(
+            server,
+            Term(0),
+            EventKind::Panicked {
+                message: panic.to_string().replace('\n', " "),
+            },
+        );
     }));
 }
 
@@ -149,10 +173,15 @@ fn log_panics(server: NodeId) {
 /// after the signal, it exits without waiting any longer: the core may be paused, the disk may stall, or the start
 /// may hang.
 fn stop_when_asked(name: NodeId, until_stdin_closes: bool) -> io::Result<Arc<OnceLock<Handle>>> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
     // From here on, the signals no longer kill the process by themselves.
     let context = runtime.enter();
-    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let (mut terminate, mut interrupt) = (
+        signal(SignalKind::terminate())?,
+        signal(SignalKind::interrupt())?,
+    );
     drop(context);
     let (stdin_open, stdin_closed) = oneshot::channel::<()>();
     if until_stdin_closes {
@@ -175,7 +204,13 @@ fn stop_when_asked(name: NodeId, until_stdin_closes: bool) -> io::Result<Arc<Onc
         // Even logging can block, if nothing reads stderr.
         thread::spawn(move || {
             let term = started.get().map_or(Term(0), |server| server.status().term);
-            log_event(name, term, EventKind::Stopping { signal: reason.into() });
+            log_event(
+                name,
+                term,
+                EventKind::Stopping {
+                    signal: reason.into(),
+                },
+            );
             started.wait().stop();
         });
         thread::sleep(STOP_TIMEOUT);

@@ -19,7 +19,8 @@ const PUT: &str = r#"{"op":"put","key":"k","value":"v"}"#;
 fn dropped(cluster: &Cluster, at: usize, reason: &str) -> Option<u64> {
     let page = cluster.get(at, "/metrics")?.body;
     let name = format!("raftlab_datagrams_dropped_total{{reason=\"{reason}\"}} ");
-    page.lines().find_map(|line| line.strip_prefix(&name)?.parse().ok())
+    page.lines()
+        .find_map(|line| line.strip_prefix(&name)?.parse().ok())
 }
 
 fn wait_until_dropped(cluster: &Cluster, at: usize, reason: &str) {
@@ -31,7 +32,11 @@ fn unsealed(cluster: u128, to: NodeId, message: &Message) -> Vec<u8> {
     let mut bytes = b"raft\x01\0\0\0".to_vec();
     bytes.extend(cluster.to_le_bytes());
     let (from, incarnation, sequence) = (1 + to.0 % 3, 7_u64, 1_u64);
-    bytes.extend([from, to.0, incarnation, sequence].iter().flat_map(|word| word.to_le_bytes()));
+    bytes.extend(
+        [from, to.0, incarnation, sequence]
+            .iter()
+            .flat_map(|word| word.to_le_bytes()),
+    );
     bytes.extend([0; 12]);
     bytes.extend(postcard::to_stdvec(message).unwrap());
     bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
@@ -43,15 +48,22 @@ fn a_forged_datagram_leaves_the_leader_in_place() {
     let cluster = Cluster::start("forged", &[]);
     cluster.request("/v1/kv", PUT);
     let number = cluster_id("raftlab");
-    let message = Message { term: Term(u64::MAX), body: Body::NewerTerm };
+    let message = Message {
+        term: Term(u64::MAX),
+        body: Body::NewerTerm,
+    };
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     for (to, address) in (1..).map(NodeId).zip(&cluster.peers) {
         let from = NodeId(1 + to.0 % 3);
         let forger = Codec::new(number, from, u64::MAX, Key::new([0; 32]));
         let mut sealed = Vec::new();
-        forger.encode(to, Header::default(), Some(&message), &mut sealed).unwrap();
+        forger
+            .encode(to, Header::default(), Some(&message), &mut sealed)
+            .unwrap();
         socket.send_to(&sealed, address).unwrap();
-        socket.send_to(&unsealed(number, to, &message), address).unwrap();
+        socket
+            .send_to(&unsealed(number, to, &message), address)
+            .unwrap();
     }
     for at in 0..3 {
         wait_until_dropped(&cluster, at, "wrong_seal");
@@ -59,7 +71,10 @@ fn a_forged_datagram_leaves_the_leader_in_place() {
         assert!(cluster.status(at).unwrap()["term"].as_u64().unwrap() < u64::MAX);
         // Only the first problem of a peer is logged within a minute, so the other one is missing here.
         let log = cluster.log(at);
-        assert!(log.contains("is not sealed with the cluster's key"), "{log}");
+        assert!(
+            log.contains("is not sealed with the cluster's key"),
+            "{log}"
+        );
     }
     cluster.request("/v1/kv", PUT);
 }
@@ -68,13 +83,21 @@ fn a_forged_datagram_leaves_the_leader_in_place() {
 fn a_server_of_another_version_is_refused_with_a_log_message() {
     let cluster = Cluster::start("version", &[]);
     cluster.wait_for_leader();
-    let heartbeat = Message { term: Term(1), body: Body::NewerTerm };
+    let heartbeat = Message {
+        term: Term(1),
+        body: Body::NewerTerm,
+    };
     let datagram = unsealed(cluster_id("raftlab"), NodeId(1), &heartbeat);
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     (0..100).for_each(|_| _ = socket.send_to(&datagram, cluster.peers[0]).unwrap());
     wait_until_dropped(&cluster, 0, "other_version");
     let message = "n2 uses version 1 of the wire format, and this server uses version 6";
-    assert_eq!(cluster.log(0).matches(message).count(), 1, "{}", cluster.log(0));
+    assert_eq!(
+        cluster.log(0).matches(message).count(),
+        1,
+        "{}",
+        cluster.log(0)
+    );
 }
 
 /// The last datagram from one server to another.
@@ -92,17 +115,28 @@ pub struct Network {
 impl Network {
     pub fn new(servers: &[SocketAddr]) -> Network {
         let (last, longest, is_stopping) = Default::default();
-        let mut network = Network { relays: Vec::new(), last, longest, is_stopping, threads: Vec::new() };
+        let mut network = Network {
+            relays: Vec::new(),
+            last,
+            longest,
+            is_stopping,
+            threads: Vec::new(),
+        };
         for (at, server) in servers.iter().copied().enumerate() {
             let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-            socket.set_read_timeout(Some(Duration::from_millis(5))).unwrap();
+            socket
+                .set_read_timeout(Some(Duration::from_millis(5)))
+                .unwrap();
             network.relays.push(socket.local_addr().unwrap());
             let (last, is_stopping) = (Arc::clone(&network.last), Arc::clone(&network.is_stopping));
             let longest = Arc::clone(&network.longest);
             network.threads.push(thread::spawn(move || {
                 let (mut bytes, mut held) = (vec![0; 65_536], None);
                 while !is_stopping.load(Ordering::Relaxed) {
-                    let arrived = socket.recv(&mut bytes).ok().map(|len| bytes[..len].to_vec());
+                    let arrived = socket
+                        .recv(&mut bytes)
+                        .ok()
+                        .map(|len| bytes[..len].to_vec());
                     if let Some(datagram) = &arrived {
                         longest.fetch_max(datagram.len(), Ordering::Relaxed);
                         let from = Codec::sender(datagram).unwrap();
@@ -121,9 +155,21 @@ impl Network {
 
     /// Starts a server that reaches the others only through this network.
     pub fn start(&self, cluster: &mut Cluster, own: usize) {
-        let address = |at: usize| if at == own { cluster.peers[at] } else { self.relays[at] };
-        let members = (0..3).map(|at| format!("n{}={}", at + 1, address(at))).collect::<Vec<_>>().join(",");
-        cluster.start_with(own, cluster.command(own).args(["--initial-cluster", &members]));
+        let address = |at: usize| {
+            if at == own {
+                cluster.peers[at]
+            } else {
+                self.relays[at]
+            }
+        };
+        let members = (0..3)
+            .map(|at| format!("n{}={}", at + 1, address(at)))
+            .collect::<Vec<_>>()
+            .join(",");
+        cluster.start_with(
+            own,
+            cluster.command(own).args(["--initial-cluster", &members]),
+        );
     }
 
     /// Returns the length of the longest datagram so far.
@@ -140,7 +186,9 @@ impl Network {
 impl Drop for Network {
     fn drop(&mut self) {
         self.is_stopping.store(true, Ordering::Relaxed);
-        self.threads.drain(..).for_each(|thread| thread.join().unwrap());
+        self.threads
+            .drain(..)
+            .for_each(|thread| thread.join().unwrap());
     }
 }
 
@@ -151,7 +199,11 @@ fn replayed_heartbeats_do_not_prevent_an_election() {
     (0..3).for_each(|at| network.start(&mut cluster, at));
     (0..20).for_each(|_| _ = cluster.request("/v1/kv", PUT));
     for at in 0..3 {
-        assert_eq!(dropped(&cluster, at, "replayed"), Some(0), "datagrams out of order are accepted");
+        assert_eq!(
+            dropped(&cluster, at, "replayed"),
+            Some(0),
+            "datagrams out of order are accepted"
+        );
     }
     let leader = cluster.wait_for_leader();
     let followers = [(leader + 1) % 3, (leader + 2) % 3];
@@ -159,7 +211,9 @@ fn replayed_heartbeats_do_not_prevent_an_election() {
     let heartbeats = followers.map(|follower| network.last(leader, follower));
     let attacker = UdpSocket::bind("127.0.0.1:0").unwrap();
     let replay = |cluster: &Cluster, at: usize| {
-        attacker.send_to(&heartbeats[at], cluster.peers[followers[at]]).unwrap();
+        attacker
+            .send_to(&heartbeats[at], cluster.peers[followers[at]])
+            .unwrap();
     };
     let next = wait_for("an election", || {
         (0..2).for_each(|at| replay(&cluster, at));
@@ -177,7 +231,10 @@ fn replayed_heartbeats_do_not_prevent_an_election() {
         replay(&cluster, 0);
         (dropped(&cluster, followers[0], "other_incarnation")? > 0).then_some(())
     });
-    assert_eq!(cluster.status(followers[0]).unwrap()["leader"], serde_json::Value::Null);
+    assert_eq!(
+        cluster.status(followers[0]).unwrap()["leader"],
+        serde_json::Value::Null
+    );
 }
 
 #[test]
@@ -194,9 +251,16 @@ fn web_pages_of_other_sites_are_refused() {
         format!("Host: evil.example:{}", host.port()),
     ] {
         let answer = post(&headers);
-        assert_eq!((answer.status, &answer.json()["code"]), (403, &"forbidden".into()), "{headers}");
+        assert_eq!(
+            (answer.status, &answer.json()["code"]),
+            (403, &"forbidden".into()),
+            "{headers}"
+        );
     }
-    for headers in [format!("Host: {host}\r\nOrigin: http://{host}"), "Host: raft.example".into()] {
+    for headers in [
+        format!("Host: {host}\r\nOrigin: http://{host}"),
+        "Host: raft.example".into(),
+    ] {
         assert_eq!(post(&headers).status, 200, "{headers}");
     }
 }
@@ -208,11 +272,21 @@ fn fault_injection_requires_the_token_of_the_cluster() {
     let host = format!("Host: {}", cluster.http[0]);
     let fault = r#"{"fault":"link","cut":true}"#;
     let other = Key::new([1; 32]).fault_token();
-    for headers in [host.clone(), format!("{host}\r\nAuthorization: Bearer {other}")] {
+    for headers in [
+        host.clone(),
+        format!("{host}\r\nAuthorization: Bearer {other}"),
+    ] {
         let answer = cluster.post_with(0, "/v1/chaos", &headers, fault).unwrap();
-        assert_eq!((answer.status, &answer.json()["code"]), (401, &"unauthorized".into()), "{headers}");
+        assert_eq!(
+            (answer.status, &answer.json()["code"]),
+            (401, &"unauthorized".into()),
+            "{headers}"
+        );
     }
-    assert_eq!(cluster.get(0, "/v1/chaos").unwrap().json()["active"], serde_json::json!([]));
+    assert_eq!(
+        cluster.get(0, "/v1/chaos").unwrap().json()["active"],
+        serde_json::json!([])
+    );
     assert_eq!(cluster.post(0, "/v1/chaos", fault).unwrap().status, 200);
 }
 
@@ -220,13 +294,19 @@ fn fault_injection_requires_the_token_of_the_cluster() {
 fn a_server_behind_a_reverse_proxy_accepts_no_other_clients() {
     let cluster = Cluster::start("proxy", &["--reverse-proxy", "127.0.0.2"]);
     let request = |from: &str| {
-        let socket = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).unwrap();
-        socket.bind(&SocketAddr::new(from.parse().unwrap(), 0).into()).unwrap();
+        let socket =
+            socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).unwrap();
+        socket
+            .bind(&SocketAddr::new(from.parse().unwrap(), 0).into())
+            .unwrap();
         socket.connect(&cluster.http[0].into()).ok()?;
         exchange(TcpStream::from(socket), "GET /livez HTTP/1.0\r\n\r\n")
     };
     assert_eq!(wait_for("an answer", || request("127.0.0.2")).body, "ok\n");
-    assert!(request("127.0.0.1").is_none(), "other clients get no response");
+    assert!(
+        request("127.0.0.1").is_none(),
+        "other clients get no response"
+    );
 }
 
 #[test]
@@ -236,14 +316,26 @@ fn servers_that_start_together_without_a_key_file_agree_on_a_key() {
     for at in 0..3 {
         let mut command = cluster.command(at);
         let arguments: Vec<_> = command.get_args().map(ToOwned::to_owned).collect();
-        let flag = arguments.iter().position(|argument| argument == "--cluster-key-file").unwrap();
+        let flag = arguments
+            .iter()
+            .position(|argument| argument == "--cluster-key-file")
+            .unwrap();
         command = node();
-        command.args(&arguments[..flag]).args(&arguments[flag + 2..]).env("XDG_STATE_HOME", &state);
+        command
+            .args(&arguments[..flag])
+            .args(&arguments[flag + 2..])
+            .env("XDG_STATE_HOME", &state);
         cluster.start_with(at, &mut command);
     }
     cluster.wait_for_leader();
-    let files: Vec<_> = std::fs::read_dir(state.join("raftlab")).unwrap().map(Result::unwrap).collect();
+    let files: Vec<_> = std::fs::read_dir(state.join("raftlab"))
+        .unwrap()
+        .map(Result::unwrap)
+        .collect();
     assert_eq!(files.len(), 1, "{files:?}");
-    assert_eq!(files[0].metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    assert_eq!(
+        files[0].metadata().unwrap().permissions().mode() & 0o777,
+        0o600
+    );
     std::fs::remove_dir_all(state).unwrap();
 }

@@ -13,7 +13,9 @@ fn put(cluster: &Cluster, key: u64) {
 
 fn wait_for_readyz(cluster: &Cluster, at: usize, status: u16, phrase: &str) {
     wait_for(phrase, || {
-        cluster.get(at, "/readyz").filter(|got| got.status == status && got.body.contains(phrase))
+        cluster
+            .get(at, "/readyz")
+            .filter(|got| got.status == status && got.body.contains(phrase))
     });
 }
 
@@ -34,16 +36,27 @@ fn a_server_catches_up_by_a_snapshot_in_packets_that_fit_the_mtu() {
             .then_some(())
     });
     network.start(&mut cluster, 2);
-    wait_for("all keys at n3", || (number(&cluster, 2, "keys")? == keys).then_some(()));
+    wait_for("all keys at n3", || {
+        (number(&cluster, 2, "keys")? == keys).then_some(())
+    });
     wait_for_readyz(&cluster, 2, 200, "ok");
     let metrics = cluster.get(2, "/metrics").unwrap().body;
-    assert!(metrics.contains("raftlab_snapshot_installed_total 1"), "{metrics}");
+    assert!(
+        metrics.contains("raftlab_snapshot_installed_total 1"),
+        "{metrics}"
+    );
     // IPv6 and UDP add 48 bytes.
-    assert!((1000..=1500 - 48).contains(&network.longest()), "{}", network.longest());
+    assert!(
+        (1000..=1500 - 48).contains(&network.longest()),
+        "{}",
+        network.longest()
+    );
 
     cluster.kill(2);
     network.start(&mut cluster, 2);
-    wait_for("all keys after a restart", || (number(&cluster, 2, "keys")? == keys).then_some(()));
+    wait_for("all keys after a restart", || {
+        (number(&cluster, 2, "keys")? == keys).then_some(())
+    });
 }
 
 #[test]
@@ -52,8 +65,21 @@ fn a_follower_far_behind_is_not_ready() {
     put(&cluster, 0);
     let follower = (cluster.wait_for_leader() + 1) % 3;
     wait_for_readyz(&cluster, follower, 200, "ok");
-    let inject = |fault| cluster.post(follower, "/v1/chaos", &json!(fault).to_string()).unwrap().status;
-    assert_eq!(inject(ChaosRequest::Disk { disk: DiskFault { stall: true, ..DiskFault::default() } }), 200);
+    let inject = |fault| {
+        cluster
+            .post(follower, "/v1/chaos", &json!(fault).to_string())
+            .unwrap()
+            .status
+    };
+    assert_eq!(
+        inject(ChaosRequest::Disk {
+            disk: DiskFault {
+                stall: true,
+                ..DiskFault::default()
+            }
+        }),
+        200
+    );
     put(&cluster, 1);
     wait_for_readyz(&cluster, follower, 503, "has not caught up");
     assert_eq!(inject(ChaosRequest::Heal), 200);
@@ -65,7 +91,9 @@ fn a_server_that_was_removed_while_it_was_down_is_told() {
     let mut cluster = Cluster::start("removed", &[]);
     put(&cluster, 0);
     cluster.kill(2);
-    let remove = raftlab_node::api::MemberRequest::Remove { server: "n3".into() };
+    let remove = raftlab_node::api::MemberRequest::Remove {
+        server: "n3".into(),
+    };
     cluster.request("/v1/members", &json!(remove).to_string());
     cluster.start_one(2);
     wait_for_readyz(&cluster, 2, 503, "was removed");
@@ -81,17 +109,29 @@ fn a_damaged_snapshot_stops_its_leader_and_not_the_follower() {
         let status = cluster.status(leader)?;
         (status["last"].as_u64()? < status["base"].as_u64()? + 10).then_some(())
     });
-    for file in std::fs::read_dir(cluster.data_dir(leader).join("log")).unwrap().flatten() {
+    for file in std::fs::read_dir(cluster.data_dir(leader).join("log"))
+        .unwrap()
+        .flatten()
+    {
         let is_snapshot = file.file_name().to_string_lossy().starts_with("snapshot-");
-        if let (true, Ok(file)) = (is_snapshot, std::fs::File::options().write(true).open(file.path())) {
+        if let (true, Ok(file)) = (
+            is_snapshot,
+            std::fs::File::options().write(true).open(file.path()),
+        ) {
             std::os::unix::fs::FileExt::write_all_at(&file, b"rot", 1000).unwrap();
         }
     }
     cluster.start_one(2);
-    wait_for("all keys at n3", || (cluster.status(2)?["keys"] == 45).then_some(()));
+    wait_for("all keys at n3", || {
+        (cluster.status(2)?["keys"] == 45).then_some(())
+    });
     // On a busy machine, the other server may have become leader before n3 was asked.
     if cluster.status(leader).is_none() {
         assert_eq!(cluster.wait_for_end(leader), Some(65));
-        assert!(cluster.log(leader).contains("does not match its checksum"), "{}", cluster.log(leader));
+        assert!(
+            cluster.log(leader).contains("does not match its checksum"),
+            "{}",
+            cluster.log(leader)
+        );
     }
 }

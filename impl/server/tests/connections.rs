@@ -20,7 +20,10 @@ async fn start(router: Router) -> (SocketAddr, oneshot::Sender<()>, JoinHandle<(
     let address = listener.local_addr().unwrap();
     let (stop, stopped) = oneshot::channel();
     let serving = tokio::spawn(async move {
-        serve(listener, &Access::default(), router, 100, async { drop(stopped.await) }).await;
+        serve(listener, &Access::default(), router, 100, async {
+            drop(stopped.await)
+        })
+        .await;
     });
     (address, stop, serving)
 }
@@ -37,28 +40,43 @@ async fn idle_clients_are_closed_and_slow_responses_are_not() {
     let (address, stop, serving) = start(Router::new().route("/", get(answer))).await;
     let mut idle = TcpStream::connect(address).await.unwrap();
     let mut active = TcpStream::connect(address).await.unwrap();
-    active.write_all(b"GET / HTTP/1.1\r\nHost: n\r\n\r\n").await.unwrap();
+    active
+        .write_all(b"GET / HTTP/1.1\r\nHost: n\r\n\r\n")
+        .await
+        .unwrap();
     started.notified().await;
 
     // The server looks for idle clients every second. This one has time until its timeout.
     let mut text = [0; 256];
-    assert!(timeout(Duration::from_millis(1200), idle.read(&mut text)).await.is_err());
+    assert!(
+        timeout(Duration::from_millis(1200), idle.read(&mut text))
+            .await
+            .is_err()
+    );
     drop(stop);
     assert_eq!(idle.read(&mut text).await.unwrap(), 0);
     resume.notify_one();
     let len = active.read(&mut text).await.unwrap();
-    assert!(text[..len].ends_with(b"answer"), "{}", text[..len].escape_ascii());
+    assert!(
+        text[..len].ends_with(b"answer"),
+        "{}",
+        text[..len].escape_ascii()
+    );
     serving.await.unwrap();
 }
 
 #[tokio::test]
 async fn unread_responses_share_32_mib() {
     const ANSWER: usize = 1 << 20;
-    let (address, _stop, _) = start(Router::new().route("/", get(|| async { vec![0_u8; ANSWER] }))).await;
+    let (address, _stop, _) =
+        start(Router::new().route("/", get(|| async { vec![0_u8; ANSWER] }))).await;
     let mut clients = Vec::new();
     for _ in 0..64 {
         let mut client = TcpStream::connect(address).await.unwrap();
-        client.write_all(b"GET / HTTP/1.1\r\nHost: n\r\n\r\n").await.unwrap();
+        client
+            .write_all(b"GET / HTTP/1.1\r\nHost: n\r\n\r\n")
+            .await
+            .unwrap();
         // The response has begun.
         client.readable().await.unwrap();
         clients.push(client);
@@ -66,7 +84,9 @@ async fn unread_responses_share_32_mib() {
     let mut open = 0;
     for client in &mut clients {
         // Only an open connection has a second response. On a closed one, these calls may fail.
-        let _ = client.write_all(b"GET / HTTP/1.1\r\nHost: n\r\nConnection: close\r\n\r\n").await;
+        let _ = client
+            .write_all(b"GET / HTTP/1.1\r\nHost: n\r\nConnection: close\r\n\r\n")
+            .await;
         let mut answers = Vec::new();
         let _ = client.read_to_end(&mut answers).await;
         open += usize::from(answers.len() > 2 * ANSWER);

@@ -6,24 +6,45 @@ use axum::http::header;
 use raftlab_server::http::guard::Access;
 
 fn is_refused(headers: &[(&'static str, &str)]) -> bool {
-    let access = Access { hosts: vec!["raft.example".into()], reverse_proxy: None };
+    let access = Access {
+        hosts: vec!["raft.example".into()],
+        reverse_proxy: None,
+    };
     let headers = headers.iter().map(|(name, value)| {
-        (header::HeaderName::from_static(name), header::HeaderValue::from_str(value).unwrap())
+        (
+            header::HeaderName::from_static(name),
+            header::HeaderValue::from_str(value).unwrap(),
+        )
     });
     access.refuses(&headers.collect()).is_some()
 }
 
 #[test]
 fn only_names_that_no_web_page_controls_are_accepted() {
-    for host in ["127.0.0.1:9001", "[::1]:9001", "[::1]", "10.0.0.1", "LocalHost:9001", "raft.example"] {
+    for host in [
+        "127.0.0.1:9001",
+        "[::1]:9001",
+        "[::1]",
+        "10.0.0.1",
+        "LocalHost:9001",
+        "raft.example",
+    ] {
         assert!(!is_refused(&[("host", host)]), "{host}");
     }
-    for host in
-        ["evil.example:9001", "localhost.evil.example", "127.0.0.1.evil.example", "", "[::1", "\u{e9}"]
-    {
+    for host in [
+        "evil.example:9001",
+        "localhost.evil.example",
+        "127.0.0.1.evil.example",
+        "",
+        "[::1",
+        "\u{e9}",
+    ] {
         assert!(is_refused(&[("host", host)]), "{host}");
     }
-    assert!(!is_refused(&[]), "HTTP/1.0 without a host does not come from a browser");
+    assert!(
+        !is_refused(&[]),
+        "HTTP/1.0 without a host does not come from a browser"
+    );
 }
 
 #[test]
@@ -32,19 +53,31 @@ fn only_pages_of_the_same_origin_are_accepted() {
     for origin in ["http://127.0.0.1:9001", "https://127.0.0.1:9001"] {
         assert!(!from("origin", origin), "{origin}");
     }
-    for origin in ["http://evil.example", "http://127.0.0.1:8080", "http://127.0.0.1", "null", "file://", ""]
-    {
+    for origin in [
+        "http://evil.example",
+        "http://127.0.0.1:8080",
+        "http://127.0.0.1",
+        "null",
+        "file://",
+        "",
+    ] {
         assert!(from("origin", origin), "{origin}");
     }
     assert!(!from("sec-fetch-site", "same-origin") && !from("sec-fetch-site", "none"));
     assert!(from("sec-fetch-site", "cross-site") && from("sec-fetch-site", "same-site"));
-    assert!(is_refused(&[("origin", "http://127.0.0.1:9001")]), "without a host, no origin is the same");
+    assert!(
+        is_refused(&[("origin", "http://127.0.0.1:9001")]),
+        "without a host, no origin is the same"
+    );
 }
 
 #[test]
 fn only_the_reverse_proxy_may_connect() {
     let address = |text: &str| text.parse::<IpAddr>().unwrap();
-    let access = Access { reverse_proxy: Some(address("10.0.0.5")), ..Access::default() };
+    let access = Access {
+        reverse_proxy: Some(address("10.0.0.5")),
+        ..Access::default()
+    };
     assert!(access.admits(address("10.0.0.5")) && access.admits(address("::ffff:10.0.0.5")));
     assert!(!access.admits(address("10.0.0.6")) && !access.admits(address("127.0.0.1")));
     assert!(Access::default().admits(address("10.0.0.6")));

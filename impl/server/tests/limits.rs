@@ -22,16 +22,42 @@ impl Server {
         let (dir, peer, http) = (fresh_dir(name), free_udp(), free_tcp());
         let mut flags = node();
         flags
-            .args(["--name", "n1", "--snapshot-count", "50", "--log-level", "error"])
+            .args([
+                "--name",
+                "n1",
+                "--snapshot-count",
+                "50",
+                "--log-level",
+                "error",
+            ])
             // Even with a slow disk, the only server stays leader.
-            .args(["--heartbeat-interval", "10ms", "--election-timeout", "100ms", "--check-quorum", "false"])
+            .args([
+                "--heartbeat-interval",
+                "10ms",
+                "--election-timeout",
+                "100ms",
+                "--check-quorum",
+                "false",
+            ])
             .args(["--listen-http", &http.to_string()])
-            .args(["--listen-peer", &peer.to_string(), "--initial-cluster", &format!("n1={peer}")])
+            .args([
+                "--listen-peer",
+                &peer.to_string(),
+                "--initial-cluster",
+                &format!("n1={peer}"),
+            ])
             .arg("--data-dir")
             .arg(&dir);
         let mut limited = Command::new("sh");
-        limited.args(["-c", &format!("ulimit -n {descriptors}; exec \"$0\" \"$@\"")]);
-        let child = limited.arg(flags.get_program()).args(flags.get_args()).spawn().unwrap();
+        limited.args([
+            "-c",
+            &format!("ulimit -n {descriptors}; exec \"$0\" \"$@\""),
+        ]);
+        let child = limited
+            .arg(flags.get_program())
+            .args(flags.get_args())
+            .spawn()
+            .unwrap();
         let server = Server { child, dir, http };
         wait_for("a server", || TcpStream::connect(server.http).ok());
         wait_for("a leader", || server.put("first", "v").then_some(()));
@@ -52,7 +78,10 @@ impl Server {
     /// Returns the memory usage of the server, in MiB.
     fn resident_mib(&self) -> u64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).unwrap();
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
+        let line = status
+            .lines()
+            .find_map(|line| line.strip_prefix("VmRSS:"))
+            .unwrap();
         line.trim().trim_end_matches(" kB").parse::<u64>().unwrap() >> 10
     }
 }
@@ -68,12 +97,17 @@ impl Drop for Server {
 /// Writes a value over an existing connection. Returns whether it succeeded.
 fn put(stream: &mut TcpStream, key: &str, value: &str) -> bool {
     let body = json!({"op": "put", "key": key, "value": value}).to_string();
-    let head = format!("POST /v1/kv HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\n\r\n", body.len());
+    let head = format!(
+        "POST /v1/kv HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\n\r\n",
+        body.len()
+    );
     stream.write_all((head + &body).as_bytes()).is_ok() && status(stream) == Some(200)
 }
 
 fn get(stream: &mut TcpStream, path: &str) -> Option<u16> {
-    stream.write_all(format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").as_bytes()).ok()?;
+    stream
+        .write_all(format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").as_bytes())
+        .ok()?;
     status(stream)
 }
 
@@ -81,7 +115,10 @@ fn get(stream: &mut TcpStream, path: &str) -> Option<u16> {
 fn status(stream: &mut TcpStream) -> Option<u16> {
     let mut answer = [0; 1024];
     let len = stream.read(&mut answer).ok().filter(|len| *len > 12)?;
-    std::str::from_utf8(&answer[9..12.min(len)]).unwrap().parse().ok()
+    std::str::from_utf8(&answer[9..12.min(len)])
+        .unwrap()
+        .parse()
+        .ok()
 }
 
 fn is_closed(stream: &mut TcpStream) -> bool {
@@ -100,7 +137,10 @@ fn idle_connections_are_closed_to_serve_active_clients() {
     for count in 0..300 {
         idle.push(server.connect());
         if count % 10 == 0 {
-            assert!(put(&mut active, "k", &count.to_string()), "after {count} idle connections");
+            assert!(
+                put(&mut active, "k", &count.to_string()),
+                "after {count} idle connections"
+            );
         }
     }
     // There is room for new clients, and for the log, which needs a new file for each snapshot.
@@ -109,7 +149,10 @@ fn idle_connections_are_closed_to_serve_active_clients() {
     }
     assert!(put(&mut active, "k", "last"));
     // 64 of 128 file descriptors are for connections.
-    let closed = idle.iter_mut().filter_map(|stream| is_closed(stream).then_some(())).count();
+    let closed = idle
+        .iter_mut()
+        .filter_map(|stream| is_closed(stream).then_some(()))
+        .count();
     assert!(closed >= 300 - 64, "{closed}");
 }
 
@@ -119,24 +162,33 @@ fn unfinished_request_bodies_share_32_mib() {
     let server = Server::start("bodies", 1024);
     let before = server.resident_mib();
     let mut active = server.connect();
-    let head = format!("POST /v1/kv HTTP/1.1\r\nHost: localhost\r\nContent-Length: {LONGEST}\r\n\r\n");
+    let head =
+        format!("POST /v1/kv HTTP/1.1\r\nHost: localhost\r\nContent-Length: {LONGEST}\r\n\r\n");
     let mut bodies: Vec<_> = (0..250)
         .map(|_| {
             let mut stream = server.connect();
             // The server may close the connection before the request is complete.
-            let _ =
-                stream.write_all(head.as_bytes()).and_then(|()| stream.write_all(&vec![b' '; LONGEST - 1]));
+            let _ = stream
+                .write_all(head.as_bytes())
+                .and_then(|()| stream.write_all(&vec![b' '; LONGEST - 1]));
             assert!(put(&mut active, "k", "v"));
             stream
         })
         .collect();
     let more = server.resident_mib().saturating_sub(before);
     assert!(more < 100, "{more} MiB more");
-    let open = bodies.iter_mut().filter_map(|stream| (!is_closed(stream)).then_some(())).count();
+    let open = bodies
+        .iter_mut()
+        .filter_map(|stream| (!is_closed(stream)).then_some(()))
+        .count();
     assert!((1..=65).contains(&open), "{open}");
 
     let mut long = server.connect();
-    long.write_all(head.replace(&LONGEST.to_string(), &(LONGEST + 1).to_string()).as_bytes()).unwrap();
+    long.write_all(
+        head.replace(&LONGEST.to_string(), &(LONGEST + 1).to_string())
+            .as_bytes(),
+    )
+    .unwrap();
     assert_eq!(status(&mut long), Some(413));
 }
 
@@ -151,7 +203,10 @@ fn concurrent_snapshot_downloads_and_event_streams_are_limited() {
     }
     let before = server.resident_mib();
     let mut readers: Vec<_> = (0..20).map(|_| server.connect()).collect();
-    let statuses: Vec<_> = readers.iter_mut().filter_map(|stream| get(stream, "/v1/snapshot")).collect();
+    let statuses: Vec<_> = readers
+        .iter_mut()
+        .filter_map(|stream| get(stream, "/v1/snapshot"))
+        .collect();
     let count = |wanted: u16| statuses.iter().filter(|status| **status == wanted).count();
     assert_eq!((count(200), count(503)), (2, 18), "{statuses:?}");
     let more = server.resident_mib().saturating_sub(before);
@@ -161,15 +216,31 @@ fn concurrent_snapshot_downloads_and_event_streams_are_limited() {
     drop(readers);
     let body = wait_for("a snapshot", || {
         let mut stream = server.connect();
-        stream.write_all(b"GET /v1/snapshot HTTP/1.0\r\nHost: localhost\r\n\r\n").unwrap();
+        stream
+            .write_all(b"GET /v1/snapshot HTTP/1.0\r\nHost: localhost\r\n\r\n")
+            .unwrap();
         let mut answer = Vec::new();
         stream.read_to_end(&mut answer).unwrap();
-        let head = answer.windows(4).position(|bytes| bytes == b"\r\n\r\n").unwrap();
-        answer.starts_with(b"HTTP/1.0 200").then(|| answer.split_off(head + 4))
+        let head = answer
+            .windows(4)
+            .position(|bytes| bytes == b"\r\n\r\n")
+            .unwrap();
+        answer
+            .starts_with(b"HTTP/1.0 200")
+            .then(|| answer.split_off(head + 4))
     });
-    assert_eq!(Store::restore(&body[..], &Store::default()).unwrap().0.len(), 501);
+    assert_eq!(
+        Store::restore(&body[..], &Store::default())
+            .unwrap()
+            .0
+            .len(),
+        501
+    );
 
     let mut followers: Vec<_> = (0..65).map(|_| server.connect()).collect();
-    let statuses: Vec<_> = followers.iter_mut().filter_map(|stream| get(stream, "/events")).collect();
+    let statuses: Vec<_> = followers
+        .iter_mut()
+        .filter_map(|stream| get(stream, "/events"))
+        .collect();
     assert_eq!((statuses[63], statuses[64]), (200, 503));
 }

@@ -15,16 +15,27 @@ use crate::support::{Cluster, free_tcp, free_udp, wait_for};
 const LOST_DATA: Option<i32> = Some(65);
 
 fn copy(from: &Path, to: &Path) {
-    assert!(std::process::Command::new("cp").arg("-r").args([from, to]).status().unwrap().success());
+    assert!(
+        std::process::Command::new("cp")
+            .arg("-r")
+            .args([from, to])
+            .status()
+            .unwrap()
+            .success()
+    );
 }
 
 fn put(cluster: &Cluster, value: &str) {
-    let revision =
-        cluster.request("/v1/kv", &json!({"op": "put", "key": "x", "value": value}).to_string())["revision"]
-            .as_u64();
+    let revision = cluster.request(
+        "/v1/kv",
+        &json!({"op": "put", "key": "x", "value": value}).to_string(),
+    )["revision"]
+        .as_u64();
     for at in (0..3).filter(|at| cluster.is_running(*at)) {
         wait_for("the write on all servers", || {
-            cluster.status(at).filter(|status| status["applied"].as_u64() >= revision)
+            cluster
+                .status(at)
+                .filter(|status| status["applied"].as_u64() >= revision)
         });
     }
 }
@@ -42,12 +53,23 @@ fn an_empty_server_elects_no_leader_and_is_replaced() {
     cluster.start_one(1);
     cluster.start_one(2);
     assert_eq!(cluster.wait_for_end(1), LOST_DATA, "{}", cluster.log(1));
-    assert!(cluster.log(1).contains("raftlab client member remove n2"), "{}", cluster.log(1));
+    assert!(
+        cluster.log(1).contains("raftlab client member remove n2"),
+        "{}",
+        cluster.log(1)
+    );
     cluster.start_one(1);
-    assert_eq!(cluster.wait_for_end(1), LOST_DATA, "its second start is no better");
+    assert_eq!(
+        cluster.wait_for_end(1),
+        LOST_DATA,
+        "its second start is no better"
+    );
 
     cluster.start_one(0);
-    assert_eq!(cluster.request("/v1/kv", r#"{"op":"get","key":"x"}"#)["value"], "acknowledged");
+    assert_eq!(
+        cluster.request("/v1/kv", r#"{"op":"get","key":"x"}"#)["value"],
+        "acknowledged"
+    );
     cluster.request("/v1/members", r#"{"op":"remove","server":"n2"}"#);
     // The replacement runs on the same machine.
     let (peer, http) = (cluster.peers[1], cluster.http[1]);
@@ -59,7 +81,13 @@ fn an_empty_server_elects_no_leader_and_is_replaced() {
     );
     let mut new_server = cluster.command(1);
     new_server
-        .args(["--name", "n4", "--initial-cluster-state", "existing", "--data-dir"])
+        .args([
+            "--name",
+            "n4",
+            "--initial-cluster-state",
+            "existing",
+            "--data-dir",
+        ])
         .arg(cluster.data_dir(3));
     cluster.start_with(3, &mut new_server);
     cluster.request("/v1/members", r#"{"op":"promote","server":"n4"}"#);
@@ -70,7 +98,11 @@ fn a_follower_from_an_old_copy_exits_and_returns_with_its_own_directory() {
     let mut cluster = Cluster::start("restored", &[]);
     put(&cluster, "old");
     let follower = (cluster.wait_for_leader() + 1) % 3;
-    let (dir, old, own) = (cluster.data_dir(follower), cluster.dir.join("old"), cluster.dir.join("own"));
+    let (dir, old, own) = (
+        cluster.data_dir(follower),
+        cluster.dir.join("old"),
+        cluster.dir.join("own"),
+    );
     cluster.kill(follower);
     copy(&dir, &old);
     cluster.start_one(follower);
@@ -79,7 +111,12 @@ fn a_follower_from_an_old_copy_exits_and_returns_with_its_own_directory() {
     fs::rename(&dir, &own).unwrap();
     fs::rename(&old, &dir).unwrap();
     cluster.start_one(follower);
-    assert_eq!(cluster.wait_for_end(follower), LOST_DATA, "{}", cluster.log(follower));
+    assert_eq!(
+        cluster.wait_for_end(follower),
+        LOST_DATA,
+        "{}",
+        cluster.log(follower)
+    );
 
     fs::remove_dir_all(&dir).unwrap();
     fs::rename(&own, &dir).unwrap();
@@ -122,21 +159,45 @@ fn a_log_of_a_cluster_that_ended_during_its_founding_does_not_join_a_new_one() {
     let inspected = wal::inspect(&log_of_n1, &mut |_| {}).unwrap().unwrap();
     drop(log_of_n1);
     let mut entries = inspected.durable.log.entries().to_vec();
-    let first_command =
-        entries.iter_mut().find(|entry| matches!(entry.payload, Payload::Command(_))).unwrap();
+    let first_command = entries
+        .iter_mut()
+        .find(|entry| matches!(entry.payload, Payload::Command(_)))
+        .unwrap();
     first_command.payload = Payload::Command(Command::Found(FoundingId(7)).encode());
-    let vote = Write::Vote { term: inspected.durable.log.last().term, voted_for: None };
+    let vote = Write::Vote {
+        term: inspected.durable.log.last().term,
+        voted_for: None,
+    };
 
     let log_of_n3 = Directory::open(cluster.data_dir(2).join("log")).unwrap();
-    let identity = Identity { server: NodeId(3), ..inspected.identity };
-    let mut wal = Wal::open(log_of_n3, identity, wal::SEGMENT_BYTES).unwrap().wal;
-    wal.write(&[vote, Write::Log { after: Index(0), entries }]).unwrap();
+    let identity = Identity {
+        server: NodeId(3),
+        ..inspected.identity
+    };
+    let mut wal = Wal::open(log_of_n3, identity, wal::SEGMENT_BYTES)
+        .unwrap()
+        .wal;
+    wal.write(&[
+        vote,
+        Write::Log {
+            after: Index(0),
+            entries,
+        },
+    ])
+    .unwrap();
     drop(wal);
 
     for at in 0..3 {
         cluster.start_one(at);
     }
     assert_eq!(cluster.wait_for_end(2), LOST_DATA, "{}", cluster.log(2));
-    assert!(cluster.log(2).contains("left over from an earlier cluster"), "{}", cluster.log(2));
-    assert_eq!(cluster.request("/v1/kv", r#"{"op":"get","key":"x"}"#)["value"], "new");
+    assert!(
+        cluster.log(2).contains("left over from an earlier cluster"),
+        "{}",
+        cluster.log(2)
+    );
+    assert_eq!(
+        cluster.request("/v1/kv", r#"{"op":"get","key":"x"}"#)["value"],
+        "new"
+    );
 }

@@ -7,7 +7,8 @@ use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
 use raftlab_core::{
-    Compaction, Config, DiskIo, Features, NodeId, Request, Sequence, SessionId, Span, Timing, Voters,
+    Compaction, Config, DiskIo, Features, NodeId, Request, Sequence, SessionId, Span, Timing,
+    Voters,
 };
 use raftlab_node::chaos::{ChaosRequest, DiskFault};
 use raftlab_node::kv::{Applied, Bytes, Command, Operation};
@@ -30,8 +31,14 @@ struct Cluster {
 }
 
 fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, incarnation: u64) -> Options {
-    let features = Features { pre_vote: true, check_quorum: true, ..Features::default() };
-    let config = Config::new(NodeId(id), Voters::new(peers.names())).unwrap().with(features);
+    let features = Features {
+        pre_vote: true,
+        check_quorum: true,
+        ..Features::default()
+    };
+    let config = Config::new(NodeId(id), Voters::new(peers.names()))
+        .unwrap()
+        .with(features);
     Options {
         token: "test".into(),
         config,
@@ -62,9 +69,21 @@ impl Cluster {
         let dir = parent.join(format!("raftlab-process-{name}-{}", std::process::id()));
         let mut peers = Peers::default();
         for id in 1..=3 {
-            peers.insert(NodeId(id), Address { peer: crate::support::free_udp().into(), http: None });
+            peers.insert(
+                NodeId(id),
+                Address {
+                    peer: crate::support::free_udp().into(),
+                    http: None,
+                },
+            );
         }
-        let mut cluster = Cluster { dir, peers, running: vec![None, None, None], disk_io, snapshot_entries };
+        let mut cluster = Cluster {
+            dir,
+            peers,
+            running: vec![None, None, None],
+            disk_io,
+            snapshot_entries,
+        };
         (1..=3).for_each(|id| cluster.start_one(id, 1));
         cluster
     }
@@ -76,13 +95,23 @@ impl Cluster {
     }
 
     fn stop_one(&mut self, id: u64) {
-        self.running[usize::try_from(id).unwrap() - 1].take().unwrap().stop().unwrap();
+        self.running[usize::try_from(id).unwrap() - 1]
+            .take()
+            .unwrap()
+            .stop()
+            .unwrap();
     }
 
     fn leader(&self) -> Option<u64> {
-        let statuses = self.running.iter().flatten().map(|process| process.handle().status());
+        let statuses = self
+            .running
+            .iter()
+            .flatten()
+            .map(|process| process.handle().status());
         let leaders = statuses.filter(|status| status.role == Role::Leader);
-        leaders.max_by_key(|status| status.term).map(|status| status.server.0)
+        leaders
+            .max_by_key(|status| status.term)
+            .map(|status| status.server.0)
     }
 
     /// Sends a request to the current leader until it succeeds.
@@ -91,7 +120,9 @@ impl Cluster {
         while Instant::now() < end {
             if let Some(leader) = self.leader() {
                 let (sender, receiver) = channel();
-                let process = self.running[usize::try_from(leader).unwrap() - 1].as_ref().unwrap();
+                let process = self.running[usize::try_from(leader).unwrap() - 1]
+                    .as_ref()
+                    .unwrap();
                 let respond = move |reply| drop(sender.send(reply));
                 process.handle().ask(request.clone(), respond).unwrap();
                 if let Ok(reply @ (Reply::Done(..) | Reply::Value(_))) =
@@ -109,12 +140,19 @@ impl Cluster {
     fn wait_until_in_sync(&self) {
         let end = Instant::now() + Duration::from_secs(20);
         loop {
-            let applied: Vec<_> =
-                self.running.iter().flatten().map(|process| process.handle().status().applied).collect();
+            let applied: Vec<_> = self
+                .running
+                .iter()
+                .flatten()
+                .map(|process| process.handle().status().applied)
+                .collect();
             if applied.iter().all(|index| *index == applied[0]) {
                 return;
             }
-            assert!(Instant::now() < end, "the servers do not agree: {applied:?}");
+            assert!(
+                Instant::now() < end,
+                "the servers do not agree: {applied:?}"
+            );
             std::thread::sleep(Duration::from_millis(10));
         }
     }
@@ -130,23 +168,34 @@ impl Drop for Cluster {
 }
 
 fn put(session: SessionId, sequence: u64) -> node::Request {
-    let request = Request { session, sequence: Sequence(sequence), unanswered: Sequence(sequence) };
+    let request = Request {
+        session,
+        sequence: Sequence(sequence),
+        unanswered: Sequence(sequence),
+    };
     let value = Bytes::from(sequence.to_string().as_str());
     node::Request::Execute(Command::Execute {
         request: Some(request),
-        operation: Operation::Put { key: "count".into(), value },
+        operation: Operation::Put {
+            key: "count".into(),
+            value,
+        },
     })
 }
 
 fn count_through_restarts(parent: &Path, disk_io: DiskIo, name: &str) {
     let mut cluster = Cluster::start(parent, name, disk_io, 50);
-    let Reply::Done(_, Applied::Opened(session)) = cluster.request(&node::Request::Execute(Command::Open))
+    let Reply::Done(_, Applied::Opened(session)) =
+        cluster.request(&node::Request::Execute(Command::Open))
     else {
         panic!("no session")
     };
     for count in 1..=200 {
         let done = cluster.request(&put(session, count));
-        assert!(matches!(done, Reply::Done(_, Applied::Done { .. })), "{done:?}");
+        assert!(
+            matches!(done, Reply::Done(_, Applied::Done { .. })),
+            "{done:?}"
+        );
         if count % 70 == 0 {
             let leader = cluster.leader().unwrap_or(1);
             cluster.stop_one(leader);
@@ -159,8 +208,15 @@ fn count_through_restarts(parent: &Path, disk_io: DiskIo, name: &str) {
     };
     assert_eq!(pair.value, "200".into());
     cluster.wait_until_in_sync();
-    let statuses = cluster.running.iter().flatten().map(|process| process.handle().status());
-    assert!(statuses.map(|status| status.base.0).max() > Some(0), "logs were compacted");
+    let statuses = cluster
+        .running
+        .iter()
+        .flatten()
+        .map(|process| process.handle().status());
+    assert!(
+        statuses.map(|status| status.base.0).max() > Some(0),
+        "logs were compacted"
+    );
 }
 
 #[test]
@@ -183,7 +239,13 @@ fn a_counter_survives_restarts_with_a_log_in_memory() {
 fn a_failed_start_reports_the_reason() {
     let dir = std::env::temp_dir().join(format!("raftlab-process-bad-{}", std::process::id()));
     let mut peers = Peers::default();
-    peers.insert(NodeId(1), Address { peer: crate::support::free_udp().into(), http: None });
+    peers.insert(
+        NodeId(1),
+        Address {
+            peer: crate::support::free_udp().into(),
+            http: None,
+        },
+    );
     let start = |options| Process::start(options).map(drop).unwrap_err();
     let process = Process::start(options(1, &peers, &dir, DiskIo::Parallel, 1)).unwrap();
     let taken = start(options(1, &peers, &dir, DiskIo::Parallel, 2)).to_string();
@@ -191,8 +253,10 @@ fn a_failed_start_reports_the_reason() {
     let elsewhere = start(options(1, &peers, &dir.join("other"), DiskIo::Parallel, 2)).to_string();
     wording(&elsewhere);
     let everywhere = "0.0.0.0:7001".parse().unwrap();
-    let open =
-        Options { listen_peer: everywhere, ..options(1, &peers, &dir.join("new"), DiskIo::Parallel, 2) };
+    let open = Options {
+        listen_peer: everywhere,
+        ..options(1, &peers, &dir.join("new"), DiskIo::Parallel, 2)
+    };
     assert!(
         matches!(start(open), StartError::Key(KeyError::Missing(_))),
         "other servers would not get a new key"
@@ -209,14 +273,27 @@ fn a_failed_start_reports_the_reason() {
 
 #[test]
 fn incarnations_grow_even_if_the_clock_goes_back() {
-    let dir = std::env::temp_dir().join(format!("raftlab-process-incarnation-{}", std::process::id()));
+    let dir = std::env::temp_dir().join(format!(
+        "raftlab-process-incarnation-{}",
+        std::process::id()
+    ));
     let mut peers = Peers::default();
-    peers.insert(NodeId(1), Address { peer: crate::support::free_udp().into(), http: None });
+    peers.insert(
+        NodeId(1),
+        Address {
+            peer: crate::support::free_udp().into(),
+            http: None,
+        },
+    );
     let file = dir.join("1/incarnation");
     let start = || Process::start(options(1, &peers, &dir, DiskIo::Parallel, 1));
     let next = || {
         start().unwrap().stop().unwrap();
-        std::fs::read_to_string(&file).unwrap().trim().parse::<u64>().unwrap()
+        std::fs::read_to_string(&file)
+            .unwrap()
+            .trim()
+            .parse::<u64>()
+            .unwrap()
     };
     let first = next();
     assert!(next() > first);
@@ -227,7 +304,10 @@ fn incarnations_grow_even_if_the_clock_goes_back() {
     std::fs::write(&file, "x").unwrap();
     wording(start().map(drop).unwrap_err());
     std::fs::remove_file(&file).unwrap();
-    assert!(next() > first, "without the file, the clock gives the number");
+    assert!(
+        next() > first,
+        "without the file, the clock gives the number"
+    );
     std::fs::remove_dir_all(dir).unwrap();
 }
 
@@ -240,7 +320,13 @@ fn no_wake_up_is_lost() {
     let dir = Path::new("/dev/shm").join(format!("raftlab-process-wakes-{}", std::process::id()));
     let address = crate::support::free_udp();
     let mut peers = Peers::default();
-    peers.insert(NodeId(1), Address { peer: address.into(), http: None });
+    peers.insert(
+        NodeId(1),
+        Address {
+            peer: address.into(),
+            http: None,
+        },
+    );
     let mut options = options(1, &peers, &dir, DiskIo::Parallel, 1);
     // No timer wakes up the thread.
     options.settings.timing = Timing::new(Span(3_600_000_000), Span(36_000_000_000)).unwrap();
@@ -249,8 +335,13 @@ fn no_wake_up_is_lost() {
         let (sender, receiver) = channel();
         let start = Instant::now();
         let request = node::Request::GetStale("k".into());
-        handle.ask(request, move |reply| drop(sender.send(reply))).unwrap();
-        assert_eq!(receiver.recv_timeout(Duration::from_secs(20)), Ok(Reply::Value(None)));
+        handle
+            .ask(request, move |reply| drop(sender.send(reply)))
+            .unwrap();
+        assert_eq!(
+            receiver.recv_timeout(Duration::from_secs(20)),
+            Ok(Reply::Value(None))
+        );
         start.elapsed() > Duration::from_millis(40)
     };
     std::thread::scope(|scope| {
@@ -280,13 +371,22 @@ fn the_address_of_an_unknown_server_is_learned_from_its_datagrams() {
     let dir = std::env::temp_dir().join(format!("raftlab-process-unknown-{}", std::process::id()));
     let mut peers = Peers::default();
     for server in [1, 2] {
-        peers.insert(NodeId(server), Address { peer: crate::support::free_udp().into(), http: None });
+        peers.insert(
+            NodeId(server),
+            Address {
+                peer: crate::support::free_udp().into(),
+                http: None,
+            },
+        );
     }
     let mut options = [1, 2].map(|id| options(id, &peers, &dir, DiskIo::Parallel, 1));
     options[0].peers = Peers::default();
     let running = options.map(|options| Process::start(options).unwrap());
     let end = Instant::now() + Duration::from_secs(20);
-    while !running.iter().any(|process| process.handle().status().role == Role::Leader) {
+    while !running
+        .iter()
+        .any(|process| process.handle().status().role == Role::Leader)
+    {
         assert!(Instant::now() < end, "no leader was elected");
         std::thread::sleep(Duration::from_millis(10));
     }
@@ -301,8 +401,17 @@ fn the_address_of_an_unknown_server_is_learned_from_its_datagrams() {
 fn waiting_clients_are_released_when_the_server_stops() {
     let dir = std::env::temp_dir().join(format!("raftlab-process-ends-{}", std::process::id()));
     let mut peers = Peers::default();
-    peers.insert(NodeId(1), Address { peer: crate::support::free_udp().into(), http: None });
-    let options = Options { chaos: true, ..options(1, &peers, &dir, DiskIo::Parallel, 1) };
+    peers.insert(
+        NodeId(1),
+        Address {
+            peer: crate::support::free_udp().into(),
+            http: None,
+        },
+    );
+    let options = Options {
+        chaos: true,
+        ..options(1, &peers, &dir, DiskIo::Parallel, 1)
+    };
     let process = Process::start(options).unwrap();
     let handle = process.handle().clone();
     let wait_until = |condition: &dyn Fn() -> bool| {
@@ -313,11 +422,20 @@ fn waiting_clients_are_released_when_the_server_stops() {
         }
     };
     wait_until(&|| handle.status().role == Role::Leader);
-    let stall = DiskFault { stall: true, ..DiskFault::default() };
+    let stall = DiskFault {
+        stall: true,
+        ..DiskFault::default()
+    };
     let token = Key::read(&dir.join("key")).unwrap().fault_token();
-    handle.inject_fault(&ChaosRequest::Disk { disk: stall }, Some(&token)).unwrap();
+    handle
+        .inject_fault(&ChaosRequest::Disk { disk: stall }, Some(&token))
+        .unwrap();
     let (sender, receiver) = channel();
-    handle.ask(node::Request::Execute(Command::Open), move |reply| drop(sender.send(reply))).unwrap();
+    handle
+        .ask(node::Request::Execute(Command::Open), move |reply| {
+            drop(sender.send(reply))
+        })
+        .unwrap();
     wait_until(&|| handle.status().proposals == 1);
     let waiting = || handle.shared().waiting.load(Ordering::Relaxed);
     assert_eq!(waiting(), 1);
@@ -340,7 +458,10 @@ fn throughput() {
             panic!("no session")
         };
         let leader = cluster.leader().unwrap();
-        let handle = cluster.running[usize::try_from(leader).unwrap() - 1].as_ref().unwrap().handle();
+        let handle = cluster.running[usize::try_from(leader).unwrap() - 1]
+            .as_ref()
+            .unwrap()
+            .handle();
         let (sender, receiver) = channel();
         let (start, mut sent) = (Instant::now(), 0);
         let mut latencies = Vec::new();
@@ -362,8 +483,14 @@ fn throughput() {
         }
         let seconds = start.elapsed().as_secs_f64();
         latencies.sort_unstable();
-        let (p50, p99) = (latencies[latencies.len() / 2], latencies[latencies.len() * 99 / 100]);
+        let (p50, p99) = (
+            latencies[latencies.len() / 2],
+            latencies[latencies.len() * 99 / 100],
+        );
         let count = u32::try_from(latencies.len()).unwrap();
-        println!("{clients:3} clients: {:8.0} puts/s, p50 {p50:?}, p99 {p99:?}", f64::from(count) / seconds);
+        println!(
+            "{clients:3} clients: {:8.0} puts/s, p50 {p50:?}, p99 {p99:?}",
+            f64::from(count) / seconds
+        );
     }
 }

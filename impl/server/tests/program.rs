@@ -4,7 +4,9 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, free_tcp, free_udp, fresh_dir, node, run_to_end, wait_for, write_secret};
+use crate::support::{
+    Cluster, free_tcp, free_udp, fresh_dir, node, run_to_end, wait_for, write_secret,
+};
 use crate::wording::wording;
 
 /// Returns a command with valid flags for a cluster of one server.
@@ -12,7 +14,14 @@ fn single_server(dir: &std::path::Path) -> Command {
     let peer = free_udp();
     let mut command = node();
     command
-        .args(["--name", "n1", "--listen-peer", &peer.to_string(), "--listen-http", &free_tcp().to_string()])
+        .args([
+            "--name",
+            "n1",
+            "--listen-peer",
+            &peer.to_string(),
+            "--listen-http",
+            &free_tcp().to_string(),
+        ])
         .args(["--initial-cluster", &format!("n1={peer}")])
         .arg("--data-dir")
         .arg(dir.join("n1"));
@@ -21,7 +30,9 @@ fn single_server(dir: &std::path::Path) -> Command {
 
 /// Returns the error with which the output of a server ends.
 fn error(output: &str) -> &str {
-    output.rsplit_once("error: ").map_or(output, |(_, error)| error)
+    output
+        .rsplit_once("error: ")
+        .map_or(output, |(_, error)| error)
 }
 
 #[test]
@@ -71,7 +82,10 @@ fn invalid_flags_and_files_are_reported_with_an_exit_code() {
     let (code, stderr) = command("n2", &peer, &free_tcp().to_string(), &cluster);
     assert_eq!(code, Some(2), "{stderr}");
     wording(error(&stderr));
-    let taken = std::net::UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let taken = std::net::UdpSocket::bind("127.0.0.1:0")
+        .unwrap()
+        .local_addr()
+        .unwrap();
     let holder = std::net::UdpSocket::bind(taken).unwrap();
     let (code, stderr) = command(
         "n1",
@@ -82,8 +96,17 @@ fn invalid_flags_and_files_are_reported_with_an_exit_code() {
     assert_eq!(code, Some(74), "{stderr}");
     wording(error(&stderr));
     let missing = dir.join("missing");
-    let everywhere = ["--listen-peer", "0.0.0.0:7001", "--initial-cluster", "n1=localhost:7001"];
-    let exposed = [&everywhere[..], &["--cluster-key-file", missing.to_str().unwrap()]].concat();
+    let everywhere = [
+        "--listen-peer",
+        "0.0.0.0:7001",
+        "--initial-cluster",
+        "n1=localhost:7001",
+    ];
+    let exposed = [
+        &everywhere[..],
+        &["--cluster-key-file", missing.to_str().unwrap()],
+    ]
+    .concat();
     check_refused(&exposed, 74);
     check_refused(&["--listen-http", "0.0.0.0:9001"], 2);
     std::fs::remove_dir_all(dir).unwrap();
@@ -93,7 +116,11 @@ fn invalid_flags_and_files_are_reported_with_an_exit_code() {
 fn a_directory_of_another_server_is_refused() {
     let mut cluster = Cluster::start("foreign", &[]);
     cluster.request("/v1/kv", r#"{"op":"put","key":"k","value":"v"}"#);
-    let (code, stderr) = run_to_end(cluster.command(0).args(["--listen-http", &free_tcp().to_string()]));
+    let (code, stderr) = run_to_end(
+        cluster
+            .command(0)
+            .args(["--listen-http", &free_tcp().to_string()]),
+    );
     assert_eq!(code, Some(74), "{stderr}");
     wording(error(&stderr));
     assert_eq!(cluster.terminate(0), Some(0));
@@ -104,21 +131,28 @@ fn a_directory_of_another_server_is_refused() {
         change(&mut command);
         run_to_end(&mut command)
     };
-    let (code, stderr) =
-        start_with(&cluster, &|command| _ = command.args(["--initial-cluster-token", "other"]));
+    let (code, stderr) = start_with(&cluster, &|command| {
+        _ = command.args(["--initial-cluster-token", "other"])
+    });
     assert_eq!(code, Some(65), "{stderr}");
     wording(error(&stderr));
     let (code, stderr) = start_with(&cluster, &|command| {
-        command.arg("--wal-dir").arg(cluster.data_dir(1).join("log"));
+        command
+            .arg("--wal-dir")
+            .arg(cluster.data_dir(1).join("log"));
     });
     assert_eq!(code, Some(65), "{stderr}");
     wording(error(&stderr));
     let edited = format!("n1={},n2={}", cluster.peers[0], cluster.peers[1]);
-    let (code, stderr) = start_with(&cluster, &|command| _ = command.args(["--initial-cluster", &edited]));
+    let (code, stderr) = start_with(&cluster, &|command| {
+        _ = command.args(["--initial-cluster", &edited])
+    });
     assert_eq!(code, Some(65), "{stderr}");
     wording(error(&stderr));
     std::fs::write(cluster.dir.join("file"), "").unwrap();
-    let (code, stderr) = start_with(&cluster, &|command| _ = command.arg("--wal-dir").arg(&cluster.dir));
+    let (code, stderr) = start_with(&cluster, &|command| {
+        _ = command.arg("--wal-dir").arg(&cluster.dir)
+    });
     assert_eq!(code, Some(65), "{stderr}");
     wording(error(&stderr));
 }
@@ -148,10 +182,13 @@ fn value(cluster: &Cluster, key: &str) -> Value {
 #[test]
 fn a_cluster_serves_clients_while_leaders_are_killed() {
     let mut cluster = Cluster::start("serve", &["--snapshot-count", "40"]);
-    let session = cluster.request("/v1/kv", r#"{"op":"open"}"#)["session"].as_u64().unwrap();
+    let session = cluster.request("/v1/kv", r#"{"op":"open"}"#)["session"]
+        .as_u64()
+        .unwrap();
     for count in 1..=120_u64 {
         let session = json!({"id": session, "sequence": count, "unanswered": count});
-        let put = json!({"op": "put", "key": "count", "value": count.to_string(), "session": session});
+        let put =
+            json!({"op": "put", "key": "count", "value": count.to_string(), "session": session});
         let done = cluster.request("/v1/kv", &put.to_string());
         assert_eq!(done["existed"], count > 1, "executed once: {done}");
         if count % 30 == 0 {
@@ -164,7 +201,9 @@ fn a_cluster_serves_clients_while_leaders_are_killed() {
     // Every server must keep the responses that a session has not acknowledged, so their number is limited.
     let session = json!({"id": session, "sequence": 185, "unanswered": 121});
     let put = json!({"op": "put", "key": "count", "value": "185", "session": session}).to_string();
-    let refused = cluster.post(cluster.wait_for_leader(), "/v1/kv", &put).unwrap();
+    let refused = cluster
+        .post(cluster.wait_for_leader(), "/v1/kv", &put)
+        .unwrap();
     assert_eq!(refused.status, 400, "{}", refused.body);
     wording(&refused.body);
     let swap = |expected: &str, value: &str| {
@@ -173,23 +212,43 @@ fn a_cluster_serves_clients_while_leaders_are_killed() {
             &json!({"op": "cas", "key": "count", "expected": expected, "value": value}).to_string(),
         )
     };
-    assert_eq!(swap("7", "8"), json!({"swapped": false, "revision": 0, "value": "120", "repeated": false}));
+    assert_eq!(
+        swap("7", "8"),
+        json!({"swapped": false, "revision": 0, "value": "120", "repeated": false})
+    );
     assert_eq!(swap("120", "8")["swapped"], true);
-    assert_eq!(cluster.request("/v1/kv", r#"{"op":"delete","key":"count"}"#)["existed"], true);
+    assert_eq!(
+        cluster.request("/v1/kv", r#"{"op":"delete","key":"count"}"#)["existed"],
+        true
+    );
     assert_eq!(value(&cluster, "count"), Value::Null);
 
     let leader = cluster.wait_for_leader();
     let follower = (leader + 1) % 3;
     let refused = wait_for("a follower that knows its leader's port", || {
         let answer = cluster.post(follower, "/v1/kv", r#"{"op":"get","key":"count"}"#)?;
-        assert_eq!(answer.status, if answer.json()["leader_http"].is_null() { 421 } else { 307 });
+        assert_eq!(
+            answer.status,
+            if answer.json()["leader_http"].is_null() {
+                421
+            } else {
+                307
+            }
+        );
         answer.json()["leader_http"].as_str().map(str::to_string)
     });
     assert_eq!(refused, cluster.http[leader].to_string());
-    assert!(cluster.status(leader).unwrap()["base"].as_u64().unwrap() > 0, "logs were compacted");
+    assert!(
+        cluster.status(leader).unwrap()["base"].as_u64().unwrap() > 0,
+        "logs were compacted"
+    );
     for (body, status, code) in [
         (r#"{"op":"put"}"#, 400, "malformed"),
-        (r#"{"op":"get","key":"k","consistency":"lease"}"#, 409, "no_lease"),
+        (
+            r#"{"op":"get","key":"k","consistency":"lease"}"#,
+            409,
+            "no_lease",
+        ),
         (
             r#"{"op":"put","key":"k","value":"v","session":{"id":999999,"sequence":1,"unanswered":1}}"#,
             410,
@@ -197,15 +256,30 @@ fn a_cluster_serves_clients_while_leaders_are_killed() {
         ),
     ] {
         let answer = cluster.post(leader, "/v1/kv", body).unwrap();
-        assert_eq!((answer.status, &answer.json()["code"]), (status, &json!(code)), "{body}");
+        assert_eq!(
+            (answer.status, &answer.json()["code"]),
+            (status, &json!(code)),
+            "{body}"
+        );
     }
     let long = json!({"op": "put", "key": "k", "value": "v".repeat(70_000)}).to_string();
     assert_eq!(cluster.post(leader, "/v1/kv", &long).unwrap().status, 413);
-    assert_eq!(cluster.post(leader, "/v1/chaos", r#"{"fault":"heal"}"#).unwrap().status, 403);
+    assert_eq!(
+        cluster
+            .post(leader, "/v1/chaos", r#"{"fault":"heal"}"#)
+            .unwrap()
+            .status,
+        403
+    );
     assert_eq!(cluster.get(leader, "/readyz").unwrap().body, "ok\n");
     assert_eq!(cluster.get(leader, "/nothing").unwrap().status, 404);
     for server in 0..3 {
-        assert_eq!(cluster.terminate(server), Some(0), "{}", cluster.log(server));
+        assert_eq!(
+            cluster.terminate(server),
+            Some(0),
+            "{}",
+            cluster.log(server)
+        );
     }
 }
 
@@ -220,19 +294,45 @@ fn a_server_joins_becomes_leader_and_is_removed() {
     cluster.start_with(3, &mut new_server);
     let add = json!({"op": "add-learner", "server": "n4", "peer": cluster.peers[3], "http": cluster.http[3]});
     let members = cluster.request("/v1/members", &add.to_string());
-    assert_eq!((&members["quorum"], &members["members"][3]["standing"]), (&json!(2), &json!("learner")));
+    assert_eq!(
+        (&members["quorum"], &members["members"][3]["standing"]),
+        (&json!(2), &json!("learner"))
+    );
     let leader = cluster.wait_for_leader();
-    let again = cluster.post(leader, "/v1/members", &add.to_string()).unwrap();
-    assert_eq!((again.status, &again.json()["code"]), (409, &json!("refused")), "{}", again.body);
+    let again = cluster
+        .post(leader, "/v1/members", &add.to_string())
+        .unwrap();
+    assert_eq!(
+        (again.status, &again.json()["code"]),
+        (409, &json!("refused")),
+        "{}",
+        again.body
+    );
     let members = cluster.request("/v1/members", r#"{"op":"promote","server":"n4"}"#);
-    assert_eq!((&members["quorum"], &members["tolerates"]), (&json!(3), &json!(1)));
-    assert_eq!(cluster.post(leader, "/v1/members", r#"{"op":"move-leader","to":"n9"}"#).unwrap().status, 409);
+    assert_eq!(
+        (&members["quorum"], &members["tolerates"]),
+        (&json!(3), &json!(1))
+    );
+    assert_eq!(
+        cluster
+            .post(leader, "/v1/members", r#"{"op":"move-leader","to":"n9"}"#)
+            .unwrap()
+            .status,
+        409
+    );
     cluster.request("/v1/members", r#"{"op":"move-leader","to":"n4"}"#);
-    wait_for("n4 to lead", || cluster.leader().filter(|leader| *leader == 3));
+    wait_for("n4 to lead", || {
+        cluster.leader().filter(|leader| *leader == 3)
+    });
     assert_eq!(value(&cluster, "k"), "v");
     cluster.request("/v1/members", r#"{"op":"remove","server":"n4"}"#);
-    wait_for("another leader", || cluster.leader().filter(|leader| *leader != 3));
-    let members = cluster.get(cluster.wait_for_leader(), "/v1/members").unwrap().json();
+    wait_for("another leader", || {
+        cluster.leader().filter(|leader| *leader != 3)
+    });
+    let members = cluster
+        .get(cluster.wait_for_leader(), "/v1/members")
+        .unwrap()
+        .json();
     assert_eq!(members["members"].as_array().unwrap().len(), 3);
 }
 
@@ -240,8 +340,13 @@ fn a_server_joins_becomes_leader_and_is_removed() {
 fn copy_log(from: &std::path::Path, to: &std::path::Path) {
     std::fs::create_dir_all(to).unwrap();
     for entry in std::fs::read_dir(from).unwrap() {
-        let (name, path) = entry.map(|entry| (entry.file_name(), entry.path())).unwrap();
-        if ["log-", "snapshot-"].iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
+        let (name, path) = entry
+            .map(|entry| (entry.file_name(), entry.path()))
+            .unwrap();
+        if ["log-", "snapshot-"]
+            .iter()
+            .any(|prefix| name.to_string_lossy().starts_with(prefix))
+        {
             std::fs::copy(path, to.join(name)).unwrap();
         }
     }
@@ -254,7 +359,13 @@ fn faults_are_injected_counted_and_healed() {
     cluster.request("/v1/kv", r#"{"op":"put","key":"k","value":"v"}"#);
     let fired = |cluster: &Cluster, server: usize, fault: &str| {
         let fired = cluster.get(server, "/v1/chaos").unwrap().json()["fired"].clone();
-        let count = fired.as_array().unwrap().iter().find(|count| count["fault"] == fault).unwrap().clone();
+        let count = fired
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|count| count["fault"] == fault)
+            .unwrap()
+            .clone();
         count["fired"].as_u64().unwrap()
     };
     let inject = |cluster: &Cluster, server: usize, fault: &str| {
@@ -263,10 +374,22 @@ fn faults_are_injected_counted_and_healed() {
     };
     // The leader is cut off, so it steps down, and a client does not get a false success.
     inject(&cluster, leader, r#"{"fault":"link","cut":true}"#);
-    let cut_off =
-        cluster.post(leader, "/v1/kv", r#"{"op":"put","key":"k","value":"lost?","timeout_ms":100}"#).unwrap();
-    assert_eq!((cut_off.status, &cut_off.json()["code"]), (504, &json!("unknown")), "{}", cut_off.body);
-    let next = wait_for("another leader", || cluster.leader().filter(|next| *next != leader));
+    let cut_off = cluster
+        .post(
+            leader,
+            "/v1/kv",
+            r#"{"op":"put","key":"k","value":"lost?","timeout_ms":100}"#,
+        )
+        .unwrap();
+    assert_eq!(
+        (cut_off.status, &cut_off.json()["code"]),
+        (504, &json!("unknown")),
+        "{}",
+        cut_off.body
+    );
+    let next = wait_for("another leader", || {
+        cluster.leader().filter(|next| *next != leader)
+    });
     assert!(fired(&cluster, leader, "link_cut") > 0);
     inject(&cluster, leader, r#"{"fault":"heal"}"#);
     // The old leader receives datagrams again, and has dropped its uncommitted entries.
@@ -274,31 +397,65 @@ fn faults_are_injected_counted_and_healed() {
 
     // A stalled disk: check-quorum counts the leader's own disk, too.
     inject(&cluster, next, r#"{"fault":"disk","stall":true}"#);
-    let _ = cluster.post(next, "/v1/kv", r#"{"op":"put","key":"k","value":"stalled","timeout_ms":50}"#);
-    wait_for("a leader with a working disk", || cluster.leader().filter(|other| *other != next));
+    let _ = cluster.post(
+        next,
+        "/v1/kv",
+        r#"{"op":"put","key":"k","value":"stalled","timeout_ms":50}"#,
+    );
+    wait_for("a leader with a working disk", || {
+        cluster.leader().filter(|other| *other != next)
+    });
     assert!(fired(&cluster, next, "disk_stall") > 0);
     // The fault belongs to the directory. It survives a restart of the process, and does not move with the log.
     inject(&cluster, next, r#"{"fault":"disk","sync_delay_ms":5}"#);
     cluster.kill(next);
     cluster.start_one(next);
-    let faults = wait_for("its faults", || cluster.get(next, "/v1/chaos").map(|answer| answer.json()));
-    assert_eq!(faults["active"], json!(["disk: each sync is delayed by 5 ms + 0 ms"]));
+    let faults = wait_for("its faults", || {
+        cluster.get(next, "/v1/chaos").map(|answer| answer.json())
+    });
+    assert_eq!(
+        faults["active"],
+        json!(["disk: each sync is delayed by 5 ms + 0 ms"])
+    );
     assert!(fired(&cluster, next, "disk_slow") > 0);
     cluster.kill(next);
     let moved = cluster.dir.join("moved");
     copy_log(&cluster.data_dir(next).join("log"), &moved);
     let mut command = cluster.command(next);
     cluster.start_with(next, command.arg("--wal-dir").arg(&moved));
-    let faults = wait_for("its faults", || cluster.get(next, "/v1/chaos").map(|answer| answer.json()));
+    let faults = wait_for("its faults", || {
+        cluster.get(next, "/v1/chaos").map(|answer| answer.json())
+    });
     assert_eq!(faults["active"], json!([]));
 
-    inject(&cluster, next, r#"{"fault":"clock","rate_percent":50,"jump_ms":20}"#);
+    inject(
+        &cluster,
+        next,
+        r#"{"fault":"clock","rate_percent":50,"jump_ms":20}"#,
+    );
     inject(&cluster, next, r#"{"fault":"pause","ms":30}"#);
-    inject(&cluster, next, r#"{"fault":"link","drop":0.5,"duplicate":0.5,"delay_ms":1,"jitter_ms":2}"#);
-    for fault in ["clock_rate", "clock_jump", "pause", "link_drop", "link_duplicate", "link_delay"] {
+    inject(
+        &cluster,
+        next,
+        r#"{"fault":"link","drop":0.5,"duplicate":0.5,"delay_ms":1,"jitter_ms":2}"#,
+    );
+    for fault in [
+        "clock_rate",
+        "clock_jump",
+        "pause",
+        "link_drop",
+        "link_duplicate",
+        "link_delay",
+    ] {
         wait_for(fault, || (fired(&cluster, next, fault) > 0).then_some(()));
     }
-    let refused = cluster.post(next, "/v1/chaos", r#"{"fault":"link","peer":"n9","cut":true}"#).unwrap();
+    let refused = cluster
+        .post(
+            next,
+            "/v1/chaos",
+            r#"{"fault":"link","peer":"n9","cut":true}"#,
+        )
+        .unwrap();
     assert_eq!(refused.status, 400, "{}", refused.body);
     wording(&refused.body);
     inject(&cluster, next, r#"{"fault":"heal"}"#);
@@ -318,7 +475,9 @@ fn sigterm_stops_a_server_that_is_paused_or_has_a_stalled_disk() {
         json!({"fault": "link", "delay_ms": 1e18}),
         json!({"fault": "clock", "jump_ms": i64::MIN}),
     ] {
-        let answer = cluster.post(leader, "/v1/chaos", &fault.to_string()).unwrap();
+        let answer = cluster
+            .post(leader, "/v1/chaos", &fault.to_string())
+            .unwrap();
         assert_eq!(
             (answer.status, answer.body.contains("86400000 ms (24 h)")),
             (400, true),
@@ -333,18 +492,34 @@ fn sigterm_stops_a_server_that_is_paused_or_has_a_stalled_disk() {
 
     let follower = (leader + 1) % 3;
     let pause = json!({"fault": "pause", "ms": day}).to_string();
-    assert_eq!(cluster.post(follower, "/v1/chaos", &pause).unwrap().status, 200);
+    assert_eq!(
+        cluster.post(follower, "/v1/chaos", &pause).unwrap().status,
+        200
+    );
     assert_eq!(cluster.terminate(follower), Some(74));
     wording(error(&cluster.log(follower)));
 
     // With inline disk I/O, the core thread hangs in the write, and cannot handle the request to stop.
-    assert_eq!(cluster.post(leader, "/v1/chaos", r#"{"fault":"disk","stall":true}"#).unwrap().status, 200);
-    let _ = cluster.post(leader, "/v1/kv", r#"{"op":"put","key":"k","value":"v","timeout_ms":50}"#);
+    assert_eq!(
+        cluster
+            .post(leader, "/v1/chaos", r#"{"fault":"disk","stall":true}"#)
+            .unwrap()
+            .status,
+        200
+    );
+    let _ = cluster.post(
+        leader,
+        "/v1/kv",
+        r#"{"op":"put","key":"k","value":"v","timeout_ms":50}"#,
+    );
     assert_eq!(cluster.terminate(leader), Some(74));
     // The same happens while the server starts.
     cluster.start_one(leader);
     wait_for("a start that waits for its disk", || {
-        cluster.log(leader).contains("the disk is stalled").then_some(())
+        cluster
+            .log(leader)
+            .contains("the disk is stalled")
+            .then_some(())
     });
     assert_eq!(cluster.terminate(leader), Some(74));
 }
@@ -354,7 +529,10 @@ fn sigterm_stops_a_server_that_is_paused_or_has_a_stalled_disk() {
 fn metrics_have_the_same_names_as_in_etcd() {
     let cluster = Cluster::start("metrics", &[]);
     cluster.request("/v1/kv", r#"{"op":"put","key":"k","value":"v"}"#);
-    let text = cluster.get(cluster.wait_for_leader(), "/metrics").unwrap().body;
+    let text = cluster
+        .get(cluster.wait_for_leader(), "/metrics")
+        .unwrap()
+        .body;
     for name in [
         "raftlab_has_leader 1",
         "raftlab_is_leader 1",
@@ -394,11 +572,18 @@ impl SmallDisk {
             .arg(dir)
             .output()
             .ok()?;
-        mounted.status.success().then(|| SmallDisk(dir.to_path_buf()))
+        mounted
+            .status
+            .success()
+            .then(|| SmallDisk(dir.to_path_buf()))
     }
 
     pub fn grow(&self) {
-        let grown = Command::new("mount").args(["-o", "remount,size=256m"]).arg(&self.0).status().unwrap();
+        let grown = Command::new("mount")
+            .args(["-o", "remount,size=256m"])
+            .arg(&self.0)
+            .status()
+            .unwrap();
         assert!(grown.success());
     }
 }
@@ -421,7 +606,10 @@ fn a_server_stops_on_a_full_disk_and_restarts_when_there_is_space() {
     };
     let mut command = cluster.command(follower);
     // The default quota would keep the log short enough for this disk.
-    command.args(["--quota-backend-bytes", "2GiB"]).arg("--wal-dir").arg(disk.0.join("log"));
+    command
+        .args(["--quota-backend-bytes", "2GiB"])
+        .arg("--wal-dir")
+        .arg(disk.0.join("log"));
     copy_log(&cluster.data_dir(follower).join("log"), &disk.0.join("log"));
     cluster.start_with(follower, &mut command);
 
@@ -438,6 +626,8 @@ fn a_server_stops_on_a_full_disk_and_restarts_when_there_is_space() {
     disk.grow();
     cluster.start_with(follower, &mut command);
     let applied = |server: usize| cluster.status(server)?["applied"].as_u64();
-    wait_for("it to catch up", || (applied(follower)? >= applied(leader)?).then_some(()));
+    wait_for("it to catch up", || {
+        (applied(follower)? >= applied(leader)?).then_some(())
+    });
     cluster.terminate(follower);
 }

@@ -31,7 +31,8 @@ fn send(cluster: &Cluster, request: &Value) -> Answer {
 fn fill(cluster: &Cluster, first: usize) -> (usize, String) {
     let refused = (first..first + 100).find_map(|key| {
         let answer = send(cluster, &put(key));
-        (answer.status == NO_SPACE).then(|| (key, answer.json()["error"].as_str().unwrap().to_string()))
+        (answer.status == NO_SPACE)
+            .then(|| (key, answer.json()["error"].as_str().unwrap().to_string()))
     });
     refused.expect("the store is never full")
 }
@@ -39,11 +40,15 @@ fn fill(cluster: &Cluster, first: usize) -> (usize, String) {
 /// Checks that every server runs, and has exactly these keys with their values.
 fn assert_all_have(cluster: &Cluster, keys: std::ops::Range<usize>) {
     for server in 0..3 {
-        wait_for("a server to catch up", || (cluster.status(server)?["keys"] == keys.len()).then_some(()));
+        wait_for("a server to catch up", || {
+            (cluster.status(server)?["keys"] == keys.len()).then_some(())
+        });
         for key in keys.clone() {
-            let get = json!({"op": "get", "key": key.to_string(), "consistency": "stale"}).to_string();
-            let has_value =
-                || cluster.post(server, "/v1/kv", &get).unwrap().json()["value"] == large_value(key);
+            let get =
+                json!({"op": "get", "key": key.to_string(), "consistency": "stale"}).to_string();
+            let has_value = || {
+                cluster.post(server, "/v1/kv", &get).unwrap().json()["value"] == large_value(key)
+            };
             wait_for("a value", || has_value().then_some(()));
         }
     }
@@ -51,12 +56,20 @@ fn assert_all_have(cluster: &Cluster, keys: std::ops::Range<usize>) {
 
 /// Returns the words between the last pair of backticks in a message.
 fn printed_flags(message: &str) -> Vec<String> {
-    message.rsplit('`').nth(1).unwrap().split(' ').map(String::from).collect()
+    message
+        .rsplit('`')
+        .nth(1)
+        .unwrap()
+        .split(' ')
+        .map(String::from)
+        .collect()
 }
 
 fn metric(cluster: &Cluster, server: usize, name: &str) -> usize {
     let page = cluster.get(server, "/metrics").unwrap().body;
-    page.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap()
+    page.lines()
+        .find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
+        .unwrap()
 }
 
 /// Waits until every server has learned that this quota is in force.
@@ -98,7 +111,11 @@ fn large_delete() -> Value {
 }
 
 fn wait_for_readiness(cluster: &Cluster, server: usize, phrase: &str) {
-    wait_for(phrase, || cluster.get(server, "/readyz").filter(|answer| answer.body.starts_with(phrase)));
+    wait_for(phrase, || {
+        cluster
+            .get(server, "/readyz")
+            .filter(|answer| answer.body.starts_with(phrase))
+    });
 }
 
 #[test]
@@ -108,12 +125,23 @@ fn both_remedies_for_a_full_store_work_as_printed() {
     wording(&error);
 
     let leader = cluster.wait_for_leader();
-    assert_eq!(metric(&cluster, leader, "raftlab_quota_backend_bytes"), 1 << 20);
-    assert_eq!(metric(&cluster, leader, "raftlab_db_total_size_in_bytes") / 60_000, keys);
+    assert_eq!(
+        metric(&cluster, leader, "raftlab_quota_backend_bytes"),
+        1 << 20
+    );
+    assert_eq!(
+        metric(&cluster, leader, "raftlab_db_total_size_in_bytes") / 60_000,
+        keys
+    );
     let refusals = |server| metric(&cluster, server, "raftlab_requests_over_quota_total");
-    wait_for("the refusal to be counted", || (0..3).any(|server| refusals(server) > 0).then_some(()));
+    wait_for("the refusal to be counted", || {
+        (0..3).any(|server| refusals(server) > 0).then_some(())
+    });
 
-    assert_eq!(send(&cluster, &json!({"op": "delete", "key": "0"})).status, 200);
+    assert_eq!(
+        send(&cluster, &json!({"op": "delete", "key": "0"})).status,
+        200
+    );
     assert_eq!(fill(&cluster, keys).0, keys + 1);
 
     cluster.flags.extend(printed_flags(&error));
@@ -130,14 +158,22 @@ fn both_remedies_for_a_full_store_work_as_printed() {
 #[test]
 fn clients_cannot_fill_a_small_disk() {
     let mut cluster = Cluster::stopped("quota-disk", &[]);
-    let Some(disks) = mount_disks(&cluster, [48; 3]) else { return };
+    let Some(disks) = mount_disks(&cluster, [48; 3]) else {
+        return;
+    };
 
     // n1 and n2 choose their quotas themselves. That of n3 is too large, until it follows its warning.
-    cluster.start_with(2, cluster.command(2).args(["--quota-backend-bytes", "2GiB"]));
+    cluster.start_with(
+        2,
+        cluster.command(2).args(["--quota-backend-bytes", "2GiB"]),
+    );
     wait_for("n3 to start", || cluster.status(2));
     assert_eq!(cluster.terminate(2), Some(0));
     let log = cluster.log(2);
-    let warning = log.lines().find(|line| line.contains("clients can fill the disk")).unwrap();
+    let warning = log
+        .lines()
+        .find(|line| line.contains("clients can fill the disk"))
+        .unwrap();
     cluster.start_with(2, cluster.command(2).args(printed_flags(warning)));
     (0..2).for_each(|server| cluster.start_one(server));
     let (keys, _) = fill(&cluster, 0);
@@ -158,7 +194,10 @@ fn clients_cannot_fill_a_small_disk() {
     assert_all_have(&cluster, 0..keys);
 
     restart_all(&mut cluster);
-    assert_eq!(send(&cluster, &json!({"op": "delete", "key": "0"})).status, 200);
+    assert_eq!(
+        send(&cluster, &json!({"op": "delete", "key": "0"})).status,
+        200
+    );
     assert_eq!(send(&cluster, &put(keys)).status, 200);
     assert_all_have(&cluster, 1..keys + 1);
     drop(disks);
@@ -167,7 +206,9 @@ fn clients_cannot_fill_a_small_disk() {
 #[test]
 fn a_leader_with_a_large_disk_keeps_to_the_quota_of_the_smallest() {
     let mut cluster = Cluster::stopped("quota-uneven", &[]);
-    let Some(_disks) = mount_disks(&cluster, [400, 52, 46]) else { return };
+    let Some(_disks) = mount_disks(&cluster, [400, 52, 46]) else {
+        return;
+    };
     (0..3).for_each(|server| cluster.start_one(server));
     make_leader(&cluster, 0);
     wait_for_quota(&cluster, 1);
@@ -179,7 +220,10 @@ fn a_leader_with_a_large_disk_keeps_to_the_quota_of_the_smallest() {
     assert!(error.contains("n3's quota of 1MiB"), "{error}");
 
     cluster.start_one(2);
-    assert_eq!(send(&cluster, &json!({"op": "delete", "key": "0"})).status, 200);
+    assert_eq!(
+        send(&cluster, &json!({"op": "delete", "key": "0"})).status,
+        200
+    );
     assert_all_have(&cluster, 1..keys);
 }
 
@@ -199,7 +243,10 @@ fn servers_on_one_disk_divide_it_and_keep_their_shares_after_a_restart() {
     }
 
     restart_all(&mut cluster);
-    assert_eq!(send(&cluster, &json!({"op": "delete", "key": "0"})).status, 200);
+    assert_eq!(
+        send(&cluster, &json!({"op": "delete", "key": "0"})).status,
+        200
+    );
     wait_for_quota(&cluster, 2);
     assert_eq!(fill(&cluster, keys).0, keys + 1);
     assert_all_have(&cluster, 1..keys + 1);
@@ -208,15 +255,24 @@ fn servers_on_one_disk_divide_it_and_keep_their_shares_after_a_restart() {
 #[test]
 fn only_a_real_loss_of_room_lowers_the_default_quota() {
     let mut cluster = Cluster::stopped("quota-restart", &[]);
-    let Some(_disks) = mount_disks(&cluster, [88; 3]) else { return };
+    let Some(_disks) = mount_disks(&cluster, [88; 3]) else {
+        return;
+    };
     (0..3).for_each(|server| cluster.start_one(server));
     wait_for_quota(&cluster, 8);
 
     // The error of a full store says that 88 MiB are enough for this flag.
     cluster.kill(1);
-    cluster.start_with(1, cluster.command(1).args(["--quota-backend-bytes", "8MiB"]));
+    cluster.start_with(
+        1,
+        cluster.command(1).args(["--quota-backend-bytes", "8MiB"]),
+    );
     wait_for_quota(&cluster, 8);
-    assert!(!cluster.log(1).contains("clients can fill the disk"), "{}", cluster.log(1));
+    assert!(
+        !cluster.log(1).contains("clients can fill the disk"),
+        "{}",
+        cluster.log(1)
+    );
 
     let other_file = cluster.data_dir(0).join("other");
     std::fs::write(&other_file, vec![1; 3 << 20]).unwrap();
@@ -226,14 +282,20 @@ fn only_a_real_loss_of_room_lowers_the_default_quota() {
     std::fs::write(&other_file, vec![1; 24 << 20]).unwrap();
     restart_all(&mut cluster);
     wait_for_quota(&cluster, 4);
-    assert!(cluster.log(0).contains("WARN the quota is no longer 8MiB"), "{}", cluster.log(0));
+    assert!(
+        cluster.log(0).contains("WARN the quota is no longer 8MiB"),
+        "{}",
+        cluster.log(0)
+    );
 }
 
 #[test]
 fn servers_are_not_ready_while_full_disks_block_writes() {
     // A snapshot of this size needs the reserve, which the small disks lack.
     let mut cluster = Cluster::stopped("quota-blocked", &["--quota-backend-bytes", "3MiB"]);
-    let Some(disks) = mount_disks(&cluster, [64, 18, 18]) else { return };
+    let Some(disks) = mount_disks(&cluster, [64, 18, 18]) else {
+        return;
+    };
     (0..3).for_each(|server| cluster.start_one(server));
     make_leader(&cluster, 0);
     let (keys, _) = fill(&cluster, 0);
@@ -242,7 +304,9 @@ fn servers_are_not_ready_while_full_disks_block_writes() {
     delete["timeout_ms"] = json!(100);
     wait_for("writes to stop", || {
         cluster.post(cluster.leader()?, "/v1/kv", &delete.to_string());
-        cluster.get(0, "/readyz").filter(|answer| answer.body.starts_with("the leader cannot commit"))
+        cluster
+            .get(0, "/readyz")
+            .filter(|answer| answer.body.starts_with("the leader cannot commit"))
     });
     for follower in 1..3 {
         wait_for_readiness(&cluster, follower, "the disk has no room");
@@ -250,7 +314,10 @@ fn servers_are_not_ready_while_full_disks_block_writes() {
     }
 
     disks.iter().for_each(SmallDisk::grow);
-    assert_eq!(send(&cluster, &json!({"op": "delete", "key": "0"})).status, 200);
+    assert_eq!(
+        send(&cluster, &json!({"op": "delete", "key": "0"})).status,
+        200
+    );
     (0..3).for_each(|server| wait_for_readiness(&cluster, server, "ok"));
     assert_all_have(&cluster, 1..keys);
 }

@@ -13,9 +13,16 @@ const KV: &str = "/v1/kv";
 /// Returns the state of a server that has applied its whole log. Every change of the store needs a new entry.
 fn state(cluster: &Cluster, at: usize) -> Value {
     let status = wait_for("an idle server", || {
-        cluster.status(at).filter(|status| status["applied"] == status["last"])
+        cluster
+            .status(at)
+            .filter(|status| status["applied"] == status["last"])
     });
-    json!([status["term"], status["last"], status["members"], cluster.get(at, "/v1/snapshot").unwrap().body])
+    json!([
+        status["term"],
+        status["last"],
+        status["members"],
+        cluster.get(at, "/v1/snapshot").unwrap().body
+    ])
 }
 
 #[test]
@@ -26,14 +33,20 @@ fn no_refusal_changes_the_replicated_state() {
     let change = |op: &str, server: &str| json!({"op": op, "server": server});
     // n4 is a learner that never starts. n5 was removed.
     let learner = free_udp();
-    for request in [add("n4", learner), add("n5", free_udp()), change("remove", "n5")] {
+    for request in [
+        add("n4", learner),
+        add("n5", free_udp()),
+        change("remove", "n5"),
+    ] {
         cluster.request(MEMBERS, &request.to_string());
     }
     let leader = cluster.wait_for_leader();
     let (follower, own) = ((leader + 1) % 3, format!("n{}", leader + 1));
     let put = |more: Value| {
         let mut put = json!({"op": "put", "key": "k", "value": "v"});
-        put.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+        put.as_object_mut()
+            .unwrap()
+            .extend(more.as_object().unwrap().clone());
         put
     };
     let refusals = [
@@ -62,9 +75,17 @@ fn no_refusal_changes_the_replicated_state() {
         (leader, MEMBERS, json!({"op": "move-leader", "to": "n4"})),
         (leader, KV, put(json!({"value": "v".repeat(70_000)}))),
         (leader, KV, put(json!({"timeout_ms": 60_001}))),
-        (leader, KV, put(json!({"session": {"id": 1, "sequence": 100, "unanswered": 1}}))),
+        (
+            leader,
+            KV,
+            put(json!({"session": {"id": 1, "sequence": 100, "unanswered": 1}})),
+        ),
         (leader, KV, put(json!({"unknown": 1}))),
-        (leader, KV, json!({"op": "get", "key": "k", "consistency": "lease"})),
+        (
+            leader,
+            KV,
+            json!({"op": "get", "key": "k", "consistency": "lease"}),
+        ),
         (leader, "/v1/chaos", json!({"fault": "heal"})),
         (leader, "/v1/nothing", put(json!({}))),
     ];
@@ -78,11 +99,20 @@ fn no_refusal_changes_the_replicated_state() {
         assert_eq!(state(&cluster, leader), before, "{body}");
         statuses.insert(error.code.status());
     }
-    let expected =
-        [Code::Malformed, Code::NoChaos, Code::NotFound, Code::Refused, Code::TooLarge, Code::NotLeader];
+    let expected = [
+        Code::Malformed,
+        Code::NoChaos,
+        Code::NotFound,
+        Code::Refused,
+        Code::TooLarge,
+        Code::NotLeader,
+    ];
     assert_eq!(statuses, expected.map(Code::status).into());
     // A transfer to the leader itself succeeds, and changes nothing either.
-    cluster.request(MEMBERS, &json!({"op": "move-leader", "to": own}).to_string());
+    cluster.request(
+        MEMBERS,
+        &json!({"op": "move-leader", "to": own}).to_string(),
+    );
     assert_eq!(state(&cluster, leader), before);
     // The name that was refused so often is still free.
     cluster.request(MEMBERS, &add("n6", free_udp()).to_string());

@@ -39,17 +39,29 @@ impl Answer {
 fn unused(bind: impl Fn() -> SocketAddr) -> SocketAddr {
     static TAKEN: std::sync::Mutex<Vec<SocketAddr>> = std::sync::Mutex::new(Vec::new());
     let mut taken = TAKEN.lock().unwrap();
-    let address = std::iter::repeat_with(bind).find(|address| !taken.contains(address)).unwrap();
+    let address = std::iter::repeat_with(bind)
+        .find(|address| !taken.contains(address))
+        .unwrap();
     taken.push(address);
     address
 }
 
 pub fn free_udp() -> SocketAddr {
-    unused(|| UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap())
+    unused(|| {
+        UdpSocket::bind("127.0.0.1:0")
+            .unwrap()
+            .local_addr()
+            .unwrap()
+    })
 }
 
 pub fn free_tcp() -> SocketAddr {
-    unused(|| TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap())
+    unused(|| {
+        TcpListener::bind("127.0.0.1:0")
+            .unwrap()
+            .local_addr()
+            .unwrap()
+    })
 }
 
 /// Creates an empty directory for one test.
@@ -62,7 +74,10 @@ pub fn fresh_dir(name: &str) -> PathBuf {
 
 pub fn node() -> Command {
     let mut command = crate::node_program();
-    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
+    command
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped());
     // The key files of clusters without --cluster-key-file would otherwise be created in the home directory.
     command.env("XDG_STATE_HOME", env!("CARGO_TARGET_TMPDIR"));
     command
@@ -91,8 +106,17 @@ impl Cluster {
     /// Prepares three servers without starting them.
     pub fn stopped(name: &str, flags: &[&str]) -> Cluster {
         let flags = flags.iter().map(ToString::to_string).collect();
-        let (peers, http) = ((0..3).map(|_| free_udp()).collect(), (0..3).map(|_| free_tcp()).collect());
-        Cluster { dir: fresh_dir(name), peers, http, flags, children: vec![None, None, None] }
+        let (peers, http) = (
+            (0..3).map(|_| free_udp()).collect(),
+            (0..3).map(|_| free_tcp()).collect(),
+        );
+        Cluster {
+            dir: fresh_dir(name),
+            peers,
+            http,
+            flags,
+            children: vec![None, None, None],
+        }
     }
 
     /// Returns the file with the cluster's key.
@@ -101,7 +125,12 @@ impl Cluster {
     }
 
     pub fn initial_cluster(&self) -> String {
-        let each = self.peers.iter().take(3).enumerate().map(|(at, peer)| format!("n{}={peer}", at + 1));
+        let each = self
+            .peers
+            .iter()
+            .take(3)
+            .enumerate()
+            .map(|(at, peer)| format!("n{}={peer}", at + 1));
         each.collect::<Vec<_>>().join(",")
     }
 
@@ -117,7 +146,12 @@ impl Cluster {
                 "--election-timeout",
                 "300ms",
             ])
-            .args(["--listen-peer", &self.peers[at].to_string(), "--listen-http", &self.http[at].to_string()])
+            .args([
+                "--listen-peer",
+                &self.peers[at].to_string(),
+                "--listen-http",
+                &self.http[at].to_string(),
+            ])
             .args(["--initial-cluster", &self.initial_cluster()])
             .arg("--data-dir")
             .arg(self.data_dir(at))
@@ -138,7 +172,11 @@ impl Cluster {
 
     pub fn start_with(&mut self, at: usize, command: &mut Command) {
         let path = self.dir.join(format!("n{}.log", at + 1));
-        let log = std::fs::OpenOptions::new().create(true).append(true).open(path).unwrap();
+        let log = std::fs::OpenOptions::new()
+            .create(true)
+            .append(true)
+            .open(path)
+            .unwrap();
         if self.children.len() <= at {
             self.children.resize_with(at + 1, || None);
         }
@@ -155,7 +193,10 @@ impl Cluster {
     /// Sends SIGTERM to a server, and returns its exit code.
     pub fn terminate(&mut self, at: usize) -> Option<i32> {
         let child = self.children[at].as_ref().unwrap().id();
-        let killed = Command::new("kill").arg(child.to_string()).status().unwrap();
+        let killed = Command::new("kill")
+            .arg(child.to_string())
+            .status()
+            .unwrap();
         assert!(killed.success());
         self.wait_for_end(at)
     }
@@ -178,13 +219,21 @@ impl Cluster {
 
     pub fn get(&self, at: usize, path: &str) -> Option<Answer> {
         let host = self.http[at];
-        request(host, &format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n"))
+        request(
+            host,
+            &format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n"),
+        )
     }
 
     /// Sends a request with the token for fault injection.
     pub fn post(&self, at: usize, path: &str, body: &str) -> Option<Answer> {
         let token = Key::read(&self.key_file()).ok()?.fault_token();
-        self.post_with(at, path, &format!("Host: {}\r\nAuthorization: Bearer {token}", self.http[at]), body)
+        self.post_with(
+            at,
+            path,
+            &format!("Host: {}\r\nAuthorization: Bearer {token}", self.http[at]),
+            body,
+        )
     }
 
     /// Sends a request with these headers.
@@ -206,7 +255,10 @@ impl Cluster {
             let status = self.is_running(*at).then(|| self.status(*at)).flatten()?;
             (status["role"] == "leader").then(|| status["term"].as_u64())?
         };
-        (0..self.children.len()).filter_map(|at| Some((leads(&at)?, at))).max().map(|(_, at)| at)
+        (0..self.children.len())
+            .filter_map(|at| Some((leads(&at)?, at)))
+            .max()
+            .map(|(_, at)| at)
     }
 
     pub fn wait_for_leader(&self) -> usize {
@@ -250,19 +302,27 @@ pub fn wait_for<T>(what: &str, mut get: impl FnMut() -> Option<T>) -> T {
 
 /// Sends a request. Returns `None` if there is no response.
 fn request(address: SocketAddr, text: &str) -> Option<Answer> {
-    exchange(TcpStream::connect_timeout(&address, Duration::from_secs(1)).ok()?, text)
+    exchange(
+        TcpStream::connect_timeout(&address, Duration::from_secs(1)).ok()?,
+        text,
+    )
 }
 
 /// Sends a request, and reads the whole response.
 pub fn exchange(mut stream: TcpStream, text: &str) -> Option<Answer> {
-    stream.set_read_timeout(Some(Duration::from_secs(7))).unwrap();
+    stream
+        .set_read_timeout(Some(Duration::from_secs(7)))
+        .unwrap();
     stream.write_all(text.as_bytes()).ok()?;
     let mut answer = Vec::new();
     stream.read_to_end(&mut answer).ok()?;
     let answer = String::from_utf8_lossy(&answer).into_owned();
     let (head, body) = answer.split_once("\r\n\r\n")?;
     let status = head.split(' ').nth(1)?.parse().ok()?;
-    Some(Answer { status, body: body.to_string() })
+    Some(Answer {
+        status,
+        body: body.to_string(),
+    })
 }
 
 /// Writes a file with these permissions.

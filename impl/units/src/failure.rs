@@ -43,17 +43,26 @@ pub struct Failure {
 impl Failure {
     /// Creates an error for wrong arguments.
     pub fn usage(message: impl Into<String>) -> Failure {
-        Failure { exit: exit::USAGE, message: message.into() }
+        Failure {
+            exit: exit::USAGE,
+            message: message.into(),
+        }
     }
 
     /// Creates an error for a file with invalid content.
     pub fn data(message: impl Into<String>) -> Failure {
-        Failure { exit: exit::DATA, message: message.into() }
+        Failure {
+            exit: exit::DATA,
+            message: message.into(),
+        }
     }
 
     /// Creates an error for a file, directory or port that cannot be used.
     pub fn io(message: impl Into<String>) -> Failure {
-        Failure { exit: exit::IO, message: message.into() }
+        Failure {
+            exit: exit::IO,
+            message: message.into(),
+        }
     }
 
     /// Creates an error for a path that cannot be read or written.
@@ -63,7 +72,10 @@ impl Failure {
 
     /// Creates an error for a bug in this program.
     pub fn internal(message: impl Into<String>) -> Failure {
-        Failure { exit: exit::INTERNAL, message: message.into() }
+        Failure {
+            exit: exit::INTERNAL,
+            message: message.into(),
+        }
     }
 }
 

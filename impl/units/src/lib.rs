@@ -21,9 +21,14 @@ pub const DURATION_MAX: Duration = Duration::from_secs(24 * 3600);
 ///
 /// Returns an error if the text has another form, or if the duration is longer than [`DURATION_MAX`].
 pub fn duration(text: &str) -> Result<Duration, String> {
-    let time = Duration::try_from_secs_f64(seconds(text)?).ok().filter(|time| *time <= DURATION_MAX);
+    let time = Duration::try_from_secs_f64(seconds(text)?)
+        .ok()
+        .filter(|time| *time <= DURATION_MAX);
     time.ok_or_else(|| {
-        format!("{text} is out of range: a duration is 0 to {} minutes", DURATION_MAX.as_secs() / 60)
+        format!(
+            "{text} is out of range: a duration is 0 to {} minutes",
+            DURATION_MAX.as_secs() / 60
+        )
     })
 }
 
@@ -34,13 +39,16 @@ pub fn duration(text: &str) -> Result<Duration, String> {
 /// Returns an error if the text has another form, or if the duration is negative.
 pub fn duration_or_seconds(text: &str) -> Result<Duration, String> {
     let seconds = text.parse().or_else(|_| seconds(text))?;
-    Duration::try_from_secs_f64(seconds).map_err(|_| format!("{text} is out of range for a duration"))
+    Duration::try_from_secs_f64(seconds)
+        .map_err(|_| format!("{text} is out of range for a duration"))
 }
 
 /// Converts a number with a unit to seconds.
 fn seconds(text: &str) -> Result<f64, String> {
     const FORM: &str = "write a duration as 100ms, 1.5s or 2m";
-    let split = text.find(|c: char| c.is_ascii_alphabetic()).unwrap_or(text.len());
+    let split = text
+        .find(|c: char| c.is_ascii_alphabetic())
+        .unwrap_or(text.len());
     let (number, unit) = text.split_at(split);
     let unit = match unit {
         "us" => 1e-6,
@@ -50,7 +58,11 @@ fn seconds(text: &str) -> Result<f64, String> {
         "h" => 3600.0,
         _ => return Err(FORM.into()),
     };
-    number.trim().parse().map(|number: f64| number * unit).map_err(|_| FORM.into())
+    number
+        .trim()
+        .parse()
+        .map(|number: f64| number * unit)
+        .map_err(|_| FORM.into())
 }
 
 /// Parses a size such as `512MiB`, `16KB` or `1500`, and returns it in bytes. `KB` is 1,000 bytes, and `KiB` is 1,024.
@@ -68,10 +80,18 @@ pub fn size(text: &str) -> Result<u64, String> {
         "KiB" => 1 << 10,
         "MiB" => 1 << 20,
         "GiB" => 1 << 30,
-        unit => return Err(format!("`{unit}` is not a unit of size; use KB, MB, GB, KiB, MiB or GiB")),
+        unit => {
+            return Err(format!(
+                "`{unit}` is not a unit of size; use KB, MB, GB, KiB, MiB or GiB"
+            ));
+        }
     };
-    let count: u64 = digits.parse().map_err(|_| format!("`{text}` is not a size such as 512MiB or 8GiB"))?;
-    count.checked_mul(unit).ok_or_else(|| format!("`{text}` is too large"))
+    let count: u64 = digits
+        .parse()
+        .map_err(|_| format!("`{text}` is not a size such as 512MiB or 8GiB"))?;
+    count
+        .checked_mul(unit)
+        .ok_or_else(|| format!("`{text}` is too large"))
 }
 
 /// Returns a duration in microseconds.

@@ -16,7 +16,9 @@ pub struct ShellCommand {
 impl ShellCommand {
     /// Begins a command. `start` is printed as it is, and may have several words.
     pub fn new(start: &str) -> ShellCommand {
-        ShellCommand { pieces: vec![start.to_string()] }
+        ShellCommand {
+            pieces: vec![start.to_string()],
+        }
     }
 
     /// Appends a word.
@@ -42,7 +44,8 @@ impl ShellCommand {
     /// Appends a flag and its value.
     #[must_use]
     pub fn flag(mut self, flag: &str, value: impl Display) -> ShellCommand {
-        self.pieces.push(format!("{} {}", quoted(flag), quoted(&value.to_string())));
+        self.pieces
+            .push(format!("{} {}", quoted(flag), quoted(&value.to_string())));
         self
     }
 
@@ -77,7 +80,8 @@ impl Display for ShellCommand {
 
 /// Returns `text` as one word of a shell.
 pub fn quoted(text: &str) -> String {
-    let is_plain = |character: char| character.is_ascii_alphanumeric() || "-_./:,=@".contains(character);
+    let is_plain =
+        |character: char| character.is_ascii_alphanumeric() || "-_./:,=@".contains(character);
     if !text.is_empty() && text.chars().all(is_plain) {
         text.to_string()
     } else {

@@ -23,16 +23,27 @@ pub fn similar<'a>(typed: &str, names: impl IntoIterator<Item = &'a str>) -> Vec
 /// Returns the similarity of two words. Words that differ by one typo are very similar, even if they are short.
 fn likeness(typed: &str, name: &str) -> f64 {
     let likeness = strsim::jaro_winkler(typed, name);
-    if name.len() > 2 && strsim::damerau_levenshtein(typed, name) == 1 { likeness.max(0.9) } else { likeness }
+    if name.len() > 2 && strsim::damerau_levenshtein(typed, name) == 1 {
+        likeness.max(0.9)
+    } else {
+        likeness
+    }
 }
 
 /// Returns an error message that suggests similar names, or lists all names if none is similar.
-pub fn unknown<'a>(kind: &str, typed: &str, names: impl IntoIterator<Item = &'a str> + Clone) -> String {
+pub fn unknown<'a>(
+    kind: &str,
+    typed: &str,
+    names: impl IntoIterator<Item = &'a str> + Clone,
+) -> String {
     let near = similar(typed, names.clone());
     if near.is_empty() {
         let all: Vec<_> = names.into_iter().collect();
         return format!("`{typed}` is not a {kind}: there are {}", all.join(", "));
     }
     let near: Vec<_> = near.iter().map(|name| format!("`{name}`")).collect();
-    format!("`{typed}` is not a {kind}; did you mean {}?", near.join(", "))
+    format!(
+        "`{typed}` is not a {kind}; did you mean {}?",
+        near.join(", ")
+    )
 }

@@ -35,19 +35,26 @@ pub enum Foreign {
 pub fn foreign<'a>(header: impl Fn(&str) -> Option<&'a str>, hosts: &[String]) -> Option<Foreign> {
     let host = header("host");
     if let Some(host) = host {
-        let without_port = host.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok());
+        let without_port = host
+            .rsplit_once(':')
+            .filter(|(_, port)| port.parse::<u16>().is_ok());
         let name = without_port.map_or(host, |(name, _)| name);
         let address = name.trim_start_matches('[').trim_end_matches(']');
         let mut allowed = hosts.iter().map(String::as_str).chain(["localhost"]);
-        if address.parse::<IpAddr>().is_err() && !allowed.any(|allowed| allowed.eq_ignore_ascii_case(name)) {
+        if address.parse::<IpAddr>().is_err()
+            && !allowed.any(|allowed| allowed.eq_ignore_ascii_case(name))
+        {
             return Some(Foreign::Host(name.to_string()));
         }
     }
     let is_foreign = |origin: &str| {
         let origin = origin.split_once("://").map(|(_, origin)| origin);
-        origin.zip(host).is_none_or(|(origin, host)| !host.eq_ignore_ascii_case(origin))
+        origin
+            .zip(host)
+            .is_none_or(|(origin, host)| !host.eq_ignore_ascii_case(origin))
     };
     let is_cross_site = |site: &str| !["same-origin", "none"].contains(&site);
-    (header("origin").is_some_and(is_foreign) || header("sec-fetch-site").is_some_and(is_cross_site))
-        .then_some(Foreign::Site)
+    (header("origin").is_some_and(is_foreign)
+        || header("sec-fetch-site").is_some_and(is_cross_site))
+    .then_some(Foreign::Site)
 }

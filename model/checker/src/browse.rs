@@ -10,7 +10,12 @@ use crate::execution::Execution;
 
 /// Returns the model of a world for browsing: it has every step that changes something.
 pub fn model(setup: Setup) -> RaftModel {
-    RaftModel::new(Setup { first_only: false, only_changes: true, remove_dead: false, ..setup })
+    RaftModel::new(Setup {
+        first_only: false,
+        only_changes: true,
+        remove_dead: false,
+        ..setup
+    })
 }
 
 /// Returns the path of the steps with these labels.
@@ -22,7 +27,9 @@ pub fn path(model: &RaftModel, labels: impl Iterator<Item = String>) -> Result<S
     let (mut state, mut places) = (model.initial(), vec!["/0".to_string()]);
     for (step, wanted) in labels.enumerate() {
         let mut possible = model.next_steps(&state).into_iter().enumerate();
-        let (place, (_, next)) = possible.find(|(_, (action, _))| label(action) == wanted).ok_or(step)?;
+        let (place, (_, next)) = possible
+            .find(|(_, (action, _))| label(action) == wanted)
+            .ok_or(step)?;
         places.push(place.to_string());
         state = next;
     }
@@ -33,7 +40,10 @@ pub fn path(model: &RaftModel, labels: impl Iterator<Item = String>) -> Result<S
 pub fn follow(model: &RaftModel, path: &str) -> Option<Execution> {
     let mut execution = Execution::at(model, model.initial());
     for place in path.split('/').filter(|place| !place.is_empty()).skip(1) {
-        let (action, _) = model.next_steps(execution.last()).into_iter().nth(place.parse().ok()?)?;
+        let (action, _) = model
+            .next_steps(execution.last())
+            .into_iter()
+            .nth(place.parse().ok()?)?;
         execution.push(model, action)?;
     }
     Some(execution)

@@ -26,7 +26,10 @@ use raftlab_model::{Bounds, Property, Setup};
 use raftlab_units::Failure;
 use raftlab_units::suggest::unknown;
 
-#[allow(clippy::wildcard_imports, reason = "the table uses most liveness properties")]
+#[allow(
+    clippy::wildcard_imports,
+    reason = "the table uses most liveness properties"
+)]
 use self::liveness::*;
 
 /// One subject, such as elections, explored in several worlds (small clusters with bounds).
@@ -568,7 +571,11 @@ const fn live_world(
     witnesses: &'static [&'static Witness],
     liveness: &'static [&'static str],
 ) -> Scope {
-    Scope { bounds, witnesses, liveness }
+    Scope {
+        bounds,
+        witnesses,
+        liveness,
+    }
 }
 
 /// Returns the check with this name.
@@ -578,7 +585,13 @@ const fn live_world(
 /// Fails with suggestions if there is none.
 pub fn named(name: &str) -> Result<&'static Check, Failure> {
     let found = CHECKS.iter().find(|check| check.name == name);
-    found.ok_or_else(|| Failure::usage(unknown("check", name, CHECKS.iter().map(|check| check.name))))
+    found.ok_or_else(|| {
+        Failure::usage(unknown(
+            "check",
+            name,
+            CHECKS.iter().map(|check| check.name),
+        ))
+    })
 }
 
 impl Check {
@@ -598,13 +611,20 @@ impl Check {
     /// Fails with the possible numbers if there is none.
     pub fn world(&self, tier: Tier, number: usize) -> Result<&'static Scope, Failure> {
         let (name, scopes) = (self.name, self.scopes(tier));
-        number.checked_sub(1).and_then(|at| scopes.get(at)).ok_or_else(|| {
-            Failure::usage(match scopes.len() {
-                0 => format!("`{name}` has no world in this tier: `check list -v` shows all worlds"),
-                1 => format!("--world {number}: `{name}` has only one world in this tier"),
-                last => format!("--world {number}: `{name}` has only worlds 1 to {last} in this tier"),
+        number
+            .checked_sub(1)
+            .and_then(|at| scopes.get(at))
+            .ok_or_else(|| {
+                Failure::usage(match scopes.len() {
+                    0 => format!(
+                        "`{name}` has no world in this tier: `check list -v` shows all worlds"
+                    ),
+                    1 => format!("--world {number}: `{name}` has only one world in this tier"),
+                    last => format!(
+                        "--world {number}: `{name}` has only worlds 1 to {last} in this tier"
+                    ),
+                })
             })
-        })
     }
 
     /// Returns whether the [`matrix`] has generated the worlds.
@@ -614,7 +634,10 @@ impl Check {
 
     /// Returns the world for random walks: the last one, which is among the largest.
     pub fn walked(&self) -> Scope {
-        self.long.last().copied().unwrap_or(self.deep[self.deep.len() - 1])
+        self.long
+            .last()
+            .copied()
+            .unwrap_or(self.deep[self.deep.len() - 1])
     }
 
     /// Returns the worlds of all tiers.
@@ -630,7 +653,9 @@ impl Scope {
     ///
     /// Panics if they are malformed. A test parses the bounds of every world.
     pub fn bounds(&self) -> Bounds {
-        self.bounds.parse().expect("bounds in the catalogue are valid")
+        self.bounds
+            .parse()
+            .expect("bounds in the catalogue are valid")
     }
 
     /// Returns the setup of a search of this world.
@@ -639,7 +664,10 @@ impl Scope {
     ///
     /// Panics if a liveness property is unknown. A test looks up those of every world.
     pub fn setup(&self) -> Setup {
-        let liveness = self.liveness.iter().map(|name| Property::named(name).expect("the property exists"));
+        let liveness = self
+            .liveness
+            .iter()
+            .map(|name| Property::named(name).expect("the property exists"));
         Setup {
             witnesses: self.witnesses.to_vec(),
             liveness: liveness.collect(),

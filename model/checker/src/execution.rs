@@ -1,7 +1,9 @@
 //! An execution, step by step: what each server did, and why. Traces record it, and the viewer draws it.
 
 use raftlab_core::{Command, Index, NodeId, Raft, Role, Standing, Timer};
-use raftlab_model::{Action, Event, Property, RaftModel, Sent, Server, State, StepOutput, Tick, at, label};
+use raftlab_model::{
+    Action, Event, Property, RaftModel, Sent, Server, State, StepOutput, Tick, at, label,
+};
 use raftlab_viewer::stream::EntryKind;
 
 use crate::explain::{Reason, explain};
@@ -40,7 +42,10 @@ pub struct Step {
 impl Step {
     /// Returns the reasons for the server's decisions. Many steps have none.
     pub fn decisions(&self) -> impl Iterator<Item = &str> {
-        self.reasons.iter().filter(|reason| reason.is_decision).map(|reason| reason.text.as_str())
+        self.reasons
+            .iter()
+            .filter(|reason| reason.is_decision)
+            .map(|reason| reason.text.as_str())
     }
 }
 
@@ -49,7 +54,12 @@ impl Execution {
     pub fn at(model: &RaftModel, initial: State) -> Execution {
         let changes_configuration = model.setup().bounds.max_config_changes > 0;
         let describe = |command: &Command| (EntryKind::Command, command.to_string());
-        Execution { initial, steps: Vec::new(), describe, changes_configuration }
+        Execution {
+            initial,
+            steps: Vec::new(),
+            describe,
+            changes_configuration,
+        }
     }
 
     /// Takes `actions` from the initial state of `model`. Returns `None` if one of them is not possible.
@@ -65,18 +75,32 @@ impl Execution {
     /// bounds limit them. `None` if no kind is repeated.
     pub fn most_repeated(&self) -> Option<String> {
         let kind = |step: &Step| match &step.at {
-            Some((_, Event::Deliver { message, .. })) => format!("the delivery of {}", message.body.name()),
+            Some((_, Event::Deliver { message, .. })) => {
+                format!("the delivery of {}", message.body.name())
+            }
             _ => format!("`{}`", step.label),
         };
         let is_request = |step: &Step| {
             matches!(
                 step.at,
-                Some((_, Event::Tick(Tick::Propose | Tick::Resend(_) | Tick::Read(_) | Tick::Change(_))))
+                Some((
+                    _,
+                    Event::Tick(Tick::Propose | Tick::Resend(_) | Tick::Read(_) | Tick::Change(_))
+                ))
             )
         };
-        let kinds: Vec<String> = self.steps.iter().filter(|step| !is_request(step)).map(kind).collect();
+        let kinds: Vec<String> = self
+            .steps
+            .iter()
+            .filter(|step| !is_request(step))
+            .map(kind)
+            .collect();
         let count = |kind: &String| kinds.iter().filter(|other| *other == kind).count();
-        kinds.iter().max_by_key(|kind| count(kind)).filter(|kind| count(kind) > 1).cloned()
+        kinds
+            .iter()
+            .max_by_key(|kind| count(kind))
+            .filter(|kind| count(kind) > 1)
+            .cloned()
     }
 
     /// Takes one more step. Returns `None` if it is not possible.
@@ -89,7 +113,14 @@ impl Execution {
             Some((id, event)) => explain(server(before, *id), event, server(&after, *id), &done),
             None => vec![Reason::plain("networks can lose messages")],
         };
-        self.steps.push(Step { label: label(&action), action, at, done, after, reasons });
+        self.steps.push(Step {
+            label: label(&action),
+            action,
+            at,
+            done,
+            after,
+            reasons,
+        });
         self.steps.last()
     }
 
@@ -105,16 +136,24 @@ impl Execution {
 
     /// Returns the state before step `index`, counted from 0.
     pub fn before(&self, index: usize) -> &State {
-        index.checked_sub(1).map_or(&self.initial, |previous| &self.steps[previous].after)
+        index
+            .checked_sub(1)
+            .map_or(&self.initial, |previous| &self.steps[previous].after)
     }
 
     /// Returns what happened in step `index`, counted from 0, as the indented lines of a trace.
     pub fn record(&self, index: usize) -> Vec<String> {
         let step = &self.steps[index];
-        let Some((id, event)) = &step.at else { return Vec::new() };
+        let Some((id, event)) = &step.at else {
+            return Vec::new();
+        };
         let (before, after) = (server(self.before(index), *id), server(&step.after, *id));
         let done = &step.done;
-        let mut lines: Vec<String> = done.written.iter().map(|write| format!("{id} disk: {write}")).collect();
+        let mut lines: Vec<String> = done
+            .written
+            .iter()
+            .map(|write| format!("{id} disk: {write}"))
+            .collect();
         if matches!(event, Event::Fault(fault) if fault.is_restart()) {
             lines.push(format!("{id} restarts with {after}"));
             lines.extend(kept(after));
@@ -133,10 +172,22 @@ impl Execution {
         if after.ghosts.reads_answered > before.ghosts.reads_answered {
             lines.push(format!("{id} answers a read as of index {}", after.applied));
         }
-        lines.extend(done.sent.iter().map(|(to, message)| Sent { from: *id, to: *to, message }.to_string()));
+        lines.extend(done.sent.iter().map(|(to, message)| {
+            Sent {
+                from: *id,
+                to: *to,
+                message,
+            }
+            .to_string()
+        }));
         let broken = after.violation.as_ref();
-        lines.extend(broken.map(|broken| format!("{id} violates `{}`: {}", broken.property, broken.why)));
-        lines.extend(step.decisions().map(|decision| format!("because {decision}")));
+        lines.extend(
+            broken.map(|broken| format!("{id} violates `{}`: {}", broken.property, broken.why)),
+        );
+        lines.extend(
+            step.decisions()
+                .map(|decision| format!("because {decision}")),
+        );
         lines
     }
 }
@@ -147,41 +198,69 @@ impl Execution {
 ///
 /// Panics if the world has no such server.
 pub fn server(state: &State, id: NodeId) -> &Server {
-    state.servers().into_iter().find(|server| server.raft().id() == id).expect("the world has this server")
+    state
+        .servers()
+        .into_iter()
+        .find(|server| server.raft().id() == id)
+        .expect("the world has this server")
 }
 
 /// Returns lines about the changes of the Raft state. Role and term share one line. votedFor has none here, because its
 /// changes appear among the disk writes.
 fn changes(before: &Raft, after: &Raft) -> Vec<String> {
     let mut lines = Vec::new();
-    let standing = |raft: &Raft| format!("{}@{} {}", raft.id(), raft.term(), role(raft.role()).name());
+    let standing =
+        |raft: &Raft| format!("{}@{} {}", raft.id(), raft.term(), role(raft.role()).name());
     if standing(before) != standing(after) {
         lines.push(format!("{} ⇨ {}", standing(before), standing(after)));
     }
     if before.log() != after.log() {
-        lines.push(format!("{} log {} ⇨ {}", after.id(), before.log(), after.log()));
+        lines.push(format!(
+            "{} log {} ⇨ {}",
+            after.id(),
+            before.log(),
+            after.log()
+        ));
     }
     if before.snapshot() != after.snapshot() {
-        lines.extend(after.snapshot().map(|snapshot| format!("{} snapshot {snapshot}", after.id())));
+        lines.extend(
+            after
+                .snapshot()
+                .map(|snapshot| format!("{} snapshot {snapshot}", after.id())),
+        );
     }
     if before.kept() != after.kept() {
-        lines.extend(after.kept().map(|kept| format!("{} keeps {kept} for its followers", after.id())));
+        lines.extend(
+            after
+                .kept()
+                .map(|kept| format!("{} keeps {kept} for its followers", after.id())),
+        );
     }
     if after.is_removed() && !before.is_removed() {
         lines.push(format!("{} knows that it is removed", after.id()));
     }
     if before.incoming() != after.incoming() {
-        lines.extend(after.incoming().map(|part| format!("{} holds {part}", after.id())));
+        lines.extend(
+            after
+                .incoming()
+                .map(|part| format!("{} holds {part}", after.id())),
+        );
     }
     for peer in after.peers() {
         if let (Some(old), Some(new)) = (before.progress(peer), after.progress(peer))
-            && (old.match_index, old.next_index, old.flow) != (new.match_index, new.next_index, new.flow)
+            && (old.match_index, old.next_index, old.flow)
+                != (new.match_index, new.next_index, new.flow)
         {
             lines.push(format!("{} match/next of {peer} {old} ⇨ {new}", after.id()));
         }
     }
     if before.commit() != after.commit() {
-        lines.push(format!("{} commit {} ⇨ {}", after.id(), before.commit(), after.commit()));
+        lines.push(format!(
+            "{} commit {} ⇨ {}",
+            after.id(),
+            before.commit(),
+            after.commit()
+        ));
     }
     lines
 }
@@ -190,7 +269,15 @@ fn changes(before: &Raft, after: &Raft) -> Vec<String> {
 fn contacts(before: &Raft, after: &Raft) -> Vec<String> {
     let id = after.id();
     let mut lines = Vec::new();
-    let hears = |raft: &Raft| matches!(raft.role(), Role::Follower { in_contact: true, .. });
+    let hears = |raft: &Raft| {
+        matches!(
+            raft.role(),
+            Role::Follower {
+                in_contact: true,
+                ..
+            }
+        )
+    };
     match (hears(before), hears(after), after.leader()) {
         (false, true, Some(leader)) => lines.push(format!("{id} is in contact with {leader}")),
         (true, false, Some(leader)) => lines.push(format!("{id} has lost contact with {leader}")),
@@ -201,7 +288,9 @@ fn contacts(before: &Raft, after: &Raft) -> Vec<String> {
     }
     let transfers = |raft: &Raft| raft.runs(Timer::Transfer);
     match (transfers(before), transfers(after)) {
-        (false, true) => lines.push(format!("{id} transfers leadership, and accepts no proposals")),
+        (false, true) => lines.push(format!(
+            "{id} transfers leadership, and accepts no proposals"
+        )),
         (true, false) if after.is_leader() => {
             lines.push(format!("{id} has ended the leadership transfer"));
         }
@@ -214,10 +303,22 @@ fn contacts(before: &Raft, after: &Raft) -> Vec<String> {
 fn applications(before: &Server, after: &Server) -> Vec<String> {
     let id = after.raft().id();
     let base = after.raft().log().base();
-    let new = after.ghosts.applied.iter().skip(before.ghosts.applied.len());
+    let new = after
+        .ghosts
+        .applied
+        .iter()
+        .skip(before.ghosts.applied.len());
     let (restored, applied): (Vec<_>, Vec<_>) = new.partition(|entry| entry.id.index <= base.index);
-    let restore = (!restored.is_empty()).then(|| format!("{id} restores its state machine as of {base}"));
-    restore.into_iter().chain(applied.into_iter().map(|entry| format!("{id} applies {entry}"))).collect()
+    let restore =
+        (!restored.is_empty()).then(|| format!("{id} restores its state machine as of {base}"));
+    restore
+        .into_iter()
+        .chain(
+            applied
+                .into_iter()
+                .map(|entry| format!("{id} applies {entry}")),
+        )
+        .collect()
 }
 
 /// Returns a line about a state machine that is not empty after a restart: it is durable by itself, or its host has a bug.
@@ -225,9 +326,15 @@ fn kept(server: &Server) -> Option<String> {
     let executed = &server.machine.as_ref()?.executed;
     let has_any = !executed.is_empty() || server.applied > Index(0);
     has_any.then(|| {
-        let commands: Vec<_> = executed.iter().map(|(command, _)| command.to_string()).collect();
+        let commands: Vec<_> = executed
+            .iter()
+            .map(|(command, _)| command.to_string())
+            .collect();
         let (id, applied) = (server.raft().id(), server.applied);
-        format!("{id} treats its log as applied up to {applied}, and has executed [{}]", commands.join(" "))
+        format!(
+            "{id} treats its log as applied up to {applied}, and has executed [{}]",
+            commands.join(" ")
+        )
     })
 }
 
@@ -245,5 +352,7 @@ fn configuration(raft: &Raft) -> String {
         Standing::NonMember => "is not",
     };
     let (count, quorum, tolerates) = (voters.len(), voters.majority(), members.tolerates());
-    format!("{id} {standing} in {members}: {count} voters, quorum {quorum}, tolerates {tolerates} failed")
+    format!(
+        "{id} {standing} in {members}: {count} voters, quorum {quorum}, tolerates {tolerates} failed"
+    )
 }

@@ -3,7 +3,9 @@
 //! The server can be one of the model, or a real one that runs the same core. A real server links no checker, so its own
 //! log has only a short reason for each change of its role, the `RoleReason` of `raftlab-node`.
 
-use raftlab_core::{Answer, AppendResult, Body, Change, Chunk, Index, LogId, Message, NodeId, Raft, Role};
+use raftlab_core::{
+    Answer, AppendResult, Body, Change, Chunk, Index, LogId, Message, NodeId, Raft, Role,
+};
 use raftlab_model::{Event, Fault, Server, StepOutput, Tick};
 use raftlab_viewer::stream::Kind;
 
@@ -49,13 +51,19 @@ pub fn explain(before: &Server, input: &Event, after: &Server, output: &StepOutp
 /// Returns kind and description of an event at server `id`.
 pub fn describe(id: NodeId, input: &Event) -> (Kind, String) {
     match input {
-        Event::Deliver { from, message } => {
-            (Kind::Deliver, format!("{id} receives {} from {from}", message.body.name()))
-        }
+        Event::Deliver { from, message } => (
+            Kind::Deliver,
+            format!("{id} receives {} from {from}", message.body.name()),
+        ),
         Event::Tick(tick) => describe_tick(id, *tick),
-        Event::Fault(fault) => {
-            (if fault.is_restart() { Kind::Crash } else { Kind::Fault }, fault_words(id, *fault).0)
-        }
+        Event::Fault(fault) => (
+            if fault.is_restart() {
+                Kind::Crash
+            } else {
+                Kind::Fault
+            },
+            fault_words(id, *fault).0,
+        ),
     }
 }
 
@@ -66,7 +74,12 @@ pub fn change(id: NodeId, change: &Change, answer: Option<Answer>) -> (Kind, Str
 
 /// Returns kind, description and reason of an operator's request to transfer leadership at a real server.
 pub fn transfer(id: NodeId, to: NodeId, answer: Option<Answer>) -> (Kind, String, Reason) {
-    request(id, &format!("transfer leadership to {to}"), "D 3.10", answer)
+    request(
+        id,
+        &format!("transfer leadership to {to}"),
+        "D 3.10",
+        answer,
+    )
 }
 
 fn request(
@@ -76,11 +89,19 @@ fn request(
     answer: Option<Answer>,
 ) -> (Kind, String, Reason) {
     let (kind, verb, reason) = match answer {
-        Some(Answer::Refused(refusal)) => (Kind::Refusal, "refuses to", cite!(section, "{refusal}")),
-        Some(Answer::NotLeader { .. }) => {
-            (Kind::Client, "refuses to", cite!(section, "{id} is not the leader"))
+        Some(Answer::Refused(refusal)) => {
+            (Kind::Refusal, "refuses to", cite!(section, "{refusal}"))
         }
-        _ => (Kind::Client, "is asked to", cite!(section, "an operator asked for it")),
+        Some(Answer::NotLeader { .. }) => (
+            Kind::Client,
+            "refuses to",
+            cite!(section, "{id} is not the leader"),
+        ),
+        _ => (
+            Kind::Client,
+            "is asked to",
+            cite!(section, "an operator asked for it"),
+        ),
     };
     (kind, format!("{id} {verb} {request}"), reason)
 }
@@ -88,7 +109,10 @@ fn request(
 impl Reason {
     /// Returns the reason for the state in which a server starts.
     pub fn of_start() -> Reason {
-        cite!("§5.1", "a server continues with the term, vote and log on its disk")
+        cite!(
+            "§5.1",
+            "a server continues with the term, vote and log on its disk"
+        )
     }
 
     /// Returns the reason for a commit whose step is not known.
@@ -98,11 +122,18 @@ impl Reason {
 
     /// Creates a reason that cites nothing, and is no decision.
     pub(crate) fn plain(text: impl Into<String>) -> Reason {
-        Reason { text: text.into(), section: None, is_decision: false }
+        Reason {
+            text: text.into(),
+            section: None,
+            is_decision: false,
+        }
     }
 
     fn decided(self) -> Reason {
-        Reason { is_decision: true, ..self }
+        Reason {
+            is_decision: true,
+            ..self
+        }
     }
 }
 
@@ -114,9 +145,18 @@ fn of_delivery(
     output: &StepOutput,
 ) -> Vec<Reason> {
     let (id, is, term) = (was.id(), after.raft(), after.raft().term());
-    let newer_term =
-        (term > was.term()).then(|| cite!("§5.1", "{id} saw term {term}, newer than its own {}", was.term()));
-    let mut replies = output.sent.iter().filter(|(to, _)| *to == from).map(|(_, reply)| &reply.body);
+    let newer_term = (term > was.term()).then(|| {
+        cite!(
+            "§5.1",
+            "{id} saw term {term}, newer than its own {}",
+            was.term()
+        )
+    });
+    let mut replies = output
+        .sent
+        .iter()
+        .filter(|(to, _)| *to == from)
+        .map(|(_, reply)| &reply.body);
     let refusal = replies.find_map(|reply| of_refusal(was, from, message, is, reply));
     let mut reasons = Vec::new();
     if refusal.is_some() && matches!(message.body, Body::RequestVote { .. }) {
@@ -124,14 +164,23 @@ fn of_delivery(
     }
     // Entries are explained by what happens to the log, even if they bring a newer term.
     let is_append = matches!(message.body, Body::AppendEntries { .. });
-    let decision =
-        refusal.or_else(|| of_election(was, from, message, is)).or(newer_term.filter(|_| !is_append));
-    reasons.extend(decision.into_iter().chain(of_no_commit(was, message, is)).map(Reason::decided));
+    let decision = refusal
+        .or_else(|| of_election(was, from, message, is))
+        .or(newer_term.filter(|_| !is_append));
+    reasons.extend(
+        decision
+            .into_iter()
+            .chain(of_no_commit(was, message, is))
+            .map(Reason::decided),
+    );
     reasons.extend(of_vote(was, from, message, is));
     if reasons.is_empty() {
         reasons.push(of_message(was, from, message, after));
     }
-    let campaigned = matches!(was.role(), Role::Candidate { .. } | Role::PreCandidate { .. });
+    let campaigned = matches!(
+        was.role(),
+        Role::Candidate { .. } | Role::PreCandidate { .. }
+    );
     if is_append && campaigned && is.leader() == Some(from) && term == was.term() {
         reasons.insert(0, cite!("§5.2", "{from} leads term {term}"));
         reasons.dedup();
@@ -140,35 +189,65 @@ fn of_delivery(
 }
 
 /// Explains why a server refuses a request. Returns `None` if `reply` is no refusal.
-fn of_refusal(was: &Raft, from: NodeId, request: &Message, is: &Raft, reply: &Body) -> Option<Reason> {
+fn of_refusal(
+    was: &Raft,
+    from: NodeId,
+    request: &Message,
+    is: &Raft,
+    reply: &Body,
+) -> Option<Reason> {
     let (id, term, end) = (was.id(), is.term(), was.log().last());
     Some(match (&request.body, reply) {
         (_, Body::NewerTerm) => {
-            cite!("§5.1", "{id} is in term {term}, but the request of {from} is from term {}", request.term)
+            cite!(
+                "§5.1",
+                "{id} is in term {term}, but the request of {from} is from term {}",
+                request.term
+            )
         }
-        (Body::RequestVote { last, .. }, Body::VoteReply { granted: false }) => match is.voted_for() {
-            Some(vote) if vote != from && was.term() == term => {
-                cite!("§5.2", "{id} did not grant: it voted for {vote} in term {term}")
+        (Body::RequestVote { last, .. }, Body::VoteReply { granted: false }) => {
+            match is.voted_for() {
+                Some(vote) if vote != from && was.term() == term => {
+                    cite!(
+                        "§5.2",
+                        "{id} did not grant: it voted for {vote} in term {term}"
+                    )
+                }
+                _ => cite!(
+                    "§5.4.1",
+                    "{id} did not grant: its log ends in {end}, newer than the candidate's {last}"
+                ),
             }
-            _ => cite!(
-                "§5.4.1",
-                "{id} did not grant: its log ends in {end}, newer than the candidate's {last}"
-            ),
-        },
+        }
         (
             Body::AppendEntries { prev, .. },
-            Body::AppendReply { answer: AppendResult::Rejected { .. }, .. },
+            Body::AppendReply {
+                answer: AppendResult::Rejected { .. },
+                ..
+            },
         ) => {
-            let held = was.log().term_at(prev.index).map(|term| LogId::new(term, prev.index).to_string());
+            let held = was
+                .log()
+                .term_at(prev.index)
+                .map(|term| LogId::new(term, prev.index).to_string());
             let held = held.as_deref().unwrap_or("nothing");
-            cite!("§5.3", "{id} did not append: at index {} it holds {held}, not {prev}", prev.index)
+            cite!(
+                "§5.3",
+                "{id} did not append: at index {} it holds {held}, not {prev}",
+                prev.index
+            )
         }
         (Body::PreVote { last }, Body::PreVoteReply { granted: false, .. }) => match was.leader() {
-            Some(leader) if leader == id => cite!("D 9.6", "{id} refuses the pre-vote: it is the leader"),
+            Some(leader) if leader == id => {
+                cite!("D 9.6", "{id} refuses the pre-vote: it is the leader")
+            }
             Some(leader) if *last >= end => {
                 cite!("D 9.6", "{id} refuses the pre-vote: it hears from {leader}")
             }
-            _ => cite!("D 9.6", "{id} would not vote for {from}: its log ends in {end}"),
+            _ => cite!(
+                "D 9.6",
+                "{id} would not vote for {from}: its log ends in {end}"
+            ),
         },
         _ => return None,
     })
@@ -179,18 +258,32 @@ fn of_election(was: &Raft, from: NodeId, message: &Message, is: &Raft) -> Option
     let (id, term) = (was.id(), is.term());
     Some(match message.body {
         Body::RequestVote { .. } if message.term > was.term() && term == was.term() => {
-            let whom = was.leader().map_or("a leader".to_string(), |leader| leader.to_string());
-            let reason = cite!("D 4.2.3, 6.4.1", "{id} ignores the vote request: it may still follow {whom}");
-            Reason { section: Some("D 4.2.3"), ..reason }
+            let whom = was
+                .leader()
+                .map_or("a leader".to_string(), |leader| leader.to_string());
+            let reason = cite!(
+                "D 4.2.3, 6.4.1",
+                "{id} ignores the vote request: it may still follow {whom}"
+            );
+            Reason {
+                section: Some("D 4.2.3"),
+                ..reason
+            }
         }
         Body::PreVoteReply { granted: true, .. } if term > was.term() => {
-            cite!("D 9.6", "{id} would get the votes of a majority, and starts an election in term {term}")
+            cite!(
+                "D 9.6",
+                "{id} would get the votes of a majority, and starts an election in term {term}"
+            )
         }
         Body::VoteReply { granted: true } if is.is_leader() && !was.is_leader() => {
             cite!("§5.2", "{id} has the votes of a majority in term {term}")
         }
         Body::TimeoutNow if term > was.term() => {
-            cite!("D 3.10", "{id} has the whole log of {from}, and is asked to take over")
+            cite!(
+                "D 3.10",
+                "{id} has the whole log of {from}, and is asked to take over"
+            )
         }
         _ => return None,
     })
@@ -198,11 +291,16 @@ fn of_election(was: &Raft, from: NodeId, message: &Message, is: &Raft) -> Option
 
 /// Explains why a leader does not commit an entry that a majority has stored (Figure 8).
 fn of_no_commit(was: &Raft, message: &Message, is: &Raft) -> Option<Reason> {
-    let Body::AppendReply { answer: AppendResult::Accepted { matched }, .. } = message.body else {
+    let Body::AppendReply {
+        answer: AppendResult::Accepted { matched },
+        ..
+    } = message.body
+    else {
         return None;
     };
     let (id, term, current) = (is.id(), is.log().term_at(matched)?, is.term());
-    let waits = is.is_leader() && is.commit() < matched && was.commit() == is.commit() && term < current;
+    let waits =
+        is.is_leader() && is.commit() < matched && was.commit() == is.commit() && term < current;
     waits.then(|| {
         cite!(
             "§5.4.2",
@@ -214,14 +312,19 @@ fn of_no_commit(was: &Raft, message: &Message, is: &Raft) -> Option<Reason> {
 
 /// Explains why a server votes for a candidate. Returns `None` if it does not.
 fn of_vote(was: &Raft, from: NodeId, message: &Message, is: &Raft) -> Option<Reason> {
-    let Body::RequestVote { last, .. } = &message.body else { return None };
+    let Body::RequestVote { last, .. } = &message.body else {
+        return None;
+    };
     let (id, term, end) = (was.id(), is.term(), was.log().last());
     let earlier = was.voted_for().filter(|_| was.term() == term);
     if is.voted_for() != Some(from) || earlier == Some(from) {
         return None;
     }
     Some(match earlier {
-        Some(vote) => against!("§5.2", "{id} ignores that it has voted for {vote} in term {term}"),
+        Some(vote) => against!(
+            "§5.2",
+            "{id} ignores that it has voted for {vote} in term {term}"
+        ),
         None if *last < end => against!(
             "§5.4.1",
             "{id} ignores that its own log ends in {end}, newer than the candidate's {last}"
@@ -237,45 +340,85 @@ fn of_vote(was: &Raft, from: NodeId, message: &Message, is: &Raft) -> Option<Rea
 fn of_message(was: &Raft, from: NodeId, message: &Message, after: &Server) -> Reason {
     let (id, is, term) = (was.id(), after.raft(), was.term());
     if message.term < term && was == is {
-        return cite!("§5.1", "the message is from term {}, and {id} is in term {term}", message.term);
+        return cite!(
+            "§5.1",
+            "the message is from term {}, and {id} is in term {term}",
+            message.term
+        );
     }
     match &message.body {
         Body::AppendEntries { prev, entries, .. } => {
-            let conflicting =
-                was.log().entries().iter().find(|entry| is.log().get(entry.id.index) != Some(entry));
+            let conflicting = was
+                .log()
+                .entries()
+                .iter()
+                .find(|entry| is.log().get(entry.id.index) != Some(entry));
             match conflicting {
                 Some(entry) if entry.id.index > is.log().base().index => {
                     let LogId { index, term } = entry.id;
-                    cite!("§5.3", "entry {index} of term {term} conflicts with the log of the leader {from}")
+                    cite!(
+                        "§5.3",
+                        "entry {index} of term {term} conflicts with the log of the leader {from}"
+                    )
                 }
                 _ if is.commit() > was.commit() && entries.is_empty() => {
-                    cite!("§5.3", "the leader {from} has committed index {}", is.commit())
+                    cite!(
+                        "§5.3",
+                        "the leader {from} has committed index {}",
+                        is.commit()
+                    )
                 }
                 _ if entries.is_empty() => cite!("§5.2", "{from} leads term {}", message.term),
                 _ if prev.index == Index(0) => cite!("§5.3", "{from} sends its log from the start"),
-                _ => cite!("§5.3", "the logs of {from} and {id} match up to index {}", prev.index),
+                _ => cite!(
+                    "§5.3",
+                    "the logs of {from} and {id} match up to index {}",
+                    prev.index
+                ),
             }
         }
-        Body::AppendReply { answer: AppendResult::Accepted { .. }, .. } if is.commit() > was.commit() => {
-            of_commit(after)
+        Body::AppendReply {
+            answer: AppendResult::Accepted { .. },
+            ..
+        } if is.commit() > was.commit() => of_commit(after),
+        Body::AppendReply {
+            answer: AppendResult::Accepted { matched },
+            ..
+        } => {
+            cite!(
+                "§5.3",
+                "{from} has the log up to index {matched} on its disk"
+            )
         }
-        Body::AppendReply { answer: AppendResult::Accepted { matched }, .. } => {
-            cite!("§5.3", "{from} has the log up to index {matched} on its disk")
-        }
-        Body::AppendReply { answer: AppendResult::Rejected { .. }, .. } => {
-            cite!("§5.3", "{from} lacks the entry before the new ones, and needs earlier ones")
+        Body::AppendReply {
+            answer: AppendResult::Rejected { .. },
+            ..
+        } => {
+            cite!(
+                "§5.3",
+                "{from} lacks the entry before the new ones, and needs earlier ones"
+            )
         }
         Body::VoteReply { granted: true } | Body::PreVoteReply { granted: true, .. } => {
-            cite!("§5.2", "{id} needs {} votes", is.membership().voters().majority())
+            cite!(
+                "§5.2",
+                "{id} needs {} votes",
+                is.membership().voters().majority()
+            )
         }
         Body::VoteReply { .. } | Body::PreVoteReply { .. } => {
             cite!("§5.2", "{from} does not grant its vote")
         }
         Body::PreVote { .. } => {
-            cite!("D 9.6", "{id} hears from no leader, and the log of {from} is not older")
+            cite!(
+                "D 9.6",
+                "{id} hears from no leader, and the log of {from} is not older"
+            )
         }
         Body::InstallSnapshot(Chunk { last, .. })
-            if was.log().contains(*last) && was.log().last() > *last && is.log().last() <= *last =>
+            if was.log().contains(*last)
+                && was.log().last() > *last
+                && is.log().last() <= *last =>
         {
             against!("§7", "{id} deletes its entries after {last}")
         }
@@ -283,8 +426,15 @@ fn of_message(was: &Raft, from: NodeId, message: &Message, after: &Server) -> Re
             cite!("§7", "{from} asks how much of the snapshot {id} has")
         }
         Body::InstallSnapshot(_) => cite!("§7", "{from} has compacted the entries that {id} needs"),
-        Body::SnapshotReply { held, refused: Some(_), .. } => {
-            cite!("§7", "{from} has missed a chunk, and needs the snapshot from byte {held} on")
+        Body::SnapshotReply {
+            held,
+            refused: Some(_),
+            ..
+        } => {
+            cite!(
+                "§7",
+                "{from} has missed a chunk, and needs the snapshot from byte {held} on"
+            )
         }
         Body::Removed { at } if is.is_removed() => {
             cite!(
@@ -293,7 +443,10 @@ fn of_message(was: &Raft, from: NodeId, message: &Message, after: &Server) -> Re
             )
         }
         Body::Removed { at } => {
-            cite!("D 4.1", "{id} leads, or has a configuration from after entry {at}")
+            cite!(
+                "D 4.1",
+                "{id} leads, or has a configuration from after entry {at}"
+            )
         }
         Body::SnapshotReply { .. } => cite!("§7", "{from} waits for the rest of the snapshot"),
         Body::RequestVote { .. } | Body::TimeoutNow | Body::NewerTerm => {
@@ -308,10 +461,15 @@ fn of_commit(leader: &Server) -> Reason {
     let (id, commit, voters) = (raft.id(), raft.commit(), raft.membership().voters());
     let has = |voter: &NodeId| match raft.role() {
         Role::Leader { own_match, .. } if *voter == id => *own_match >= commit,
-        _ => raft.progress(*voter).is_some_and(|progress| progress.match_index >= commit),
+        _ => raft
+            .progress(*voter)
+            .is_some_and(|progress| progress.match_index >= commit),
     };
     let counted = voters.iter().filter(|voter| has(voter)).count();
-    let disks = format!("{id} counts {counted} of {} disks with index {commit}", voters.len());
+    let disks = format!(
+        "{id} counts {counted} of {} disks with index {commit}",
+        voters.len()
+    );
     let entry = raft.log().get(commit);
     match entry {
         Some(entry) if entry.id.term < raft.term() => against!(
@@ -321,7 +479,10 @@ fn of_commit(leader: &Server) -> Reason {
             raft.term()
         ),
         Some(entry) if has(&id) && !leader.observed().has_durable(entry) => {
-            against!("D 10.2.1", "{disks}, and ignores that its own disk does not have it yet")
+            against!(
+                "D 10.2.1",
+                "{disks}, and ignores that its own disk does not have it yet"
+            )
         }
         _ if counted < voters.majority() => {
             against!("§5.3", "{disks}, and ignores that this is no majority")
@@ -333,14 +494,23 @@ fn of_commit(leader: &Server) -> Reason {
 fn of_tick(was: &Raft, tick: Tick, output: &StepOutput) -> Reason {
     let id = was.id();
     match tick {
-        Tick::Election => cite!("§5.2", "{id} has not heard from a leader for an election timeout"),
-        Tick::Heartbeat => cite!("§5.2", "followers that hear from no leader start an election"),
+        Tick::Election => cite!(
+            "§5.2",
+            "{id} has not heard from a leader for an election timeout"
+        ),
+        Tick::Heartbeat => cite!(
+            "§5.2",
+            "followers that hear from no leader start an election"
+        ),
         Tick::Retry | Tick::RetryOne(_) => cite!("§5.3", "messages can be lost"),
         Tick::Announce => cite!("§5.3", "no new entries carry the commit to the followers"),
         Tick::Store => cite!("§7", "{id} has received a chunk of a snapshot"),
         Tick::FailSnapshot => Reason::plain("disks can be full"),
         Tick::Group => Reason::plain("inputs can arrive together"),
-        Tick::Contact => cite!("D 4.2.3", "no message arrived for the minimum election timeout"),
+        Tick::Contact => cite!(
+            "D 4.2.3",
+            "no message arrived for the minimum election timeout"
+        ),
         Tick::Quorum => cite!("D 6.2", "a leader without a majority must step down"),
         Tick::Transfer(_) | Tick::Change(_) => Reason::plain("an operator asked for it"),
         Tick::Abandon => cite!("D 3.10", "the new leader was not elected in time"),
@@ -357,7 +527,9 @@ fn of_tick(was: &Raft, tick: Tick, output: &StepOutput) -> Reason {
             Some(Body::RequestVote { .. }) => {
                 cite!("§5.2", "{id} requests votes once its own vote is on disk")
             }
-            Some(Body::VoteReply { .. }) => cite!("§5.1", "{id} answers once its term and vote are on disk"),
+            Some(Body::VoteReply { .. }) => {
+                cite!("§5.1", "{id} answers once its term and vote are on disk")
+            }
             Some(Body::AppendReply { .. }) => {
                 cite!("§5.3", "{id} acknowledges entries once they are on disk")
             }
@@ -369,19 +541,39 @@ fn of_tick(was: &Raft, tick: Tick, output: &StepOutput) -> Reason {
 
 /// Explains why a leader stays leader or steps down after it has counted the voters that it hears from.
 fn of_quorum(was: &Raft, is: &Raft) -> Reason {
-    let Role::Leader { own_match, quorum, .. } = was.role() else { return Reason::plain("") };
+    let Role::Leader {
+        own_match, quorum, ..
+    } = was.role()
+    else {
+        return Reason::plain("");
+    };
     let (id, voters) = (was.id(), was.membership().voters());
-    if let Some(awaited) = quorum.awaited.filter(|awaited| awaited > own_match && !is.is_leader()) {
+    if let Some(awaited) = quorum
+        .awaited
+        .filter(|awaited| awaited > own_match && !is.is_leader())
+    {
         let reason = cite!(
             "D 6.2, 10.2.1",
             "{id} is still waiting for its own disk, which has reached {own_match} and not {awaited}: it steps down"
         );
-        return Reason { section: Some("D 6.2"), ..reason };
+        return Reason {
+            section: Some("D 6.2"),
+            ..reason
+        };
     }
-    let heard = voters.iter().filter(|voter| quorum.heard.contains(voter)).map(|voter| voter.to_string());
-    let heard = heard.reduce(|all, voter| all + " and " + &voter).unwrap_or("no other server".to_string());
+    let heard = voters
+        .iter()
+        .filter(|voter| quorum.heard.contains(voter))
+        .map(|voter| voter.to_string());
+    let heard = heard
+        .reduce(|all, voter| all + " and " + &voter)
+        .unwrap_or("no other server".to_string());
     let (all, needs) = (voters.len(), voters.majority());
-    let stays = if is.is_leader() { "stays leader" } else { "steps down" };
+    let stays = if is.is_leader() {
+        "stays leader"
+    } else {
+        "steps down"
+    };
     cite!(
         "D 6.2",
         "{id} has heard from {heard}, and needs {needs} of {all} voters, itself included: it {stays}"
@@ -394,25 +586,53 @@ fn describe_tick(id: NodeId, tick: Tick) -> (Kind, String) {
         Tick::Heartbeat => (Kind::Timeout, format!("{id} sends heartbeats")),
         Tick::Retry => (Kind::Timeout, format!("{id} sends again")),
         Tick::RetryOne(follower) => (Kind::Timeout, format!("{id} sends again to {follower}")),
-        Tick::Announce => (Kind::Timeout, format!("{id} tells its followers of a commit")),
-        Tick::Store => (Kind::Disk, format!("the disk of {id} stores a chunk of a snapshot")),
+        Tick::Announce => (
+            Kind::Timeout,
+            format!("{id} tells its followers of a commit"),
+        ),
+        Tick::Store => (
+            Kind::Disk,
+            format!("the disk of {id} stores a chunk of a snapshot"),
+        ),
         Tick::FailSnapshot => (Kind::Disk, format!("{id} fails to write a snapshot")),
-        Tick::Group => (Kind::Other, format!("{id} will handle its next two inputs together")),
+        Tick::Group => (
+            Kind::Other,
+            format!("{id} will handle its next two inputs together"),
+        ),
         Tick::Contact => (Kind::Timeout, format!("{id} loses contact with the leader")),
-        Tick::Quorum => (Kind::Timeout, format!("{id} checks whether it hears from a majority")),
-        Tick::Abandon => (Kind::Timeout, format!("{id} abandons the leadership transfer")),
-        Tick::Transfer(to) if to == id => (Kind::Client, format!("an operator asks {id} to stay leader")),
-        Tick::Transfer(to) => (Kind::Client, format!("an operator transfers leadership from {id} to {to}")),
-        Tick::Change(change) => (Kind::Client, format!("an operator asks {id} to {}", change.change())),
+        Tick::Quorum => (
+            Kind::Timeout,
+            format!("{id} checks whether it hears from a majority"),
+        ),
+        Tick::Abandon => (
+            Kind::Timeout,
+            format!("{id} abandons the leadership transfer"),
+        ),
+        Tick::Transfer(to) if to == id => (
+            Kind::Client,
+            format!("an operator asks {id} to stay leader"),
+        ),
+        Tick::Transfer(to) => (
+            Kind::Client,
+            format!("an operator transfers leadership from {id} to {to}"),
+        ),
+        Tick::Change(change) => (
+            Kind::Client,
+            format!("an operator asks {id} to {}", change.change()),
+        ),
         Tick::Propose => (Kind::Client, format!("a client sends a command to {id}")),
-        Tick::Resend(index) => {
-            (Kind::Client, format!("a client sends the command at index {index} to {id} again"))
-        }
+        Tick::Resend(index) => (
+            Kind::Client,
+            format!("a client sends the command at index {index} to {id} again"),
+        ),
         Tick::Read(_) => (Kind::Client, format!("a client reads from {id}")),
         Tick::Compact => (Kind::Disk, format!("{id} compacts its log")),
         Tick::Sync => (Kind::Disk, format!("the disk of {id} finishes its writes")),
         Tick::Clock => (Kind::Other, format!("the clock of {id} advances")),
-        Tick::Grant => (Kind::Other, format!("{id} grants a vote that it checked earlier")),
+        Tick::Grant => (
+            Kind::Other,
+            format!("{id} grants a vote that it checked earlier"),
+        ),
     }
 }
 
@@ -420,22 +640,34 @@ fn describe_tick(id: NodeId, tick: Tick) -> (Kind, String) {
 fn fault_words(id: NodeId, fault: Fault) -> (String, &'static str) {
     const ANY_TIME: &str = "servers can crash at any time";
     match fault {
-        Fault::Crash { keep, of } if keep < of => {
-            (format!("{id} crashes, loses {} of {of} unsynced writes, and restarts", of - keep), ANY_TIME)
-        }
+        Fault::Crash { keep, of } if keep < of => (
+            format!(
+                "{id} crashes, loses {} of {of} unsynced writes, and restarts",
+                of - keep
+            ),
+            ANY_TIME,
+        ),
         Fault::Crash { .. } => (format!("{id} crashes and restarts"), ANY_TIME),
-        Fault::Wipe => (format!("{id} crashes and restarts with an empty disk"), ANY_TIME),
+        Fault::Wipe => (
+            format!("{id} crashes and restarts with an empty disk"),
+            ANY_TIME,
+        ),
         Fault::Tear => (
             format!("{id} crashes in the middle of a disk operation, and restarts"),
             "a crash can interrupt a disk operation",
         ),
-        Fault::Corrupt => {
-            (format!("{id} crashes, its last entry on disk is damaged, and it restarts"), "disks can fail")
-        }
+        Fault::Corrupt => (
+            format!("{id} crashes, its last entry on disk is damaged, and it restarts"),
+            "disks can fail",
+        ),
         Fault::FailWrite => (format!("a write of {id} fails"), "disks can fail"),
-        Fault::FailApply => (format!("the state machine of {id} fails"), "a state machine can fail"),
-        Fault::Pause => {
-            (format!("{id} is paused, and its clock stops"), "processes can be paused at any time")
-        }
+        Fault::FailApply => (
+            format!("the state machine of {id} fails"),
+            "a state machine can fail",
+        ),
+        Fault::Pause => (
+            format!("{id} is paused, and its clock stops"),
+            "processes can be paused at any time",
+        ),
     }
 }

@@ -121,7 +121,9 @@ pub fn all() -> impl Iterator<Item = &'static Counterexample> {
 
 /// Returns the counterexample for the rule or known bug called `name`.
 pub fn named(name: &str) -> Option<&'static Counterexample> {
-    all().find(|entry| entry.name == name).or_else(|| all().find(|entry| entry.bug == name))
+    all()
+        .find(|entry| entry.name == name)
+        .or_else(|| all().find(|entry| entry.bug == name))
 }
 
 /// Returns the counterexample for a name that a user has typed.
@@ -147,13 +149,24 @@ impl Trace {
             None => execution.stream(&self.title, self.property().ok()),
         };
         (stream.title, stream.summary[0]) = (self.title.clone(), self.title.clone());
-        if let Some(Searched { end: End::Exhausted, states, full_states, .. }) =
-            Searched::parse(self, "rule on")
+        if let Some(Searched {
+            end: End::Exhausted,
+            states,
+            full_states,
+            ..
+        }) = Searched::parse(self, "rule on")
             && let Some(last) = stream.summary.last_mut()
         {
-            *last = format!("{last} With it, it holds in all {}.", counted(states, full_states));
+            *last = format!(
+                "{last} With it, it holds in all {}.",
+                counted(states, full_states)
+            );
         }
-        let lines = self.facts.iter().map(|(key, value)| format!("{key:9} {value}")).collect();
+        let lines = self
+            .facts
+            .iter()
+            .map(|(key, value)| format!("{key:9} {value}"))
+            .collect();
         stream.details.push(Detail::new("About this trace", lines));
         stream
     }
@@ -163,18 +176,39 @@ impl Counterexample {
     /// Returns the stream of an execution without this rule. It says whether the property is violated at the end, and
     /// what happens next.
     pub fn stream(&self, execution: &Execution) -> Stream {
-        let Counterexample { title, section, statement, property, next, .. } = self;
+        let Counterexample {
+            title,
+            section,
+            statement,
+            property,
+            next,
+            ..
+        } = self;
         let mut stream = execution.stream(title, Some(self.violated));
         let mut result = format!("“{property}” still holds.");
         if let Some(badge) = &mut stream.verdict {
             badge.name = Verdict::ViolatedAsExpected;
-            result = format!("Without it, “{property}” is violated after {} steps.", execution.steps.len());
+            result = format!(
+                "Without it, “{property}” is violated after {} steps.",
+                execution.steps.len()
+            );
         }
-        let marked = stream.events.last_mut().and_then(|last| Some(&mut last.violation.as_mut()?.text));
-        for text in marked.into_iter().chain(&mut stream.ending).filter(|_| !next.is_empty()) {
+        let marked = stream
+            .events
+            .last_mut()
+            .and_then(|last| Some(&mut last.violation.as_mut()?.text));
+        for text in marked
+            .into_iter()
+            .chain(&mut stream.ending)
+            .filter(|_| !next.is_empty())
+        {
             *text = format!("{text}. {next}");
         }
-        stream.summary = vec![title.to_string(), format!("Disabled rule ({section}): {statement}"), result];
+        stream.summary = vec![
+            title.to_string(),
+            format!("Disabled rule ({section}): {statement}"),
+            result,
+        ];
         stream
     }
 
@@ -190,7 +224,16 @@ impl Counterexample {
 
     /// Returns this entry's world with all rules enabled, and without the faults that only the bug needs.
     pub fn with_rule(&self) -> Setup {
-        let liveness = Some(self.property()).filter(|property| property.is_liveness()).into_iter().collect();
-        Setup { liveness, ..Setup::new(Bounds { max_faults: 0, ..self.bounds.clone() }) }
+        let liveness = Some(self.property())
+            .filter(|property| property.is_liveness())
+            .into_iter()
+            .collect();
+        Setup {
+            liveness,
+            ..Setup::new(Bounds {
+                max_faults: 0,
+                ..self.bounds.clone()
+            })
+        }
     }
 }

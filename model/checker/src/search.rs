@@ -125,12 +125,23 @@ pub static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 ///
 /// Fails if a checkpoint, the disk or another process fails. The failure is internal if the engine or the model has a
 /// bug, for example if a replay does not confirm a counterexample.
-pub fn search(name: &str, setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
-    let _check = info_span!("check", name, bounds = %setup.bounds, without = ?setup.weakening).entered();
+pub fn search(
+    name: &str,
+    setup: Setup,
+    plan: &Plan,
+    watch: Watch,
+) -> Result<SearchResult, Failure> {
+    let _check =
+        info_span!("check", name, bounds = %setup.bounds, without = ?setup.weakening).entered();
     let logged = AtomicU32::new(0);
     let watch = |progress: &Progress| {
         watch(progress);
-        let Progress { states, generated, frontier, .. } = progress;
+        let Progress {
+            states,
+            generated,
+            frontier,
+            ..
+        } = progress;
         for depth in logged.fetch_max(progress.depth, Ordering::Relaxed) + 1..=progress.depth {
             info_span!("level", depth).in_scope(|| info!(states, generated, frontier, "entered"));
         }
@@ -159,9 +170,14 @@ impl Violation {
     ) -> Result<Violation, Failure> {
         let confirmed = Execution::of(model, actions)
             .and_then(|execution| Some((execution.violation(property)?, execution)));
-        let (why, execution) =
-            confirmed.ok_or_else(|| failed(format!("a replay does not violate `{}`", property.name)))?;
-        Ok(Violation { property, execution, why, shortest })
+        let (why, execution) = confirmed
+            .ok_or_else(|| failed(format!("a replay does not violate `{}`", property.name)))?;
+        Ok(Violation {
+            property,
+            execution,
+            why,
+            shortest,
+        })
     }
 }
 
@@ -169,7 +185,11 @@ impl SearchResult {
     /// Returns the verdict.
     pub fn verdict(&self) -> Verdict {
         if let Some(violation) = &self.violation {
-            if violation.property.name == NO_GROWTH { Verdict::Incomplete } else { Verdict::Violated }
+            if violation.property.name == NO_GROWTH {
+                Verdict::Incomplete
+            } else {
+                Verdict::Violated
+            }
         } else if !self.is_complete() {
             Verdict::Incomplete
         } else if self.witnesses.iter().any(|(_, depth)| depth.is_none())
@@ -188,31 +208,56 @@ impl SearchResult {
 
     /// Returns the counts for all kinds of action that the bounds allow.
     pub fn actions(&self) -> impl Iterator<Item = &Coverage> {
-        let allowed = Kind::ALL.into_iter().filter(|kind| kind.is_allowed_by(&self.setup.bounds));
+        let allowed = Kind::ALL
+            .into_iter()
+            .filter(|kind| kind.is_allowed_by(&self.setup.bounds));
         allowed.map(|kind| &self.report.coverage[kind as usize])
     }
 
     /// Returns what the search has assumed about the core, and has tested only in part or not at all.
     pub fn assumptions(&self) -> Vec<Assumption> {
-        let Report { premise_pairs: (tested, all), symmetry, distribution, .. } = &self.report;
+        let Report {
+            premise_pairs: (tested, all),
+            symmetry,
+            distribution,
+            ..
+        } = &self.report;
         let bounds = &self.setup.bounds;
-        let followers_wait =
-            bounds.disk == Disk::Buffered && bounds.disk_io == DiskIo::Parallel && bounds.servers > 1;
+        let followers_wait = bounds.disk == Disk::Buffered
+            && bounds.disk_io == DiskIo::Parallel
+            && bounds.servers > 1;
 
         let assumptions = [
             (Assumption::TermOrder, tested < all),
             (Assumption::Symmetry, *symmetry > 1),
-            (Assumption::DroppedMessages, distribution.is_some() && self.setup.removes_dead()),
+            (
+                Assumption::DroppedMessages,
+                distribution.is_some() && self.setup.removes_dead(),
+            ),
             (Assumption::EventsWait, followers_wait && !bounds.unreduced),
-            (Assumption::NoReturn, bounds.max_config_changes > 1 && !bounds.unreduced),
-            (Assumption::RetriesTogether, bounds.max_retries > 0 && bounds.servers > 2 && !bounds.unreduced),
+            (
+                Assumption::NoReturn,
+                bounds.max_config_changes > 1 && !bounds.unreduced,
+            ),
+            (
+                Assumption::RetriesTogether,
+                bounds.max_retries > 0 && bounds.servers > 2 && !bounds.unreduced,
+            ),
         ];
-        assumptions.into_iter().filter_map(|(assumption, applies)| applies.then_some(assumption)).collect()
+        assumptions
+            .into_iter()
+            .filter_map(|(assumption, applies)| applies.then_some(assumption))
+            .collect()
     }
 
     /// Describes how the search ended.
     pub fn ending(&self) -> &'static str {
-        match self.violation.as_ref().map(|_| Limit::Violation).or(self.report.limit) {
+        match self
+            .violation
+            .as_ref()
+            .map(|_| Limit::Violation)
+            .or(self.report.limit)
+        {
             None => "complete",
             Some(Limit::Violation) => "stopped at the first violation",
             Some(Limit::States | Limit::Walks) => "stopped at --max-states",
@@ -226,6 +271,10 @@ impl SearchResult {
 
 /// Formats a number of states as `391 states (2,311 without symmetry)`.
 pub fn counted(states: u64, full: u64) -> String {
-    let full = if full == states { String::new() } else { format!(" ({} without symmetry)", grouped(full)) };
+    let full = if full == states {
+        String::new()
+    } else {
+        format!(" ({} without symmetry)", grouped(full))
+    };
     format!("{} states{full}", grouped(states))
 }

@@ -22,7 +22,12 @@ impl Execution {
             schema: SCHEMA.to_string(),
             title: title.to_string(),
             summary: vec![title.to_string()],
-            servers: self.initial.servers().iter().map(|server| server.raft().id().to_string()).collect(),
+            servers: self
+                .initial
+                .servers()
+                .iter()
+                .map(|server| server.raft().id().to_string())
+                .collect(),
             initial: self.states(&self.initial),
             ..Stream::default()
         };
@@ -62,16 +67,26 @@ impl Execution {
             kind: Kind::Drop,
             label: step.label.clone(),
             decisions: step.decisions().map(String::from).collect(),
-            output: [format!("> {}", step.label)].into_iter().chain(output).collect(),
+            output: [format!("> {}", step.label)]
+                .into_iter()
+                .chain(output)
+                .collect(),
             after,
             ..explained(&step.reasons)
         };
-        let Some((id, input)) = &step.at else { return event };
+        let Some((id, input)) = &step.at else {
+            return event;
+        };
         let (was, is) = (server(before, *id), server(&step.after, *id));
         (event.kind, event.label) = explain::describe(*id, input);
         event.server = Some(id.to_string());
         event.notation = Some(match input {
-            model::Event::Deliver { from, message } => Sent { from: *from, to: *id, message }.to_string(),
+            model::Event::Deliver { from, message } => Sent {
+                from: *from,
+                to: *id,
+                message,
+            }
+            .to_string(),
             _ => step.label.clone(),
         });
         if let Some(broken) = is.violation.as_ref().filter(|_| was.violation.is_none()) {
@@ -82,28 +97,49 @@ impl Execution {
         event.mark = match input {
             model::Event::Fault(_) => Some(Mark::Fault),
             _ if is.raft().is_leader() && !was.raft().is_leader() => Some(Mark::Election),
-            _ => old.values().all(|other| other.commit < is.raft().commit().0).then_some(Mark::Commit),
+            _ => old
+                .values()
+                .all(|other| other.commit < is.raft().commit().0)
+                .then_some(Mark::Commit),
         };
         event
     }
 
     /// Adds the violation of `property` in the last state, if there is one. That can be the initial state.
     fn add_violation(&self, stream: &mut Stream, property: &Property) {
-        let Some(why) = self.violation(property) else { return };
-        let last = self.steps.last().and_then(|step| step.at.as_ref()).map(|(id, _)| vec![*id]);
-        let involved = property.violating_pair(&self.last().servers()).map(Vec::from).or(last);
+        let Some(why) = self.violation(property) else {
+            return;
+        };
+        let last = self
+            .steps
+            .last()
+            .and_then(|step| step.at.as_ref())
+            .map(|(id, _)| vec![*id]);
+        let involved = property
+            .violating_pair(&self.last().servers())
+            .map(Vec::from)
+            .or(last);
         let servers = involved.iter().flatten().map(ToString::to_string).collect();
-        let mut violation = Violation { property: property.name.to_string(), text: why.clone(), servers };
+        let mut violation = Violation {
+            property: property.name.to_string(),
+            text: why.clone(),
+            servers,
+        };
         if let Check::Liveness(schedule) = property.check
             && let Err((end, timeline)) = schedule.run(&self.last().servers())
         {
             (violation.text, violation.servers) = (format!("from here on, {end}"), Vec::new());
-            stream.details.push(Detail::new("After the last step", timeline));
+            stream
+                .details
+                .push(Detail::new("After the last step", timeline));
         }
         if let Some(last) = stream.events.last_mut() {
             (last.mark, last.violation) = (Some(Mark::Violation), Some(violation));
         }
-        stream.verdict = Some(Badge { name: Verdict::Violated, text: property.name.to_string() });
+        stream.verdict = Some(Badge {
+            name: Verdict::Violated,
+            text: property.name.to_string(),
+        });
         stream.summary.push(format!("{why}."));
         stream.ending = Some(why);
     }
@@ -123,7 +159,11 @@ impl Execution {
 pub fn explained(reasons: &[Reason]) -> Event {
     Event {
         because: reasons.iter().map(|reason| reason.text.clone()).collect(),
-        sections: reasons.iter().filter_map(|reason| reason.section).map(String::from).collect(),
+        sections: reasons
+            .iter()
+            .filter_map(|reason| reason.section)
+            .map(String::from)
+            .collect(),
         ..Event::default()
     }
 }
@@ -147,14 +187,25 @@ pub fn recent_state(
     let peers = raft.peers();
     let progress = peers.filter_map(|peer| {
         let progress = raft.progress(peer)?;
-        Some((name(peer), Progress::new(progress.match_index.0, progress.next_index.0)))
+        Some((
+            name(peer),
+            Progress::new(progress.match_index.0, progress.next_index.0),
+        ))
     });
     let entries = raft.log().entries();
     let shown = &entries[entries.len().saturating_sub(entries_max)..];
-    let is_older = |entry: &&Entry| shown.first().is_some_and(|first| entry.id.index < first.id.index);
+    let is_older = |entry: &&Entry| {
+        shown
+            .first()
+            .is_some_and(|first| entry.id.index < first.id.index)
+    };
     // After a restart, a server does not know which entries are committed.
     let knows_commit = raft.commit() > raft.log().base().index;
-    let uncommitted = raft.log().after(raft.commit(), usize::from(knows_commit)).iter().filter(is_older);
+    let uncommitted = raft
+        .log()
+        .after(raft.commit(), usize::from(knows_commit))
+        .iter()
+        .filter(is_older);
     let log_entry = |entry: &Entry| {
         let durable = server.observed().has_durable(entry);
         let (kind, value) = match &entry.payload {
@@ -162,7 +213,13 @@ pub fn recent_state(
             Payload::Noop => (EntryKind::NoOp, entry.payload.to_string()),
             Payload::Membership(members) => (EntryKind::Configuration, members.to_string()),
         };
-        LogEntry { index: entry.id.index.0, term: entry.id.term.0, kind, value, durable }
+        LogEntry {
+            index: entry.id.index.0,
+            term: entry.id.term.0,
+            kind,
+            value,
+            durable,
+        }
     };
     let executed = server.machine.iter().flat_map(|machine| &machine.executed);
     ServerState {
@@ -175,7 +232,9 @@ pub fn recent_state(
         log: uncommitted.chain(shown).map(log_entry).collect(),
         commit: raft.commit().0,
         applied: server.applied.0,
-        executed: executed.map(|(command, at)| format!("{command} at {at}")).collect(),
+        executed: executed
+            .map(|(command, at)| format!("{command} at {at}"))
+            .collect(),
         disk: Disk {
             term: server.disk.term.0,
             vote: server.disk.voted_for.map(name),
@@ -185,9 +244,14 @@ pub fn recent_state(
             },
         },
         unsynced: server.unsynced().map(ToString::to_string).collect(),
-        broken: server.violation.as_ref().map(|broken| format!("{}: {}", broken.property, broken.why)),
+        broken: server
+            .violation
+            .as_ref()
+            .map(|broken| format!("{}: {}", broken.property, broken.why)),
         snapshot: raft.snapshot().map(|snapshot| snapshot.last.index.0),
-        snapshot_members: raft.snapshot().map(|snapshot| snapshot.membership.to_string()),
+        snapshot_members: raft
+            .snapshot()
+            .map(|snapshot| snapshot.membership.to_string()),
         learners: raft.membership().learners().map(name).collect(),
         members: Some(raft.membership().to_string()),
         voters: raft.membership().voters().iter().map(name).collect(),
@@ -232,10 +296,18 @@ fn label(body: &Body) -> String {
             [only] => format!("append {}", only.id.index),
             [first, .., last] => format!("append {}–{}", first.id.index, last.id.index),
         },
-        Body::AppendReply { answer: AppendResult::Accepted { matched }, .. } => format!("has {matched}"),
-        Body::AppendReply { answer: AppendResult::Rejected { .. }, .. } => "rejected".to_string(),
+        Body::AppendReply {
+            answer: AppendResult::Accepted { matched },
+            ..
+        } => format!("has {matched}"),
+        Body::AppendReply {
+            answer: AppendResult::Rejected { .. },
+            ..
+        } => "rejected".to_string(),
         Body::InstallSnapshot(chunk) => format!("snapshot {}", chunk.last.index),
-        Body::SnapshotReply { refused: Some(_), .. } => "chunk missed".to_string(),
+        Body::SnapshotReply {
+            refused: Some(_), ..
+        } => "chunk missed".to_string(),
         Body::Removed { .. } => "removed".to_string(),
         Body::SnapshotReply { .. } => "next chunk".to_string(),
         Body::TimeoutNow => "take over".to_string(),

@@ -53,7 +53,10 @@ pub struct TraceError {
 
 impl TraceError {
     pub(crate) fn new(line: usize, reason: impl Into<String>) -> TraceError {
-        TraceError { line, reason: reason.into() }
+        TraceError {
+            line,
+            reason: reason.into(),
+        }
     }
 }
 
@@ -62,24 +65,38 @@ impl Trace {
     pub(crate) fn parse_header(text: &str) -> Result<Trace, TraceError> {
         let mut lines = text.lines().take_while(|line| !line.is_empty());
         let title = lines.next().and_then(|line| line.strip_prefix("# "));
-        let title = title.ok_or_else(|| TraceError::new(1, "a trace starts with `# ` and a title"))?;
-        let facts =
-            (2..).zip(lines).map(|(line, text)| parse_fact(line, text)).collect::<Result<Vec<_>, _>>()?;
+        let title =
+            title.ok_or_else(|| TraceError::new(1, "a trace starts with `# ` and a title"))?;
+        let facts = (2..)
+            .zip(lines)
+            .map(|(line, text)| parse_fact(line, text))
+            .collect::<Result<Vec<_>, _>>()?;
         let reason = match facts.first().filter(|(key, _)| key == "format") {
             Some((_, format)) if format == FORMAT => {
-                return Ok(Trace { title: title.to_string(), facts, steps: Vec::new(), why: String::new() });
+                return Ok(Trace {
+                    title: title.to_string(),
+                    facts,
+                    steps: Vec::new(),
+                    why: String::new(),
+                });
             }
             Some((_, format)) => format!(
                 "format {format} belongs to another version of this program; this one reads format {FORMAT}"
             ),
             None => format!("the second line must be `format    {FORMAT}`"),
         };
-        Err(TraceError::new(if facts.is_empty() { 1 } else { 2 }, reason))
+        Err(TraceError::new(
+            if facts.is_empty() { 1 } else { 2 },
+            reason,
+        ))
     }
 
     /// Returns the value of the first fact with this key.
     pub fn fact(&self, key: &str) -> Option<&str> {
-        self.facts.iter().find(|(known, _)| known == key).map(|(_, value)| value.as_str())
+        self.facts
+            .iter()
+            .find(|(known, _)| known == key)
+            .map(|(_, value)| value.as_str())
     }
 
     /// Returns the first part of a fact: for `rule` and `violates`, the name. It is empty if the fact is missing.
@@ -89,7 +106,8 @@ impl Trace {
 
     /// Returns the value of a fact that must exist.
     pub(crate) fn required(&self, key: &str) -> Result<&str, TraceError> {
-        self.fact(key).ok_or_else(|| TraceError::new(1, format!("the fact `{key}` is missing")))
+        self.fact(key)
+            .ok_or_else(|| TraceError::new(1, format!("the fact `{key}` is missing")))
     }
 
     /// Returns an error at the line of the fact `key`.
@@ -109,7 +127,9 @@ impl Trace {
 
     /// Parses the bounds.
     pub(crate) fn bounds(&self) -> Result<Bounds, TraceError> {
-        self.required("bounds")?.parse().map_err(|error| self.error("bounds", format!("{error}")))
+        self.required("bounds")?
+            .parse()
+            .map_err(|error| self.error("bounds", format!("{error}")))
     }
 
     /// Parses a trace.
@@ -123,18 +143,27 @@ impl Trace {
         while let Some((line, text)) = lines.next() {
             let wrong = |reason: String| Err(TraceError::new(line, reason));
             if let Some(label) = text.strip_prefix("> ") {
-                trace.steps.push(Recorded { label: label.to_string(), output: Vec::new(), line });
-            } else if let (Some(output), Some(step)) = (text.strip_prefix("  "), trace.steps.last_mut()) {
+                trace.steps.push(Recorded {
+                    label: label.to_string(),
+                    output: Vec::new(),
+                    line,
+                });
+            } else if let (Some(output), Some(step)) =
+                (text.strip_prefix("  "), trace.steps.last_mut())
+            {
                 step.output.push(output.to_string());
             } else if let Some(why) = text.strip_prefix("why ") {
                 trace.why = why.trim().to_string();
             } else if let Some(end) = text.strip_prefix("end ").map(str::trim) {
                 let actual = format!("{} steps", trace.steps.len());
                 return match lines.find(|(_, text)| !text.is_empty()) {
-                    Some((line, text)) => {
-                        Err(TraceError::new(line, format!("`{text}` is after the `end` line")))
+                    Some((line, text)) => Err(TraceError::new(
+                        line,
+                        format!("`{text}` is after the `end` line"),
+                    )),
+                    None if end != actual => {
+                        wrong(format!("`end {end}` is wrong: there are {actual}"))
                     }
-                    None if end != actual => wrong(format!("`end {end}` is wrong: there are {actual}")),
                     None => Ok(trace),
                 };
             } else {
@@ -143,7 +172,10 @@ impl Trace {
                 ));
             }
         }
-        Err(TraceError::new(text.lines().count(), "the trace is incomplete: it has no `end` line"))
+        Err(TraceError::new(
+            text.lines().count(),
+            "the trace is incomplete: it has no `end` line",
+        ))
     }
 
     /// Returns the setup of the replay: the world, the disabled rule if there is one, and the property that is
@@ -153,13 +185,24 @@ impl Trace {
     ///
     /// Fails if a fact is missing or invalid.
     pub fn setup(&self) -> Result<Setup, TraceError> {
-        let (name, property, bounds) = (columns(self.required("rule")?).0, self.property()?, self.bounds()?);
+        let (name, property, bounds) = (
+            columns(self.required("rule")?).0,
+            self.property()?,
+            self.bounds()?,
+        );
         // The trace may deliver a message that a correct core would ignore.
-        let setup = Setup { remove_dead: false, ..Setup::new(bounds) };
+        let setup = Setup {
+            remove_dead: false,
+            ..Setup::new(bounds)
+        };
         if name == NO_RULE {
-            return Ok(Setup { focus: Some(property), ..setup });
+            return Ok(Setup {
+                focus: Some(property),
+                ..setup
+            });
         }
-        let counterexample = gallery::find(name).map_err(|failure| self.error("rule", failure.message))?;
+        let counterexample =
+            gallery::find(name).map_err(|failure| self.error("rule", failure.message))?;
         Ok(setup.weakened(counterexample.weakening, property))
     }
 
@@ -180,12 +223,19 @@ impl Trace {
             }
             take(&model, &mut execution, step)?;
         }
-        let end = self.steps.last().map_or(1, |step| step.line + step.output.len() + 1);
+        let end = self
+            .steps
+            .last()
+            .map_or(1, |step| step.line + step.output.len() + 1);
         match execution.violation(property) {
-            None => Err(TraceError::new(end, format!("`{name}` is not violated at the end"))),
-            Some(why) if why != self.why => {
-                Err(TraceError::new(end, format!("the violation at the end is now: {why}")))
-            }
+            None => Err(TraceError::new(
+                end,
+                format!("`{name}` is not violated at the end"),
+            )),
+            Some(why) if why != self.why => Err(TraceError::new(
+                end,
+                format!("the violation at the end is now: {why}"),
+            )),
             Some(_) => Ok(execution),
         }
     }
@@ -199,27 +249,48 @@ impl Trace {
     /// # Errors
     ///
     /// Fails if the replay does not show the violation, which is a bug in this program.
-    pub fn new(rule: &str, violation: &Violation, bounds: &Bounds, found: &str) -> Result<Trace, Failure> {
+    pub fn new(
+        rule: &str,
+        violation: &Violation,
+        bounds: &Bounds,
+        found: &str,
+    ) -> Result<Trace, Failure> {
         let property = violation.property;
         let facts = [
             ("format", FORMAT.to_string()),
             ("rule", rule.to_string()),
             ("violates", property.name.to_string()),
             ("bounds", bounds.to_string()),
-            ("found", format!("{found} · {} steps", violation.execution.steps.len())),
+            (
+                "found",
+                format!("{found} · {} steps", violation.execution.steps.len()),
+            ),
         ];
         let mut trace = Trace {
             title: format!("{} is violated: {}.", property.name, property.statement),
-            facts: facts.into_iter().map(|(key, value)| (key.to_string(), value)).collect(),
+            facts: facts
+                .into_iter()
+                .map(|(key, value)| (key.to_string(), value))
+                .collect(),
             steps: Vec::new(),
             why: violation.why.clone(),
         };
-        let bug = |error| Failure::internal(format!("the replay of a new counterexample failed: {error}"));
+        let bug = |error| {
+            Failure::internal(format!(
+                "the replay of a new counterexample failed: {error}"
+            ))
+        };
         let model = RaftModel::new(trace.setup().map_err(bug)?);
-        let actions = violation.execution.steps.iter().map(|step| step.action.clone());
+        let actions = violation
+            .execution
+            .steps
+            .iter()
+            .map(|step| step.action.clone());
         if let Some(execution) = Execution::of(&model, actions) {
-            (trace.steps, trace.why) =
-                (record(&execution), execution.violation(property).unwrap_or_default());
+            (trace.steps, trace.why) = (
+                record(&execution),
+                execution.violation(property).unwrap_or_default(),
+            );
         }
         trace.replay().map_err(bug)?;
         Ok(trace)
@@ -239,22 +310,36 @@ pub(crate) fn record(execution: &Execution) -> Vec<Recorded> {
 /// Adds the step with the recorded label to `execution`, and compares its output with the recorded one.
 fn take(model: &RaftModel, execution: &mut Execution, step: &Recorded) -> Result<(), TraceError> {
     let possible = model.successors(execution.last());
-    let labels: Vec<_> = possible.iter().map(|(action, _)| raftlab_model::label(action)).collect();
+    let labels: Vec<_> = possible
+        .iter()
+        .map(|(action, _)| raftlab_model::label(action))
+        .collect();
     let Some(at) = labels.iter().position(|label| *label == step.label) else {
         let similar = suggest::similar(&step.label, labels.iter().map(String::as_str));
         let hint = similar
             .first()
-            .map_or("no step is possible".into(), |label| format!("a possible step is `{label}`"));
-        return Err(TraceError::new(step.line, format!("`{}` is not possible here; {hint}", step.label)));
+            .map_or("no step is possible".into(), |label| {
+                format!("a possible step is `{label}`")
+            });
+        return Err(TraceError::new(
+            step.line,
+            format!("`{}` is not possible here; {hint}", step.label),
+        ));
     };
     execution.push(model, possible[at].0.clone());
     let output = execution.record(execution.steps.len() - 1);
     let mut lines = 0..output.len().max(step.output.len());
-    let Some(at) = lines.find(|at| output.get(*at) != step.output.get(*at)) else { return Ok(()) };
-    let reason = output.get(at).map(|now| format!("the output is now `{now}`"));
+    let Some(at) = lines.find(|at| output.get(*at) != step.output.get(*at)) else {
+        return Ok(());
+    };
+    let reason = output
+        .get(at)
+        .map(|now| format!("the output is now `{now}`"));
     Err(TraceError::new(
         step.line + 1 + at,
-        reason.as_deref().unwrap_or("the replay does not produce this recorded line"),
+        reason
+            .as_deref()
+            .unwrap_or("the replay does not produce this recorded line"),
     ))
 }
 
@@ -267,8 +352,11 @@ pub(crate) fn columns(value: &str) -> (&str, &str) {
 fn parse_fact(line: usize, text: &str) -> Result<(String, String), TraceError> {
     // Columns are counted in bytes here, but in characters when printed. For ASCII keys, both are equal.
     let is_key = |key: &str| key.is_ascii() && !key.trim().is_empty() && key.ends_with(' ');
-    let fact = text.split_at_checked(KEY_WIDTH).filter(|(key, _)| is_key(key));
-    let reason = || format!("`{text}` is not a fact: expected a key, and its value from column 11 on");
+    let fact = text
+        .split_at_checked(KEY_WIDTH)
+        .filter(|(key, _)| is_key(key));
+    let reason =
+        || format!("`{text}` is not a fact: expected a key, and its value from column 11 on");
     fact.map(|(key, value)| (key.trim().to_string(), value.to_string()))
         .ok_or_else(|| TraceError::new(line, reason()))
 }

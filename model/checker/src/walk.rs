@@ -73,7 +73,10 @@ impl Weights {
         kinds[Kind::Deliver as usize] = [8, 32, 128][rng.below(3)];
         kinds[Kind::Sync as usize] += 4;
         kinds[Kind::Timeout as usize] += 1;
-        Weights { kinds, changes: [(); 5].map(|()| rng.weight().max(1)) }
+        Weights {
+            kinds,
+            changes: [(); 5].map(|()| rng.weight().max(1)),
+        }
     }
 
     /// Removes a random action from `actions` and returns it.
@@ -85,15 +88,28 @@ impl Weights {
         for action in actions.iter() {
             present[Kind::of(action) as usize] = true;
         }
-        let weight = |kind: &Kind| if present[*kind as usize] { self.kinds[*kind as usize] } else { 0 };
+        let weight = |kind: &Kind| {
+            if present[*kind as usize] {
+                self.kinds[*kind as usize]
+            } else {
+                0
+            }
+        };
         let kind = Kind::ALL[rng.pick(&Kind::ALL.each_ref().map(weight))?];
-        let of_kind: Vec<usize> = (0..actions.len()).filter(|at| Kind::of(&actions[*at]) == kind).collect();
-        let weights: Vec<usize> = of_kind.iter().map(|at| self.within_kind(&actions[*at])).collect();
+        let of_kind: Vec<usize> = (0..actions.len())
+            .filter(|at| Kind::of(&actions[*at]) == kind)
+            .collect();
+        let weights: Vec<usize> = of_kind
+            .iter()
+            .map(|at| self.within_kind(&actions[*at]))
+            .collect();
         Some(actions.remove(of_kind[rng.pick(&weights)?]))
     }
 
     fn within_kind(&self, action: &Action) -> usize {
-        let Action::Timeout(_, Tick::Change(change)) = action else { return 1 };
+        let Action::Timeout(_, Tick::Change(change)) = action else {
+            return 1;
+        };
         self.changes[match change {
             Reconfiguration::AddLearner(_) => 0,
             Reconfiguration::Promote(_) => 1,
@@ -110,9 +126,15 @@ pub fn walk(model: &RaftModel, seed: u64, number: u64, max_steps: usize) -> Walk
     let mut rng = Rng::new(seed, number);
     let weights = Weights::random(&mut rng);
     let mut state = model.initial();
-    let mut walk = Walk { number, actions: Vec::new(), violated: None };
+    let mut walk = Walk {
+        number,
+        actions: Vec::new(),
+        violated: None,
+    };
     while walk.actions.len() < max_steps && walk.violated.is_none() {
-        let Some((action, next)) = step(model, &state, &weights, &mut rng) else { break };
+        let Some((action, next)) = step(model, &state, &weights, &mut rng) else {
+            break;
+        };
         walk.actions.push(action);
         walk.violated = violated(model, &next);
         state = next;
@@ -121,11 +143,19 @@ pub fn walk(model: &RaftModel, seed: u64, number: u64, max_steps: usize) -> Walk
 }
 
 /// Returns a random action that changes the state, and the state after it. `None` if there is no such action.
-fn step(model: &RaftModel, state: &State, weights: &Weights, rng: &mut Rng) -> Option<(Action, State)> {
+fn step(
+    model: &RaftModel,
+    state: &State,
+    weights: &Weights,
+    rng: &mut Rng,
+) -> Option<(Action, State)> {
     let mut actions = Vec::new();
     model.actions(state, &mut actions);
     while let Some(action) = weights.pick(&mut actions, rng) {
-        if let Some(next) = model.next_state(state, action.clone()).filter(|next| next != state) {
+        if let Some(next) = model
+            .next_state(state, action.clone())
+            .filter(|next| next != state)
+        {
             return Some((action, next));
         }
     }
@@ -135,7 +165,10 @@ fn step(model: &RaftModel, state: &State, weights: &Weights, rng: &mut Rng) -> O
 /// Returns a property that `world` violates, if there is one.
 fn violated(model: &RaftModel, state: &State) -> Option<&'static Property> {
     let servers = state.servers();
-    model.setup().judged().find(|property| property.holds(&servers).is_err())
+    model
+        .setup()
+        .judged()
+        .find(|property| property.holds(&servers).is_err())
 }
 
 /// Continues an execution with up to `steps` random steps. Returns false if it ends earlier, because no step is possible.
@@ -151,13 +184,22 @@ pub fn extend(model: &RaftModel, execution: &mut Execution, seed: u64, steps: us
 /// Removes all steps that are not needed to violate `property`. Returns `None` if `actions` do not violate it.
 ///
 /// There may be a shorter execution, but every step of this one is necessary.
-pub fn shrink(model: &RaftModel, actions: &[Action], property: &'static Property) -> Option<Violation> {
+pub fn shrink(
+    model: &RaftModel,
+    actions: &[Action],
+    property: &'static Property,
+) -> Option<Violation> {
     let labels: Vec<String> = actions.iter().map(label).collect();
     replay(model, &labels, property)?;
     let needed = shrink::shrink(labels, |fewer| replay(model, fewer, property).is_some());
     let execution = replay(model, &needed, property)?;
     let why = execution.violation(property)?;
-    Some(Violation { property, execution, why, shortest: false })
+    Some(Violation {
+        property,
+        execution,
+        why,
+        shortest: false,
+    })
 }
 
 /// Takes the steps with these labels until `property` is violated, and skips those that are no longer possible. Returns
@@ -167,8 +209,13 @@ fn replay(model: &RaftModel, labels: &[String], property: &Property) -> Option<E
     for wanted in labels {
         let mut possible = Vec::new();
         model.actions(execution.last(), &mut possible);
-        let Some(action) = possible.into_iter().find(|action| label(action) == *wanted) else { continue };
-        if model.next(execution.last(), action.clone()).is_none_or(|next| next == *execution.last()) {
+        let Some(action) = possible.into_iter().find(|action| label(action) == *wanted) else {
+            continue;
+        };
+        if model
+            .next(execution.last(), action.clone())
+            .is_none_or(|next| next == *execution.last())
+        {
             continue;
         }
         execution.push(model, action);

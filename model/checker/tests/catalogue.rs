@@ -10,9 +10,19 @@ fn bounds_are_valid_and_in_standard_form() {
     for check in CHECKS.iter() {
         for scope in check.worlds() {
             assert_eq!(scope.bounds().to_string(), scope.bounds, "{}", check.name);
-            assert!(scope.bounds().trivial().is_none(), "{}: {}", check.name, scope.bounds);
+            assert!(
+                scope.bounds().trivial().is_none(),
+                "{}: {}",
+                check.name,
+                scope.bounds
+            );
             assert_eq!(scope.setup().liveness.len(), scope.liveness.len());
-            assert!(!scope.witnesses.is_empty(), "{}: {} has no witness", check.name, scope.bounds);
+            assert!(
+                !scope.witnesses.is_empty(),
+                "{}: {} has no witness",
+                check.name,
+                scope.bounds
+            );
         }
     }
 }
@@ -20,9 +30,16 @@ fn bounds_are_valid_and_in_standard_form() {
 #[test]
 fn every_check_has_both_tiers_and_all_kinds_of_worlds_are_covered() {
     let scopes = || CHECKS.iter().flat_map(|check| check.scopes(Tier::Quick));
-    assert!(CHECKS.iter().all(|check| !check.quick.is_empty() && !check.deep.is_empty()));
+    assert!(
+        CHECKS
+            .iter()
+            .all(|check| !check.quick.is_empty() && !check.deep.is_empty())
+    );
     for network in NetworkKind::ALL {
-        assert!(scopes().any(|scope| scope.bounds().network == network), "{network}");
+        assert!(
+            scopes().any(|scope| scope.bounds().network == network),
+            "{network}"
+        );
     }
     assert!(scopes().any(|scope| scope.bounds().max_entries == 1));
     assert!(scopes().any(|scope| scope.bounds().max_entries >= 2));
@@ -32,7 +49,10 @@ fn every_check_has_both_tiers_and_all_kinds_of_worlds_are_covered() {
 
 #[test]
 fn the_checks_use_exactly_the_listed_witnesses() {
-    let used = CHECKS.iter().flat_map(Check::worlds).flat_map(|scope| scope.witnesses);
+    let used = CHECKS
+        .iter()
+        .flat_map(Check::worlds)
+        .flat_map(|scope| scope.witnesses);
     let used = used.filter(|witness| !matches!(witness.seen, Seen::AtOnce(_)));
     let used: BTreeSet<_> = used.map(|witness| witness.name).collect();
     assert_eq!(used, WITNESSES.iter().map(|witness| witness.name).collect());
@@ -59,7 +79,9 @@ fn each_cell_of_the_matrix_has_a_world_or_a_reason() {
 fn every_world_allows_as_many_timeouts_as_terms() {
     for bounds in CHECKS.iter().flat_map(Check::worlds).map(Scope::bounds) {
         assert!(
-            bounds.max_timeouts.is_none_or(|timeouts| u64::from(timeouts) >= bounds.max_term),
+            bounds
+                .max_timeouts
+                .is_none_or(|timeouts| u64::from(timeouts) >= bounds.max_term),
             "{bounds}"
         );
     }

@@ -16,7 +16,10 @@ fn directory() -> PathBuf {
 
 fn traces() -> Vec<(String, Trace)> {
     let parse = |&Counterexample { name, trace, .. }| {
-        (name.to_string(), Trace::parse(trace).unwrap_or_else(|error| panic!("{name}: {error}")))
+        (
+            name.to_string(),
+            Trace::parse(trace).unwrap_or_else(|error| panic!("{name}: {error}")),
+        )
     };
     gallery::all().map(parse).collect()
 }
@@ -24,7 +27,9 @@ fn traces() -> Vec<(String, Trace)> {
 #[test]
 fn every_trace_replays_line_by_line() {
     for (name, trace) in traces() {
-        let execution = trace.replay().unwrap_or_else(|error| panic!("{name}: {error}"));
+        let execution = trace
+            .replay()
+            .unwrap_or_else(|error| panic!("{name}: {error}"));
         assert_eq!(execution.steps.len(), trace.steps.len());
     }
 }
@@ -32,8 +37,8 @@ fn every_trace_replays_line_by_line() {
 #[test]
 fn a_parsed_trace_is_printed_unchanged() {
     for (name, trace) in traces() {
-        let text =
-            fs::read_to_string(directory().join(format!("{name}.trace"))).expect("a trace can be read");
+        let text = fs::read_to_string(directory().join(format!("{name}.trace")))
+            .expect("a trace can be read");
         assert_eq!(trace.to_string(), text, "{name}");
     }
 }
@@ -41,7 +46,8 @@ fn a_parsed_trace_is_printed_unchanged() {
 /// Found by fuzzing: the columns of a fact are counted in bytes, but printed in characters.
 #[test]
 fn a_fact_with_a_non_ascii_key_is_rejected() {
-    let text = fs::read_to_string(directory().join("persist-vote.trace")).expect("a trace can be read");
+    let text =
+        fs::read_to_string(directory().join("persist-vote.trace")).expect("a trace can be read");
     let odd = text.replacen("\nfound     ", "\nfoün\u{fffd}  ", 1);
     assert_ne!(odd, text);
     let error = Trace::parse(&odd).unwrap_err();
@@ -51,15 +57,35 @@ fn a_fact_with_a_non_ascii_key_is_rejected() {
 #[test]
 fn every_header_is_what_weaken_writes() {
     for (name, trace) in traces() {
-        let Counterexample { section, statement, bounds, .. } = gallery::named(&name).expect("an entry");
+        let Counterexample {
+            section,
+            statement,
+            bounds,
+            ..
+        } = gallery::named(&name).expect("an entry");
         let fact = |key| trace.fact(key).unwrap_or_default();
         let hint = format!("check weaken {name} --write");
-        assert_eq!(fact("rule"), format!("{name}  {section}: {statement}"), "{hint}");
+        assert_eq!(
+            fact("rule"),
+            format!("{name}  {section}: {statement}"),
+            "{hint}"
+        );
         assert_eq!(fact("bounds"), bounds.to_string(), "{name}");
-        let [found, with_rule] = ["found", "rule on"].map(|key| Searched::parse(&trace, key).expect(&hint));
-        assert_eq!(found.end, End::Violated { steps: trace.steps.len() as u64, is_shortest: true }, "{hint}");
+        let [found, with_rule] =
+            ["found", "rule on"].map(|key| Searched::parse(&trace, key).expect(&hint));
+        assert_eq!(
+            found.end,
+            End::Violated {
+                steps: trace.steps.len() as u64,
+                is_shortest: true
+            },
+            "{hint}"
+        );
         assert_eq!(with_rule.end, End::Exhausted, "{hint}");
-        assert_eq!([found, with_rule].map(|searched| searched.to_string()), [fact("found"), fact("rule on")]);
+        assert_eq!(
+            [found, with_rule].map(|searched| searched.to_string()),
+            [fact("found"), fact("rule on")]
+        );
         assert!(!trace.title.is_empty() && !statement.is_empty(), "{name}");
     }
 }
@@ -80,9 +106,18 @@ bounds    3 servers · crashes <= 1
 #[test]
 fn a_header_without_steps_is_an_entry() {
     let entry = Counterexample::parse("new-entry", HEADER).expect("a valid header");
-    assert_eq!(entry.weakening, Weakening::HostBug(HostBug::VoteNotPersisted));
-    assert_eq!((entry.section, entry.statement), ("§5.2", "A vote is stored."));
-    assert_eq!((entry.property, entry.bounds.max_crashes), ("Election Safety", 1));
+    assert_eq!(
+        entry.weakening,
+        Weakening::HostBug(HostBug::VoteNotPersisted)
+    );
+    assert_eq!(
+        (entry.section, entry.statement),
+        ("§5.2", "A vote is stored.")
+    );
+    assert_eq!(
+        (entry.property, entry.bounds.max_crashes),
+        ("Election Safety", 1)
+    );
 }
 
 #[test]
@@ -102,7 +137,8 @@ fn a_malformed_header_is_rejected_at_its_line() {
         ("crashes", "crash", 9),
     ];
     for (right, wrong, line) in mistakes {
-        let error = Counterexample::parse("new-entry", HEADER.replace(right, wrong).leak()).unwrap_err();
+        let error =
+            Counterexample::parse("new-entry", HEADER.replace(right, wrong).leak()).unwrap_err();
         assert_eq!(error.line, line, "{error}");
     }
 }
@@ -113,15 +149,23 @@ fn every_trace_names_the_first_violation() {
     let mut wrong = Vec::new();
     for (name, trace) in traces() {
         let counterexample = gallery::named(&name).expect("an entry");
-        let first = first_violated(counterexample, &trace.replay().expect("a trace that replays"));
-        let first =
-            first.map_or(String::new(), |(name, step)| format!("  (violated first: {name}, step {step})"));
+        let first = first_violated(
+            counterexample,
+            &trace.replay().expect("a trace that replays"),
+        );
+        let first = first.map_or(String::new(), |(name, step)| {
+            format!("  (violated first: {name}, step {step})")
+        });
         let expected = format!("{}{first}", counterexample.property);
         if trace.fact("violates") != Some(&*expected) {
             wrong.push(format!("{name}: {expected}"));
         }
     }
-    assert!(wrong.is_empty(), "check weaken RULE --write\n{}", wrong.join("\n"));
+    assert!(
+        wrong.is_empty(),
+        "check weaken RULE --write\n{}",
+        wrong.join("\n")
+    );
 }
 
 #[test]
@@ -132,8 +176,9 @@ fn the_index_matches_the_traces() {
 
 #[test]
 fn names_are_unique() {
-    let mut names: Vec<_> =
-        gallery::all().flat_map(|counterexample| [counterexample.name, counterexample.bug]).collect();
+    let mut names: Vec<_> = gallery::all()
+        .flat_map(|counterexample| [counterexample.name, counterexample.bug])
+        .collect();
     names.extend(UNREACHABLE.iter().map(|(bug, _)| *bug));
     let count = names.len();
     names.sort_unstable();
@@ -144,7 +189,10 @@ fn names_are_unique() {
 #[test]
 fn every_host_bug_has_an_entry() {
     for bug in HostBug::ALL {
-        assert!(gallery::all().any(|entry| entry.weakening == Weakening::HostBug(bug)), "{bug:?}");
+        assert!(
+            gallery::all().any(|entry| entry.weakening == Weakening::HostBug(bug)),
+            "{bug:?}"
+        );
     }
 }
 
@@ -154,7 +202,9 @@ fn every_rule_of_the_core_has_an_entry_or_a_reason() {
     for rule in Rule::ALL {
         let has_entry =
             gallery::all().any(|counterexample| counterexample.weakening == Weakening::Rule(*rule));
-        let has_reason = UNREACHABLE.iter().any(|(_, reason)| reason.contains(rule.name()));
+        let has_reason = UNREACHABLE
+            .iter()
+            .any(|(_, reason)| reason.contains(rule.name()));
         assert!(has_entry != has_reason, "{rule}");
     }
 }
@@ -163,21 +213,31 @@ fn every_rule_of_the_core_has_an_entry_or_a_reason() {
 fn every_rule_of_the_core_is_upheld_by_a_line_of_it() {
     for rule in Rule::ALL {
         let code = gallery::code(*rule).unwrap_or_else(|| panic!("no code for {rule}"));
-        let source = fs::read_to_string(crate::repository().join(code.file)).expect("the file exists");
-        let line = source.lines().nth(code.line - 1).expect("the line exists").trim();
+        let source =
+            fs::read_to_string(crate::repository().join(code.file)).expect("the file exists");
+        let line = source
+            .lines()
+            .nth(code.line - 1)
+            .expect("the line exists")
+            .trim();
         assert!(code.text.starts_with(line), "{rule}: {code:?}");
     }
     let code = gallery::code(Rule::CommitOwnTerm).expect("a line");
     assert_eq!(code.file, "impl/core/src/replication.rs");
-    assert_eq!(code.text, "if quorum_index > self.commit && guard!(self, CommitOwnTerm, is_current_term) {");
+    assert_eq!(
+        code.text,
+        "if quorum_index > self.commit && guard!(self, CommitOwnTerm, is_current_term) {"
+    );
 }
 
 /// A property that nothing can violate would be useless. Those listed here are violated on the way to another
 /// violation, and the tests of the model violate each of them separately.
 #[test]
 fn every_property_is_violated_by_some_trace() {
-    let all: String =
-        traces().iter().filter_map(|(_, trace)| trace.fact("violates").map(str::to_string)).collect();
+    let all: String = traces()
+        .iter()
+        .filter_map(|(_, trace)| trace.fact("violates").map(str::to_string))
+        .collect();
     let elsewhere = [
         "no panic",
         "Leader Append-Only",
@@ -200,6 +260,10 @@ fn every_property_is_violated_by_some_trace() {
         "the latest configuration is in use",
     ];
     for property in Property::all() {
-        assert!(all.contains(property.name) || elsewhere.contains(&property.name), "{}", property.name);
+        assert!(
+            all.contains(property.name) || elsewhere.contains(&property.name),
+            "{}",
+            property.name
+        );
     }
 }

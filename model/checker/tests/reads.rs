@@ -14,7 +14,10 @@ fn violated_property(skew: u32, promise: u32, drift: u32) -> Option<&'static str
     let setup = Setup::new(bounds.parse::<Bounds>().expect("bounds"));
     let outcome = search(&bounds, setup, &Plan::default(), &|_| ()).expect("a search");
     let violation = outcome.violation.as_ref();
-    assert!(violation.is_some() || outcome.is_complete(), "{bounds}: the search is incomplete");
+    assert!(
+        violation.is_some() || outcome.is_complete(),
+        "{bounds}: the search is incomplete"
+    );
     violation.map(|violation| violation.property.name)
 }
 
@@ -30,5 +33,9 @@ fn a_lease_does_not_tolerate_one_more_tick() {
         Some("Linearizability of reads"),
         "the clocks are a tick further apart"
     );
-    assert_eq!(violated_property(1, 3, 1), Some("Linearizability of reads"), "the lease is a tick longer");
+    assert_eq!(
+        violated_property(1, 3, 1),
+        Some("Linearizability of reads"),
+        "the lease is a tick longer"
+    );
 }

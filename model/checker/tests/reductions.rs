@@ -11,8 +11,8 @@ use raftlab_checker::trace::Trace;
 use raftlab_core::{Body, Message, NodeId, Rule, Term};
 use raftlab_explorer::{Error, Reductions, System, explore};
 use raftlab_model::{
-    Bounds, Event, Kept, Lifetime, Property, RaftModel, Seen, Server, ServerActor, Setup, Weakening, Witness,
-    actor_id,
+    Bounds, Event, Kept, Lifetime, Property, RaftModel, Seen, Server, ServerActor, Setup,
+    Weakening, Witness, actor_id,
 };
 use raftlab_viewer::Verdict;
 
@@ -28,7 +28,10 @@ static REACHED: LazyLock<Mutex<HashSet<Vec<Server>>>> = LazyLock::new(Mutex::def
 static RECORDER: Witness = Witness {
     name: "recorder",
     seen: Seen::All(|servers| {
-        REACHED.lock().unwrap().insert(servers.iter().copied().cloned().collect());
+        REACHED
+            .lock()
+            .unwrap()
+            .insert(servers.iter().copied().cloned().collect());
         false
     }),
 };
@@ -42,40 +45,74 @@ fn recorded<T>(
 ) -> (SearchResult, HashSet<T>) {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = ONE_AT_A_TIME.lock();
-    let setup = Setup { witnesses: [&setup.witnesses[..], &[recorder]].concat(), ..setup.clone() };
+    let setup = Setup {
+        witnesses: [&setup.witnesses[..], &[recorder]].concat(),
+        ..setup.clone()
+    };
     let result = search("", setup, plan, &|_| ()).expect("a search");
     (result, std::mem::take(&mut record.lock().unwrap()))
 }
 
 /// Searches without symmetry, and returns the result with the servers of all states.
 fn reached(setup: &Setup, reductions: Reductions) -> (SearchResult, HashSet<Vec<Server>>) {
-    recorded(setup, &Plan { reductions, without_symmetry: true, ..Plan::default() }, &RECORDER, &REACHED)
+    recorded(
+        setup,
+        &Plan {
+            reductions,
+            without_symmetry: true,
+            ..Plan::default()
+        },
+        &RECORDER,
+        &REACHED,
+    )
 }
 
 /// Returns a server after it has learned of a term, and forgotten the earlier ones.
 fn entered(server: &Server, term: Term, bounds: &Bounds) -> Server {
-    let news = Event::Deliver { from: NodeId(0), message: Message { term, body: Body::NewerTerm } };
-    let (mut server, _) = ServerActor::new(server.raft().id(), bounds, None, None).react(server, &news);
+    let news = Event::Deliver {
+        from: NodeId(0),
+        message: Message {
+            term,
+            body: Body::NewerTerm,
+        },
+    };
+    let (mut server, _) =
+        ServerActor::new(server.raft().id(), bounds, None, None).react(server, &news);
     server.forget_before(server.raft().term());
     server
 }
 
 /// Returns the verdict, and which witnesses were reached.
 fn verdicts(result: &SearchResult) -> (Verdict, Vec<bool>) {
-    (result.verdict(), result.witnesses.iter().map(|(_, depth)| depth.is_some()).collect())
+    (
+        result.verdict(),
+        result
+            .witnesses
+            .iter()
+            .map(|(_, depth)| depth.is_some())
+            .collect(),
+    )
 }
 
 /// Returns whether all states of a world can be recorded. With symmetry and without recording, that is found out quickly.
 fn is_small(setup: &Setup) -> bool {
-    let plan = Plan { max_states: Some(STATES_MAX / 4), ..Plan::default() };
-    let report = search("", setup.clone(), &plan, &|_| ()).expect("a search").report;
+    let plan = Plan {
+        max_states: Some(STATES_MAX / 4),
+        ..Plan::default()
+    };
+    let report = search("", setup.clone(), &plan, &|_| ())
+        .expect("a search")
+        .report;
     report.is_complete() && report.full_states <= STATES_MAX
 }
 
 fn setups() -> impl Iterator<Item = Setup> {
     let scopes = CHECKS.iter().flat_map(|check| check.quick);
     scopes
-        .map(|scope| Setup { liveness: Vec::new(), ..scope.setup() })
+        .map(|scope| Setup {
+            liveness: Vec::new(),
+            ..scope.setup()
+        })
         .filter(|setup| !setup.bounds.unreduced)
 }
 
@@ -95,8 +132,9 @@ long_test!(replies_at_once_reach_the_same_servers);
 
 fn term_order_reaches_the_same_servers_apart_from_their_past(share: Share) {
     let mut compared = 0;
-    for setup in
-        share.of_many(setups().filter(|setup| setup.why_not_in_term_order().is_none())).filter(is_small)
+    for setup in share
+        .of_many(setups().filter(|setup| setup.why_not_in_term_order().is_none()))
+        .filter(is_small)
     {
         let (bounds, (full, expected)) = (&setup.bounds, reached(&setup, Reductions::default()));
         let (reduced, servers) = reached(&setup, Reductions::ALL);
@@ -108,21 +146,31 @@ fn term_order_reaches_the_same_servers_apart_from_their_past(share: Share) {
         // Nothing is lost: each cluster is reached, with all its servers in its highest term.
         let mut known = HashMap::new();
         for cluster in &expected {
-            let highest = cluster.iter().map(|server| server.raft().term()).max().expect("a server");
+            let highest = cluster
+                .iter()
+                .map(|server| server.raft().term())
+                .max()
+                .expect("a server");
             let enter = |server| {
-                known.entry((server, highest)).or_insert_with(|| entered(server, highest, bounds)).clone()
+                known
+                    .entry((server, highest))
+                    .or_insert_with(|| entered(server, highest, bounds))
+                    .clone()
             };
             let cluster: Vec<_> = cluster.iter().map(enter).collect();
             assert!(servers.contains(&cluster), "{bounds}: {cluster:#?}");
         }
         // Little is added: each server is a real one, or a real one that has learned of a later term.
-        let distinct =
-            |clusters: &HashSet<Vec<Server>>| clusters.iter().flatten().cloned().collect::<HashSet<_>>();
-        let later =
-            |server: Server| (0..=bounds.max_term).map(move |term| entered(&server, Term(term), bounds));
+        let distinct = |clusters: &HashSet<Vec<Server>>| {
+            clusters.iter().flatten().cloned().collect::<HashSet<_>>()
+        };
+        let later = |server: Server| {
+            (0..=bounds.max_term).map(move |term| entered(&server, Term(term), bounds))
+        };
         let real: HashSet<_> = distinct(&expected).into_iter().flat_map(later).collect();
-        let added =
-            distinct(&servers).into_iter().find(|server| !real.contains(&entered(server, Term(0), bounds)));
+        let added = distinct(&servers)
+            .into_iter()
+            .find(|server| !real.contains(&entered(server, Term(0), bounds)));
         assert_eq!(added, None, "{bounds}");
         compared += 1;
     }
@@ -145,39 +193,77 @@ static SERVER_RECORDER: Witness = Witness {
 
 /// Returns the same hash for servers that differ only in names.
 fn nameless(model: &RaftModel, server: &Server) -> u64 {
-    let (id, hasher) = (actor_id(server.raft().id()), BuildHasherDefault::<DefaultHasher>::default());
-    let renamed = model.symmetries().into_iter().map(|by| model.permute_state(id, server, &by));
-    renamed.map(|server| hasher.hash_one(server)).min().expect("the identity is a symmetry")
+    let (id, hasher) = (
+        actor_id(server.raft().id()),
+        BuildHasherDefault::<DefaultHasher>::default(),
+    );
+    let renamed = model
+        .symmetries()
+        .into_iter()
+        .map(|by| model.permute_state(id, server, &by));
+    renamed
+        .map(|server| hasher.hash_one(server))
+        .min()
+        .expect("the identity is a symmetry")
 }
 
 /// The two tests above compare whole clusters. This one compares single servers, in every world that the full search finishes.
 fn large_worlds_have_the_same_verdicts_and_servers(share: Share) {
-    let max_states = Some(if share == Share::All { 30_000_000 } else { STATES_MAX });
+    let max_states = Some(if share == Share::All {
+        30_000_000
+    } else {
+        STATES_MAX
+    });
     let (mut compared, mut in_term_order) = (0, 0);
     for setup in share.of_many(setups()) {
         let (bounds, model) = (&setup.bounds, RaftModel::new(setup.clone()));
-        let plan = Plan { max_states, threads: 2, ..Plan::default() };
+        let plan = Plan {
+            max_states,
+            threads: 2,
+            ..Plan::default()
+        };
         let (full, expected) = recorded(&setup, &plan, &SERVER_RECORDER, &SERVERS);
         if !full.is_complete() {
             println!("too large for the full search: {bounds}");
             continue;
         }
-        let plan = Plan { reductions: Reductions::ALL, ..plan };
+        let plan = Plan {
+            reductions: Reductions::ALL,
+            ..plan
+        };
         let (reduced, servers) = recorded(&setup, &plan, &SERVER_RECORDER, &SERVERS);
         assert_eq!(verdicts(&reduced), verdicts(&full), "{bounds}");
         // Term order forgets a server's past, and may tell it of a later term than any message has.
         let has_order = reduced.report.reductions.term_order;
         let view = |servers: &HashSet<Server>, highest: u64| {
-            let each = servers.iter().flat_map(|server| (0..=highest).map(move |term| (server, Term(term))));
+            let each = servers
+                .iter()
+                .flat_map(|server| (0..=highest).map(move |term| (server, Term(term))));
             let seen = |(server, term)| {
-                if has_order { entered(server, term, bounds) } else { Server::clone(server) }
+                if has_order {
+                    entered(server, term, bounds)
+                } else {
+                    Server::clone(server)
+                }
             };
-            each.map(seen).map(|server| nameless(&model, &server)).collect::<HashSet<_>>()
+            each.map(seen)
+                .map(|server| nameless(&model, &server))
+                .collect::<HashSet<_>>()
         };
         let (real, found) = (view(&expected, 0), view(&servers, 0));
-        assert!(!real.is_empty() && real.is_subset(&found), "a server state is lost in {bounds}");
-        let allowed = if has_order { view(&expected, bounds.max_term) } else { real };
-        assert!(found.is_subset(&allowed), "a server state is added in {bounds}");
+        assert!(
+            !real.is_empty() && real.is_subset(&found),
+            "a server state is lost in {bounds}"
+        );
+        let allowed = if has_order {
+            view(&expected, bounds.max_term)
+        } else {
+            real
+        };
+        assert!(
+            found.is_subset(&allowed),
+            "a server state is added in {bounds}"
+        );
         (compared, in_term_order) = (compared + 1, in_term_order + usize::from(has_order));
     }
     println!("{compared} worlds were compared, {in_term_order} of them in term order");
@@ -190,11 +276,22 @@ fn every_counterexample_of_the_gallery_is_found(share: Share) {
     let mut counts = [0; 3];
     for entry in share.of(gallery::all()) {
         // Term order must notice by itself if old messages matter.
-        let bounds = Bounds { unreduced: false, ..entry.bounds.clone() };
-        let setup = Setup { bounds, ..entry.setup() };
+        let bounds = Bounds {
+            unreduced: false,
+            ..entry.bounds.clone()
+        };
+        let setup = Setup {
+            bounds,
+            ..entry.setup()
+        };
         let is_ordered = setup.why_not_in_term_order().is_none();
         let model = RaftModel::new(if is_ordered { setup } else { entry.setup() });
-        match explore(&model).threads(1).symmetry(false).reductions(Reductions::ALL).run() {
+        match explore(&model)
+            .threads(1)
+            .symmetry(false)
+            .reductions(Reductions::ALL)
+            .run()
+        {
             Ok(report) => assert!(report.discovery(entry.property).is_some(), "{}", entry.name),
             Err(Error::NotOrdered(why) | Error::NotDead(why)) => {
                 println!("{}: {}", entry.name, why.lines().next().unwrap_or_default());
@@ -212,35 +309,67 @@ long_test!(every_counterexample_of_the_gallery_is_found);
 #[test]
 fn a_broken_premise_leads_to_the_search_without_term_order() {
     let entry = gallery::named("acks-of-this-term").expect("an entry");
-    let bounds = Bounds { unreduced: false, ..entry.bounds.clone() };
-    let setup = Setup { bounds, focus: Property::named("Election Safety"), ..entry.setup() };
+    let bounds = Bounds {
+        unreduced: false,
+        ..entry.bounds.clone()
+    };
+    let setup = Setup {
+        bounds,
+        focus: Property::named("Election Safety"),
+        ..entry.setup()
+    };
     assert_eq!(
         (setup.weakening, setup.why_not_in_term_order()),
         (Some(Weakening::Rule(Rule::AcksOfThisTerm)), None)
     );
-    let plan = Plan { reductions: Reductions::ALL, ..Plan::default() };
+    let plan = Plan {
+        reductions: Reductions::ALL,
+        ..Plan::default()
+    };
     let result = search("", setup, &plan, &|_| ()).expect("a search");
     assert_eq!(result.report.reductions, Reductions::REPLIES);
 }
 
 /// Entries of the gallery in which a message does harm that a correct core would ignore.
-const LATE_MESSAGES: [&str; 4] =
-    ["match-never-falls", "votes-of-this-term", "acks-of-this-term", "next-above-match"];
+const LATE_MESSAGES: [&str; 4] = [
+    "match-never-falls",
+    "votes-of-this-term",
+    "acks-of-this-term",
+    "next-above-match",
+];
 
 #[test]
 fn a_dead_message_that_does_harm_leads_to_the_shortest_counterexample() {
     for name in LATE_MESSAGES {
         let entry = gallery::named(name).expect("an entry");
-        let setup = Setup { bounds: Bounds { unreduced: false, ..entry.bounds.clone() }, ..entry.setup() };
+        let setup = Setup {
+            bounds: Bounds {
+                unreduced: false,
+                ..entry.bounds.clone()
+            },
+            ..entry.setup()
+        };
         let shortest = Trace::parse(entry.trace).expect("a trace").steps.len();
 
         let explorer = Plan::default();
-        let reduced = Plan { reductions: Reductions::ALL, ..Plan::default() };
-        let stateright = Plan { engine: Engine::StaterightBfs, ..Plan::default() };
+        let reduced = Plan {
+            reductions: Reductions::ALL,
+            ..Plan::default()
+        };
+        let stateright = Plan {
+            engine: Engine::StaterightBfs,
+            ..Plan::default()
+        };
         for plan in [explorer, reduced, stateright] {
             let result = search("", setup.clone(), &plan, &|_| ()).expect("a search");
-            let violation = result.violation.unwrap_or_else(|| panic!("{name}: {plan:?}"));
-            assert_eq!(violation.execution.steps.len(), shortest, "{name}: {plan:?}");
+            let violation = result
+                .violation
+                .unwrap_or_else(|| panic!("{name}: {plan:?}"));
+            assert_eq!(
+                violation.execution.steps.len(),
+                shortest,
+                "{name}: {plan:?}"
+            );
             Trace::new(name, &violation, &setup.bounds, "").expect("the trace replays");
         }
     }
@@ -250,21 +379,41 @@ fn a_dead_message_that_does_harm_leads_to_the_shortest_counterexample() {
 fn a_dead_message_that_does_no_harm_is_kept_and_no_violation() {
     // Without this rule, a late acknowledgement lowers matchIndex. That cannot elect a second leader.
     let entry = gallery::named("match-never-falls").expect("an entry");
-    let setup = Setup { focus: Property::named("Election Safety"), ..entry.setup() };
+    let setup = Setup {
+        focus: Property::named("Election Safety"),
+        ..entry.setup()
+    };
 
     let (result, servers) = reached(&setup, Reductions::NONE);
-    let (_, all_servers) = reached(&Setup { remove_dead: false, ..setup }, Reductions::NONE);
+    let (_, all_servers) = reached(
+        &Setup {
+            remove_dead: false,
+            ..setup
+        },
+        Reductions::NONE,
+    );
     assert!(result.is_complete());
-    assert_eq!(result.setup.kept.kinds().collect::<Vec<_>>(), [("AppendReply", Lifetime::Term)]);
+    assert_eq!(
+        result.setup.kept.kinds().collect::<Vec<_>>(),
+        [("AppendReply", Lifetime::Term)]
+    );
     assert!(servers == all_servers);
 }
 
 /// Otherwise the verdicts would still be right, but the searches much longer.
 fn our_core_ignores_all_dead_messages(share: Share) {
-    let plan = Plan { max_states: Some(STATES_MAX), ..Plan::default() };
+    let plan = Plan {
+        max_states: Some(STATES_MAX),
+        ..Plan::default()
+    };
     for setup in share.of_many(setups()) {
         let result = search("", setup, &plan, &|_| ()).expect("a search");
-        assert_eq!(result.setup.kept, Kept::default(), "{}", result.setup.bounds);
+        assert_eq!(
+            result.setup.kept,
+            Kept::default(),
+            "{}",
+            result.setup.bounds
+        );
     }
 }
 long_test!(our_core_ignores_all_dead_messages);
@@ -274,7 +423,15 @@ fn a_reduced_search_reports_the_shortest_counterexample_if_that_is_cheap() {
     let entry = gallery::named("up-to-date-log").expect("an entry");
     assert_eq!(entry.setup().why_not_in_term_order(), None);
     let [full, reduced] = [Reductions::default(), Reductions::ALL].map(|reductions| {
-        let result = search("", entry.setup(), &Plan { reductions, ..Plan::default() }, &|_| ());
+        let result = search(
+            "",
+            entry.setup(),
+            &Plan {
+                reductions,
+                ..Plan::default()
+            },
+            &|_| (),
+        );
         let violation = result.expect("a search").violation.expect("a violation");
         (violation.execution.steps.len(), violation.shortest)
     });
@@ -283,11 +440,26 @@ fn a_reduced_search_reports_the_shortest_counterexample_if_that_is_cheap() {
 
 #[test]
 fn the_premises_are_checked_on_a_sample_or_in_every_case() {
-    let setup =
-        Setup::new("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1".parse().expect("bounds"));
+    let setup = Setup::new(
+        "3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1"
+            .parse()
+            .expect("bounds"),
+    );
     let [(sampled, all), audited] = [false, true].map(|all_premises| {
-        let plan = Plan { reductions: Reductions { all_premises, ..Reductions::ALL }, ..Plan::default() };
-        search("", setup.clone(), &plan, &|_| ()).expect("a search").report.premise_pairs
+        let plan = Plan {
+            reductions: Reductions {
+                all_premises,
+                ..Reductions::ALL
+            },
+            ..Plan::default()
+        };
+        search("", setup.clone(), &plan, &|_| ())
+            .expect("a search")
+            .report
+            .premise_pairs
     });
-    assert!(sampled < all && audited.0 >= all && audited.0 == audited.1, "{sampled} of {all}, {audited:?}");
+    assert!(
+        sampled < all && audited.0 >= all && audited.0 == audited.1,
+        "{sampled} of {all}, {audited:?}"
+    );
 }

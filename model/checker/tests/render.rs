@@ -22,7 +22,12 @@ fn deliveries(execution: &Execution) -> Vec<(usize, NodeId, NodeId, raftlab_core
         Some((to, Event::Deliver { from, message })) => Some((at, *from, *to, message.clone())),
         _ => None,
     };
-    execution.steps.iter().enumerate().filter_map(delivered).collect()
+    execution
+        .steps
+        .iter()
+        .enumerate()
+        .filter_map(delivered)
+        .collect()
 }
 
 /// Returns the last step before `at` in which `from` sent the message.
@@ -35,9 +40,16 @@ fn sending(
 ) -> usize {
     let sent = |step: &raftlab_checker::execution::Step| {
         step.at.as_ref().is_some_and(|(id, _)| *id == from)
-            && step.done.sent.iter().any(|(peer, body)| *peer == to && body == message)
+            && step
+                .done
+                .sent
+                .iter()
+                .any(|(peer, body)| *peer == to && body == message)
     };
-    execution.steps[..at].iter().rposition(sent).expect("a delivered message was sent before")
+    execution.steps[..at]
+        .iter()
+        .rposition(sent)
+        .expect("a delivered message was sent before")
 }
 
 /// Name and function of each format.
@@ -48,7 +60,9 @@ const FORMATS: [Format; 5] = [
     ("svg", draw::svg),
     ("html", raftlab_viewer::page),
     ("mermaid", draw::mermaid),
-    ("json", |stream| serde_json::to_string(stream).expect("a stream is JSON")),
+    ("json", |stream| {
+        serde_json::to_string(stream).expect("a stream is JSON")
+    }),
 ];
 
 /// Returns the stream of an execution, without a title and a violation.
@@ -58,18 +72,34 @@ fn plain(execution: &Execution) -> Stream {
 
 /// Returns the stream of an execution, with a title and a violation that are [`NASTY`].
 fn nasty(execution: &Execution) -> Stream {
-    Stream { ending: Some(NASTY.into()), ..execution.stream(NASTY, None) }
+    Stream {
+        ending: Some(NASTY.into()),
+        ..execution.stream(NASTY, None)
+    }
 }
 
 /// Returns the stream of a random walk that violates a property without this rule, and the violation.
 fn violated(rule: &str) -> (Stream, String) {
     let (execution, why) = stories::broken(rule, 1);
-    (execution.stream("", gallery::named(rule).map(gallery::Counterexample::property)), why)
+    (
+        execution.stream(
+            "",
+            gallery::named(rule).map(gallery::Counterexample::property),
+        ),
+        why,
+    )
 }
 
 fn selected(mut stream: Stream, to: Option<usize>, hide: &[&str], only: &[&str]) -> Stream {
     let names = |names: &[&str]| names.iter().map(ToString::to_string).collect();
-    draw::select(&mut stream, &Selection { to, hide: names(hide), only: names(only) });
+    draw::select(
+        &mut stream,
+        &Selection {
+            to,
+            hide: names(hide),
+            only: names(only),
+        },
+    );
     stream
 }
 
@@ -90,21 +120,46 @@ fn executions_without_steps_or_lanes_can_be_drawn() {
     empty.steps.clear();
     let all_hidden = selected(nasty(&short()), None, &["n1", "n2", "n3"], &[]);
     for (format, render) in FORMATS {
-        assert!(!render(&plain(&empty)).is_empty() && !render(&all_hidden).is_empty(), "{format}");
+        assert!(
+            !render(&plain(&empty)).is_empty() && !render(&all_hidden).is_empty(),
+            "{format}"
+        );
     }
 }
 
 #[test]
 fn wide_text_has_one_column_per_server() {
-    let drawn = draw::text(&Stream { title: String::new(), ..nasty(&short()) }, 150);
+    let drawn = draw::text(
+        &Stream {
+            title: String::new(),
+            ..nasty(&short())
+        },
+        150,
+    );
     let lines: Vec<_> = drawn.lines().collect();
-    assert!(lines[0].starts_with(" step  event") && lines[0].ends_with("n3"), "{drawn}");
-    assert!(lines[1].starts_with("   0   start") && lines[1].matches("F 0").count() == 3, "{drawn}");
-    assert!(lines[2].contains("timeout n1") && lines[2].contains("C 1 vote=n1"), "{drawn}");
-    assert_eq!(lines[2].matches('·').count(), 2, "unchanged servers are repeated\n{drawn}");
+    assert!(
+        lines[0].starts_with(" step  event") && lines[0].ends_with("n3"),
+        "{drawn}"
+    );
+    assert!(
+        lines[1].starts_with("   0   start") && lines[1].matches("F 0").count() == 3,
+        "{drawn}"
+    );
+    assert!(
+        lines[2].contains("timeout n1") && lines[2].contains("C 1 vote=n1"),
+        "{drawn}"
+    );
+    assert_eq!(
+        lines[2].matches('·').count(),
+        2,
+        "unchanged servers are repeated\n{drawn}"
+    );
     let timer = "because n1 has not heard from a leader for an election timeout (§5.2)";
     assert_eq!(lines[3].trim(), timer, "every step has a reason");
-    assert_eq!(lines[5].trim(), "because n2 saw term 1, newer than its own 0 (§5.1)");
+    assert_eq!(
+        lines[5].trim(),
+        "because n2 saw term 1, newer than its own 0 (§5.1)"
+    );
     assert!(drawn.contains("L 1 [1@1 2@1=a1] commit=1"), "{drawn}");
     assert!(drawn.contains("✗ disk: term 1 vote=n1 [1@1]"), "{drawn}");
     assert!(drawn.ends_with(&format!("\n     ✗  {NASTY}\n")), "{drawn}");
@@ -130,41 +185,76 @@ fn mermaid_has_an_arrow_for_each_delivery() {
     let drawn = draw::mermaid(&nasty(&execution));
     let mut lines = drawn.lines();
     assert_eq!(lines.next(), Some("---"));
-    let title = lines.next().and_then(|line| line.strip_prefix("title: ")).expect("the title comes first");
+    let title = lines
+        .next()
+        .and_then(|line| line.strip_prefix("title: "))
+        .expect("the title comes first");
     assert_eq!(json(title), NASTY.replace('<', "‹").replace('>', "›"));
-    assert_eq!((lines.next(), lines.next()), (Some("---"), Some("sequenceDiagram")));
+    assert_eq!(
+        (lines.next(), lines.next()),
+        (Some("---"), Some("sequenceDiagram"))
+    );
     let body: Vec<_> = lines.collect();
-    assert_eq!(body[..3], ["  participant n1", "  participant n2", "  participant n3"]);
+    assert_eq!(
+        body[..3],
+        ["  participant n1", "  participant n2", "  participant n3"]
+    );
     let arrows: Vec<_> = body.iter().filter(|line| line.contains("->>")).collect();
     let expected: Vec<_> = deliveries(&execution)
         .iter()
         .map(|(at, from, to, _)| format!("  {from}->>{to}: {} ·", at + 1))
         .collect();
     assert_eq!(arrows.len(), expected.len());
-    assert!(arrows.iter().zip(&expected).all(|(arrow, start)| arrow.starts_with(start)), "{drawn}");
+    assert!(
+        arrows
+            .iter()
+            .zip(&expected)
+            .all(|(arrow, start)| arrow.starts_with(start)),
+        "{drawn}"
+    );
     let last = body.last().expect("there are lines");
-    assert!(last.starts_with("  Note over n1,n3: ✗ a #60;b#62;") && last.ends_with("#59; #35;e"), "{last}");
-    assert!(body.iter().any(|line| line.contains("Note over n1: 9 · ✗ crash n1")), "{drawn}");
+    assert!(
+        last.starts_with("  Note over n1,n3: ✗ a #60;b#62;") && last.ends_with("#59; #35;e"),
+        "{last}"
+    );
+    assert!(
+        body.iter()
+            .any(|line| line.contains("Note over n1: 9 · ✗ crash n1")),
+        "{drawn}"
+    );
 }
 
 #[test]
 fn mermaid_shows_lost_messages() {
     let execution = execute(
         "3 servers · terms <= 1 · ordered network",
-        &["timeout n1", "lose n1@1 → n2 RequestVote last=0@0", "deliver n1@1 → n3 RequestVote…"],
+        &[
+            "timeout n1",
+            "lose n1@1 → n2 RequestVote last=0@0",
+            "deliver n1@1 → n3 RequestVote…",
+        ],
     );
     let drawn = draw::mermaid(&plain(&execution));
-    assert!(drawn.contains("  n1-xn2: 2 · lost @1 RequestVote last=0@0\n"), "{drawn}");
+    assert!(
+        drawn.contains("  n1-xn2: 2 · lost @1 RequestVote last=0@0\n"),
+        "{drawn}"
+    );
 }
 
 #[test]
 fn a_violation_is_described_in_every_format() {
     let (stream, why) = violated("persist-vote");
-    let last =
-        stream.events.last().and_then(|last| last.server.clone()).expect("a server takes the last step");
+    let last = stream
+        .events
+        .last()
+        .and_then(|last| last.server.clone())
+        .expect("a server takes the last step");
     let hidden = selected(stream.clone(), None, &[&last], &[]);
     for (format, render) in FORMATS {
-        assert!(render(&stream).contains(&why) && render(&hidden).contains(&why), "{format}");
+        assert!(
+            render(&stream).contains(&why) && render(&hidden).contains(&why),
+            "{format}"
+        );
     }
 }
 
@@ -184,7 +274,11 @@ fn a_step_that_violates_a_property_is_marked() {
     // An event has it twice: as a reason, and in the step's lines from the trace.
     for ((format, render), times) in FORMATS.into_iter().zip([1, 1, 2, 0, 2]) {
         let drawn = render(&stream);
-        assert_eq!(drawn.matches("violates `matchIndex monotone`").count(), times, "{format}\n{drawn}");
+        assert_eq!(
+            drawn.matches("violates `matchIndex monotone`").count(),
+            times,
+            "{format}\n{drawn}"
+        );
     }
 }
 
@@ -194,15 +288,25 @@ fn a_selection_hides_the_same_in_every_format() {
     for (format, render) in FORMATS {
         let drawn = render(&part);
         // Steps of other servers can still mention n3, but its own steps and its lane are hidden.
-        assert!(!drawn.contains("timeout n3"), "{format} shows a hidden lane");
-        assert!(!drawn.contains("leader @2"), "{format} shows steps after the last one");
+        assert!(
+            !drawn.contains("timeout n3"),
+            "{format} shows a hidden lane"
+        );
+        assert!(
+            !drawn.contains("leader @2"),
+            "{format} shows steps after the last one"
+        );
     }
     let only = selected(plain(&long()), None, &[], &["RequestVote"]);
     let drawn = draw::mermaid(&only);
-    assert_eq!(drawn.matches("->>").count(), drawn.matches("RequestVote last").count());
+    assert_eq!(
+        drawn.matches("->>").count(),
+        drawn.matches("RequestVote last").count()
+    );
     let execution = long();
-    let other =
-        deliveries(&execution).into_iter().filter(|(.., message)| message.body.name() != "RequestVote");
+    let other = deliveries(&execution)
+        .into_iter()
+        .filter(|(.., message)| message.body.name() != "RequestVote");
     let idle = other
         .filter(|(at, ..)| {
             execution.states(execution.before(*at)) == execution.states(&execution.steps[*at].after)

@@ -20,7 +20,11 @@ use stateright::actor::{ActorModel, Network};
 
 fn main() -> Result<(), Error> {
     match env::args().nth(1).as_deref() {
-        Some("paxos") => run(&Bare(paxos(3, 3, Network::new_unordered_nonduplicating([])))),
+        Some("paxos") => run(&Bare(paxos(
+            3,
+            3,
+            Network::new_unordered_nonduplicating([]),
+        ))),
         _ => run(&Bare(raft(3, Network::new_unordered_nonduplicating([])))),
     }
 }
@@ -47,8 +51,16 @@ impl<M: System> System for Bare<M> {
 }
 
 fn run<S: System>(model: &S) -> Result<(), Error> {
-    let number = |at: usize| env::args().nth(at).and_then(|word| word.parse().ok()).unwrap_or(0);
-    let explorer = explore(model).keep_going().threads(number(3)).mode(Mode::Fingerprints { seed: 0 });
+    let number = |at: usize| {
+        env::args()
+            .nth(at)
+            .and_then(|word| word.parse().ok())
+            .unwrap_or(0)
+    };
+    let explorer = explore(model)
+        .keep_going()
+        .threads(number(3))
+        .mode(Mode::Fingerprints { seed: 0 });
     let explorer = match number(2) {
         0 => explorer,
         depth => explorer.max_depth(u32::try_from(depth).unwrap_or(u32::MAX)),

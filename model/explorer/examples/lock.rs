@@ -25,8 +25,15 @@ const SERVER: u64 = 1;
 impl Process {
     fn start(id: u64) -> Process {
         let server = State::Server { holder: None };
-        let state = if id == SERVER { server } else { State::Client { holds_lock: false } };
-        Process { state, outbox: Vec::new() }
+        let state = if id == SERVER {
+            server
+        } else {
+            State::Client { holds_lock: false }
+        };
+        Process {
+            state,
+            outbox: Vec::new(),
+        }
     }
 
     fn receive(&mut self, from: u64, message: Message) {
@@ -86,7 +93,10 @@ impl Node for Process {
 }
 
 fn holders(states: &[&State]) -> usize {
-    states.iter().filter(|state| matches!(state, State::Client { holds_lock: true })).count()
+    states
+        .iter()
+        .filter(|state| matches!(state, State::Client { holds_lock: true }))
+        .count()
 }
 
 /// Explores the lock service.

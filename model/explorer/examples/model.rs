@@ -29,11 +29,13 @@ impl Model for Doorway {
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
-        actions.extend((0..2).map(|me| match (state.at_door[me], state.at_door[1 - me]) {
-            (false, _) => Action::Approach(me),
-            (true, true) => Action::StepBack(me),
-            (true, false) => Action::Pass(me),
-        }));
+        actions.extend(
+            (0..2).map(|me| match (state.at_door[me], state.at_door[1 - me]) {
+                (false, _) => Action::Approach(me),
+                (true, true) => Action::StepBack(me),
+                (true, false) => Action::Pass(me),
+            }),
+        );
     }
 
     fn next_state(&self, state: &State, action: Action) -> Option<State> {
@@ -47,7 +49,10 @@ impl Model for Doorway {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        vec![Property::<Self>::eventually("somebody gets through", |_, state| state.is_through)]
+        vec![Property::<Self>::eventually(
+            "somebody gets through",
+            |_, state| state.is_through,
+        )]
     }
 }
 
@@ -55,6 +60,8 @@ fn main() -> Verdict {
     explore_model(&Doorway)
         // Neither of the two stands still forever.
         .fairness(|&(Action::Approach(me) | Action::StepBack(me) | Action::Pass(me))| Some(me))
-        .always_reachable("somebody can still get through", |_, state| state.is_through)
+        .always_reachable("somebody can still get through", |_, state| {
+            state.is_through
+        })
         .check("target/explorer")
 }

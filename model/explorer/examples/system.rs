@@ -64,15 +64,25 @@ impl System for Bounded {
 fn main() -> Result<(), Error> {
     let model = raft(3, Network::new_unordered_nonduplicating([])).max_crashes(0);
     let bounded = Bounded { model, timeouts: 2 };
-    let report = explore(&bounded).interchangeable(0..3).mode(Mode::Exact).max_states(5_000_000).run()?;
+    let report = explore(&bounded)
+        .interchangeable(0..3)
+        .mode(Mode::Exact)
+        .max_states(5_000_000)
+        .run()?;
 
-    println!("{} states represent {} without symmetry", report.progress.states, report.full_states);
+    println!(
+        "{} states represent {} without symmetry",
+        report.progress.states, report.full_states
+    );
     println!("limit: {:?}", report.limit);
     for level in &report.levels {
         println!("{:3} steps: {:8} states", level.depth, level.states);
     }
     for kind in report.coverage.iter().filter(|kind| kind.taken > 0) {
-        println!("{:>8}: taken {} times, first reaching depth {:?}", kind.kind, kind.taken, kind.first_depth);
+        println!(
+            "{:>8}: taken {} times, first reaching depth {:?}",
+            kind.kind, kind.taken, kind.first_depth
+        );
     }
     for found in &report.discoveries {
         println!("{}: {} steps", found.property, found.path.len());

@@ -118,14 +118,14 @@ pub use api::growth::Growth;
 pub use api::notes::{Assumption, Difference};
 pub use api::reductions::{Reductions, Terms};
 pub use api::report::{
-    Claim, Coverage, Discovery, Distribution, Ending, Level, Limit, PANIC, Progress, Report, SharedLevel,
-    Spilled,
+    Claim, Coverage, Discovery, Distribution, Ending, Level, Limit, PANIC, Progress, Report,
+    SharedLevel, Spilled,
 };
 pub use api::settings::{Cluster, Mode, Spill};
 pub use api::symmetry::Permutation;
 pub use api::system::{
-    Action, Condition, Msg, OfAll, OfHistory, OfMessage, OfOne, OfPair, OfStep, Property, Random, Reads,
-    State, Storage, System, Timer,
+    Action, Condition, Msg, OfAll, OfHistory, OfMessage, OfOne, OfPair, OfStep, Property, Random,
+    Reads, State, Storage, System, Timer,
 };
 #[doc(hidden)]
 pub use node::MissingMethod;

@@ -303,7 +303,13 @@ impl<N: Node> Nodes<N> {
     /// Describes a cluster of `count` nodes. `start` starts the node with the given id.
     pub fn new(count: u64, start: impl Fn(u64) -> N + Send + Sync + 'static) -> Nodes<N> {
         let (start, lifetimes) = (Arc::new(start), Arc::default());
-        let actor = Replay { start, raft: None, restarts: false, limits: Vec::new(), lifetimes };
+        let actor = Replay {
+            start,
+            raft: None,
+            restarts: false,
+            limits: Vec::new(),
+            lifetimes,
+        };
         let actors: Vec<_> = (0..count).map(|_| actor.clone()).collect();
         let nodes = Nodes {
             symmetries: vec![Permutation::identity(actors.len())],
@@ -324,16 +330,26 @@ impl<N: Node> Nodes<N> {
     #[must_use]
     pub fn restarts(mut self, max: u32) -> Self {
         self.restarts = max;
-        self.model.actors.iter_mut().for_each(|actor| actor.restarts = max > 0);
+        self.model
+            .actors
+            .iter_mut()
+            .for_each(|actor| actor.restarts = max > 0);
         self
     }
 
     /// Limits the inputs for which `applies` returns true: in one execution, all nodes together get at most `max` of
     /// them. If several limits apply to an input, only the first one counts. An input without an effect does not count.
     #[must_use]
-    pub fn limit(mut self, max: u32, applies: impl Fn(&N::Input) -> bool + Send + Sync + 'static) -> Self {
+    pub fn limit(
+        mut self,
+        max: u32,
+        applies: impl Fn(&N::Input) -> bool + Send + Sync + 'static,
+    ) -> Self {
         let applies: OfInput<N> = Arc::new(applies);
-        self.model.actors.iter_mut().for_each(|actor| actor.limits.push((max, Arc::clone(&applies))));
+        self.model
+            .actors
+            .iter_mut()
+            .for_each(|actor| actor.limits.push((max, Arc::clone(&applies))));
         self
     }
 
@@ -376,9 +392,12 @@ impl<N: Node> Nodes<N> {
     #[must_use]
     pub fn interchangeable(mut self, ids: RangeInclusive<u64>) -> Self {
         let count = self.model.actors.len();
-        let ids = usize::try_from(*ids.start()).ok().zip(usize::try_from(*ids.end()).ok());
+        let ids = usize::try_from(*ids.start())
+            .ok()
+            .zip(usize::try_from(*ids.end()).ok());
         let ids = ids.filter(|(first, last)| (1..=*last).contains(first) && *last <= count);
-        let (first, last) = ids.unwrap_or_else(|| panic!("`ids` must be a range within 1..={count}"));
+        let (first, last) =
+            ids.unwrap_or_else(|| panic!("`ids` must be a range within 1..={count}"));
         self.symmetries = Permutation::all_of(first - 1..last, count);
         self
     }
@@ -393,7 +412,8 @@ impl<N: Node> Nodes<N> {
     /// Adds a condition that must be reachable: evidence that the exploration covers what it should.
     #[must_use]
     pub fn sometimes(mut self, name: &'static str, condition: OfViews<N>) -> Self {
-        self.properties.push((Expectation::Sometimes, name, condition));
+        self.properties
+            .push((Expectation::Sometimes, name, condition));
         self
     }
 
@@ -401,7 +421,8 @@ impl<N: Node> Nodes<N> {
     /// possible input waits forever. So messages are lost only in a lossy [`Network`].
     #[must_use]
     pub fn eventually(mut self, name: &'static str, condition: OfViews<N>) -> Self {
-        self.properties.push((Expectation::Eventually, name, condition));
+        self.properties
+            .push((Expectation::Eventually, name, condition));
         self
     }
 
@@ -449,25 +470,46 @@ impl<N: Node> System for Nodes<N> {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let listed = self.properties.iter().map(|(expectation, name, condition)| {
-            let condition = *condition;
-            let of_states = move |states: &[&NodeState<N>]| {
-                condition(&states.iter().map(|state| &state.view).collect::<Vec<_>>())
-            };
-            Property { expectation: expectation.clone(), name, reads: Reads::All(Box::new(of_states)) }
-        });
-        let of_raft = self.is_raft().then(|| raft_properties::all(self.model.actors.len()));
-        let restart =
-            self.model.actors.first().filter(|actor| actor.restarts).cloned().map(|actor| Property {
+        let listed = self
+            .properties
+            .iter()
+            .map(|(expectation, name, condition)| {
+                let condition = *condition;
+                let of_states = move |states: &[&NodeState<N>]| {
+                    condition(&states.iter().map(|state| &state.view).collect::<Vec<_>>())
+                };
+                Property {
+                    expectation: expectation.clone(),
+                    name,
+                    reads: Reads::All(Box::new(of_states)),
+                }
+            });
+        let of_raft = self
+            .is_raft()
+            .then(|| raft_properties::all(self.model.actors.len()));
+        let restart = self
+            .model
+            .actors
+            .first()
+            .filter(|actor| actor.restarts)
+            .cloned()
+            .map(|actor| Property {
                 expectation: Expectation::Sometimes,
                 name: RESTART,
                 reads: Reads::One(Box::new(move |id, state| actor.restart_matters(id, state))),
             });
-        listed.chain(of_raft.into_iter().flatten()).chain(restart).collect()
+        listed
+            .chain(of_raft.into_iter().flatten())
+            .chain(restart)
+            .collect()
     }
 
     fn preconditions(&self) -> Vec<Property<Self>> {
-        if self.is_raft() { raft_properties::preconditions() } else { Vec::new() }
+        if self.is_raft() {
+            raft_properties::preconditions()
+        } else {
+            Vec::new()
+        }
     }
 
     fn has_boundary(&self) -> bool {
@@ -479,17 +521,29 @@ impl<N: Node> System for Nodes<N> {
     }
 
     fn budgets(&self) -> Vec<u32> {
-        let limits = self.model.actors.first().map_or(&[][..], |actor| &actor.limits);
-        [self.restarts].into_iter().chain(limits.iter().map(|(max, _)| *max)).collect()
+        let limits = self
+            .model
+            .actors
+            .first()
+            .map_or(&[][..], |actor| &actor.limits);
+        [self.restarts]
+            .into_iter()
+            .chain(limits.iter().map(|(max, _)| *max))
+            .collect()
     }
 
     fn cause(&self, action: &Action<Self>) -> Option<usize> {
-        let ActorModelAction::Timeout(_, event) = action else { return None };
+        let ActorModelAction::Timeout(_, event) = action else {
+            return None;
+        };
         self.budget_of(event)
     }
 
     fn is_fault(&self, action: &Action<Self>) -> bool {
-        matches!(action, ActorModelAction::Drop(_) | ActorModelAction::Timeout(_, Event::Restart))
+        matches!(
+            action,
+            ActorModelAction::Drop(_) | ActorModelAction::Timeout(_, Event::Restart)
+        )
     }
 
     fn kinds(&self) -> &'static [&'static str] {
@@ -509,11 +563,20 @@ impl<N: Node> System for Nodes<N> {
         N::is_dead(&state.view, number(sender), &message.value) || self.is_too_old(state, message)
     }
 
-    fn ignores_all(&self, receiver: Id, state: &State<Self>, messages: &[&Envelope<Msg<Self>>]) -> bool {
+    fn ignores_all(
+        &self,
+        receiver: Id,
+        state: &State<Self>,
+        messages: &[&Envelope<Msg<Self>>],
+    ) -> bool {
         self.ignores_declared_dead(receiver, state, messages)
     }
 
-    fn corrects_dead(&self, states: &[(Id, &State<Self>)], messages: &[&Envelope<Msg<Self>>]) -> bool {
+    fn corrects_dead(
+        &self,
+        states: &[(Id, &State<Self>)],
+        messages: &[&Envelope<Msg<Self>>],
+    ) -> bool {
         self.correct_lifetimes(states, messages)
     }
 
@@ -543,11 +606,14 @@ impl<N: Node> System for Nodes<N> {
     }
 
     fn assumptions(&self) -> Vec<Assumption> {
-        vec![Assumption::Views { executions: self.audit_executions }]
+        vec![Assumption::Views {
+            executions: self.audit_executions,
+        }]
     }
 
     fn audit(&self) -> Result<(), Error> {
-        self.audit_until(self.audit_executions, audit::PANICS_MAX).map(|_| ())
+        self.audit_until(self.audit_executions, audit::PANICS_MAX)
+            .map(|_| ())
     }
 
     fn regression_test(&self, violation: &Discovery<Self>) -> Option<String> {
@@ -562,9 +628,10 @@ impl<N: Node> System for Nodes<N> {
 
     fn describe(&self, action: &Action<Self>) -> (Kind, String) {
         match action {
-            ActorModelAction::Timeout(id, Event::Restart) => {
-                (Kind::Crash, format!("{} crashes and restarts", self.name(*id)))
-            }
+            ActorModelAction::Timeout(id, Event::Restart) => (
+                Kind::Crash,
+                format!("{} crashes and restarts", self.name(*id)),
+            ),
             ActorModelAction::Timeout(id, Event::Input(input)) => {
                 (Kind::Client, format!("{}: {input:?}", self.name(*id)))
             }
@@ -573,7 +640,10 @@ impl<N: Node> System for Nodes<N> {
     }
 
     fn show(&self, state: &State<Self>) -> ServerState {
-        state.raft.as_ref().map_or_else(|| show::fields(&state.view), RaftState::show)
+        state
+            .raft
+            .as_ref()
+            .map_or_else(|| show::fields(&state.view), RaftState::show)
     }
 }
 

@@ -24,7 +24,8 @@ thread_local! {
 /// The host's way to catch a panic for [`catch_panic`] in WebAssembly, which cannot unwind. It calls its argument, and
 /// returns the message of the panic, if there was one.
 #[cfg(target_family = "wasm")]
-pub static CATCHER: std::sync::OnceLock<fn(&mut dyn FnMut()) -> String> = std::sync::OnceLock::new();
+pub static CATCHER: std::sync::OnceLock<fn(&mut dyn FnMut()) -> String> =
+    std::sync::OnceLock::new();
 
 /// A guard that holds the previous setting, and restores it when it is dropped.
 pub(crate) struct Printing(Print);
@@ -38,7 +39,10 @@ impl Print {
             panic::set_hook(Box::new(move |panic| match PRINT.get() {
                 // In WebAssembly, the hook is the only way to the message.
                 _ if cfg!(target_family = "wasm") => print(panic),
-                Print::Once if !printed.lock().insert(panic.location().map(ToString::to_string)) => {}
+                Print::Once
+                    if !printed
+                        .lock()
+                        .insert(panic.location().map(ToString::to_string)) => {}
                 Print::Never => {}
                 Print::Always | Print::Once => print(panic),
             }));
@@ -78,7 +82,9 @@ pub fn catch_panic<T>(function: impl FnOnce() -> T) -> std::thread::Result<T> {
 
 /// Returns the message of a panic.
 pub fn panic_message(panic: &(dyn Any + Send)) -> String {
-    let text =
-        panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
+    let text = panic
+        .downcast_ref::<String>()
+        .map(String::as_str)
+        .or_else(|| panic.downcast_ref::<&str>().copied());
     text.unwrap_or("panic without a message").to_string()
 }

@@ -43,12 +43,16 @@ const AUDITED: u32 = 32;
 
 /// A [`Model`] that stateright can search and report on. Every such model implements this trait.
 pub trait PlainModel:
-    Model<State: Clone + Debug + Hash + PartialEq + Send + Sync, Action: Clone + Debug + PartialEq> + Sync
+    Model<State: Clone + Debug + Hash + PartialEq + Send + Sync, Action: Clone + Debug + PartialEq>
+    + Sync
 {
 }
 
 impl<M> PlainModel for M where
-    M: Model<State: Clone + Debug + Hash + PartialEq + Send + Sync, Action: Clone + Debug + PartialEq> + Sync
+    M: Model<
+            State: Clone + Debug + Hash + PartialEq + Send + Sync,
+            Action: Clone + Debug + PartialEq,
+        > + Sync
 {
 }
 
@@ -82,7 +86,10 @@ fn from_words([low, high]: State<2>) -> u64 {
 }
 
 /// Returns the id of the step that takes the action with this index. A step that panics has the fingerprint 0.
-#[expect(clippy::cast_possible_truncation, reason = "only some bits of each are kept")]
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "only some bits of each are kept"
+)]
 fn step_id(index: usize, fingerprint: u64) -> StepId {
     StepId(index as u32 & INDEX_MASK | fingerprint as u32 & !INDEX_MASK)
 }
@@ -120,7 +127,10 @@ impl<M: PlainModel> Space<2> for PlainSpace<'_, M> {
         while let Some(unit) = level.take_unit() {
             for at in unit.clone() {
                 let mut expand = || {
-                    let state = self.frontier.take(at).or_else(|| self.recompute(level, at, &mut path))?;
+                    let state = self
+                        .frontier
+                        .take(at)
+                        .or_else(|| self.recompute(level, at, &mut path))?;
                     self.expand_state(worker, level, at, &state, &mut actions)
                 };
                 if level.pause.load(Ordering::Relaxed) || expand().is_none() {
@@ -149,7 +159,11 @@ impl<M: PlainModel> Space<2> for PlainSpace<'_, M> {
     }
 
     fn identity(&self) -> u128 {
-        let initial: Vec<u64> = self.initial.iter().map(|state| self.fingerprint(state)).collect();
+        let initial: Vec<u64> = self
+            .initial
+            .iter()
+            .map(|state| self.fingerprint(state))
+            .collect();
         let options = (self.representative.is_some(), self.fairness.is_some());
         content_hash(Domain::Summary, &(initial, &self.list.claims, options))
     }
@@ -176,7 +190,9 @@ impl<M: PlainModel> PlainSpace<'_, M> {
         let (has_edges, first_edge) = (level.needs_edges(at), worker.log.edges.len());
         let (generated, mut new) = (worker.tally.generated, 0);
         actions.clear();
-        if let Err(panic) = catch(|| watchdog::during(Call::Actions, || self.model.actions(state, actions))) {
+        if let Err(panic) =
+            catch(|| watchdog::during(Call::Actions, || self.model.actions(state, actions)))
+        {
             worker.record_panic(last_step(level, at), &panic);
             return Some(());
         }
@@ -188,10 +204,17 @@ impl<M: PlainModel> PlainSpace<'_, M> {
         while let Err(panic) = catch(|| {
             for (index, action) in &mut rest {
                 current = (index, if has_edges { self.class(&action) } else { 0 });
-                let Some(next) = self.next(state, action) else { continue };
-                let to = self.add(worker, level, next, at, |fingerprint| step_id(index, fingerprint));
+                let Some(next) = self.next(state, action) else {
+                    continue;
+                };
+                let to = self.add(worker, level, next, at, |fingerprint| {
+                    step_id(index, fingerprint)
+                });
                 if has_edges && to != at {
-                    worker.log.edges.push(Edge { to, class: current.1 });
+                    worker.log.edges.push(Edge {
+                        to,
+                        class: current.1,
+                    });
                 }
                 if worker.own >= PUBLISH_EVERY {
                     publish_states(worker, level);
@@ -206,10 +229,17 @@ impl<M: PlainModel> PlainSpace<'_, M> {
             }
         }) {
             worker.record_panic(
-                LastStep { parent: at, via: step_id(current.0, 0), ..last_step(level, at) },
+                LastStep {
+                    parent: at,
+                    via: step_id(current.0, 0),
+                    ..last_step(level, at)
+                },
                 &panic,
             );
-            worker.log.edges.extend(has_edges.then_some(Edge { to: NONE, class: current.1 }));
+            worker.log.edges.extend(has_edges.then_some(Edge {
+                to: NONE,
+                class: current.1,
+            }));
         }
         if rest.len() > 0 {
             worker.tally.generated = generated;
@@ -243,7 +273,9 @@ impl<M: PlainModel> PlainSpace<'_, M> {
             level.fail(error);
         }
 
-        let Some(at) = level.reserve(&mut worker.cursor) else { return NONE };
+        let Some(at) = level.reserve(&mut worker.cursor) else {
+            return NONE;
+        };
         if let Some(known) = level.known.insert(fingerprint, 0, &words(fingerprint), at) {
             return known;
         }
@@ -262,7 +294,10 @@ impl<M: PlainModel> PlainSpace<'_, M> {
     /// Evaluates the properties in a new state.
     fn check(&self, worker: &mut Worker<u64>, level: &Level<2>, at: u32, state: &M::State) {
         let findings = catch(|| self.findings(state, level.reported)).unwrap_or_else(|panic| {
-            worker.record_panic(last_step(level, at), &format!("a property panicked: {panic}"));
+            worker.record_panic(
+                last_step(level, at),
+                &format!("a property panicked: {panic}"),
+            );
             self.list.goals
         });
         level.set_goals(at, findings);
@@ -273,9 +308,15 @@ impl<M: PlainModel> PlainSpace<'_, M> {
 
     /// Returns the properties that a state violates or reaches, as a bit set, without those that are `reported`.
     fn findings(&self, state: &M::State, reported: u64) -> u64 {
-        let open = self.properties.iter().enumerate().filter(|(at, _)| reported >> at & 1 == 0);
+        let open = self
+            .properties
+            .iter()
+            .enumerate()
+            .filter(|(at, _)| reported >> at & 1 == 0);
         open.fold(0, |findings, (at, property)| {
-            let holds = watchdog::during(Call::Property(at), || (property.condition)(self.model, state));
+            let holds = watchdog::during(Call::Property(at), || {
+                (property.condition)(self.model, state)
+            });
             findings | u64::from(holds != (property.expectation == Expectation::Always)) << at
         })
     }
@@ -309,9 +350,15 @@ impl<M: PlainModel> PlainSpace<'_, M> {
     /// Returns the action of a step, and the next state unless the step panics.
     fn step(&self, state: &M::State, via: StepId) -> Option<(M::Action, Option<M::State>)> {
         let actions = self.actions(state);
-        let likely = actions.iter().skip((via.0 & INDEX_MASK) as usize).step_by(INDEX_MASK as usize + 1);
+        let likely = actions
+            .iter()
+            .skip((via.0 & INDEX_MASK) as usize)
+            .step_by(INDEX_MASK as usize + 1);
         likely.chain(&actions).find_map(|action| {
-            let take = || self.next(state, action.clone()).filter(|next| self.is_within(next));
+            let take = || {
+                self.next(state, action.clone())
+                    .filter(|next| self.is_within(next))
+            };
             let next = catch(take).transpose()?.ok();
             let fingerprint = next.as_ref().map_or(0, |next| self.fingerprint(next));
             (step_id(via.0 as usize, fingerprint) == via).then(|| (action.clone(), next))
@@ -322,11 +369,18 @@ impl<M: PlainModel> PlainSpace<'_, M> {
     #[cold]
     fn audit(&self, state: &M::State, actions: &[M::Action]) {
         for action in actions {
-            let Ok(both) = catch(|| [(); 2].map(|()| self.next(state, action.clone()))) else { continue };
+            let Ok(both) = catch(|| [(); 2].map(|()| self.next(state, action.clone()))) else {
+                continue;
+            };
             if self.hasher.hash_one(&both[0]) != self.hasher.hash_one(&both[1]) {
                 let (action, state) = (format!("{action:?}"), format!("{state:?}"));
-                let results = both.map(|next| next.map_or("nothing".into(), |next| format!("{next:?}")));
-                self.error.get_or_init(|| Error::NotDeterministic { action, state, results });
+                let results =
+                    both.map(|next| next.map_or("nothing".into(), |next| format!("{next:?}")));
+                self.error.get_or_init(|| Error::NotDeterministic {
+                    action,
+                    state,
+                    results,
+                });
             }
         }
     }
@@ -359,7 +413,8 @@ impl<M: PlainModel> PlainSpace<'_, M> {
 
     #[inline]
     fn representative_of(&self, state: &M::State) -> Option<M::State> {
-        self.representative.map(|of| watchdog::during(Call::Representative, || of(state)))
+        self.representative
+            .map(|of| watchdog::during(Call::Representative, || of(state)))
     }
 
     #[inline]
@@ -371,15 +426,27 @@ impl<M: PlainModel> PlainSpace<'_, M> {
 /// Returns the step that has led to a state of this level or the previous one.
 fn last_step(level: &Level<2>, at: u32) -> LastStep {
     let (parent, via) = level.known.records.link_of(at);
-    LastStep { fingerprint: from_words(level.known.records.read(at)), parent, via: StepId(via), panic: None }
+    LastStep {
+        fingerprint: from_words(level.known.records.read(at)),
+        parent,
+        via: StepId(via),
+        panic: None,
+    }
 }
 
 fn publish_states(worker: &mut Worker<u64>, level: &Level<2>) {
     let states = std::mem::take(&mut worker.own);
-    if level.defers { level.count_words(0, states) } else { level.count_words(states, 0) }
+    if level.defers {
+        level.count_words(0, states)
+    } else {
+        level.count_words(states, 0)
+    }
 }
 
 fn publish(worker: &mut Worker<u64>, level: &Level<2>) {
     publish_states(worker, level);
-    level.totals.generated.fetch_add(std::mem::take(&mut worker.tally.generated), Ordering::Relaxed);
+    level.totals.generated.fetch_add(
+        std::mem::take(&mut worker.tally.generated),
+        Ordering::Relaxed,
+    );
 }

@@ -138,8 +138,11 @@ pub(crate) struct Others {
 impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
     pub fn new(settings: &'a Settings<'a>, space: &'a dyn Space<W, Cache = C>) -> Self {
         let facts = space.facts();
-        let exact = facts.properties.goals != 0 || (settings.mode == Mode::Exact && !facts.needs_steps);
-        let workers = (0..settings.threads).map(|_| Worker::new(facts, space.cache())).collect();
+        let exact =
+            facts.properties.goals != 0 || (settings.mode == Mode::Exact && !facts.needs_steps);
+        let workers = (0..settings.threads)
+            .map(|_| Worker::new(facts, space.cache()))
+            .collect();
         Search {
             exact,
             visited: Visited::new(min_slots(settings.threads).max(2 * facts.initial_states)),
@@ -176,28 +179,43 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
 
     /// Runs the search, and returns the report.
     pub fn run(self) -> Result<Numbered, Error> {
-        let Search { settings, space, start, .. } = self;
+        let Search {
+            settings,
+            space,
+            start,
+            ..
+        } = self;
         let is_unchecked = settings.resume.is_some() && !self.trusts_checkpoint();
         let goals = self.facts.properties.goals;
         let report = self.run_from(settings.resume.as_deref())?;
 
         // The old states may be those of another model. A path to a violation of safety is replayed on this one. But
         // that no state is left, or that a goal is never reached, depends on all old states.
-        let rests_on_old_states =
-            report.limit.is_none() || report.discoveries.iter().any(|found| goals >> found.property & 1 == 1);
+        let rests_on_old_states = report.limit.is_none()
+            || report
+                .discoveries
+                .iter()
+                .any(|found| goals >> found.property & 1 == 1);
         if !is_unchecked || !rests_on_old_states {
             return Ok(report);
         }
 
         space.free_memory();
-        let again = Search { start, ..Search::new(settings, space) };
-        Ok(Numbered { is_repeated: true, ..again.run_from(None)? })
+        let again = Search {
+            start,
+            ..Search::new(settings, space)
+        };
+        Ok(Numbered {
+            is_repeated: true,
+            ..again.run_from(None)?
+        })
     }
 
     /// Searches from the checkpoint in a directory, or from the initial states.
     fn run_from(mut self, checkpoint: Option<&Path>) -> Result<Numbered, Error> {
         if let Some(Spill { directory, .. }) = &self.settings.spill {
-            let files = Files::create(directory).map_err(|error| Error::spill(directory, &error))?;
+            let files =
+                Files::create(directory).map_err(|error| Error::spill(directory, &error))?;
             self.files = Some(files);
         }
         let mut left = if let Some(directory) = checkpoint {
@@ -212,11 +230,18 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
                 return Err(error);
             }
             if left.is_empty() {
-                if self.counts().0 >= decide_at && !self.settings.keeps_going && !self.frontier.is_empty() {
+                if self.counts().0 >= decide_at
+                    && !self.settings.keeps_going
+                    && !self.frontier.is_empty()
+                {
                     decide_at = self.counts().0 * DECIDE_AT.1;
-                    self.limit = self.limit.or(self.decide()?.discoveries.first().map(|_| Limit::Violation));
+                    self.limit =
+                        self.limit
+                            .or(self.decide()?.discoveries.first().map(|_| Limit::Violation));
                 }
-                left = self.next_level(!self.frontier.is_empty()).unwrap_or_default();
+                left = self
+                    .next_level(!self.frontier.is_empty())
+                    .unwrap_or_default();
             }
             if left.is_empty() || self.limit.is_some() {
                 break;
@@ -227,14 +252,22 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
             // If nothing was left when the limit was reached, the exploration is complete.
             self.limit = None;
         }
-        if let Some(directory) = self.settings.checkpoint.as_ref().filter(|_| self.limit.is_some()) {
+        if let Some(directory) = self
+            .settings
+            .checkpoint
+            .as_ref()
+            .filter(|_| self.limit.is_some())
+        {
             self.save(&directory.0, &left)?;
         }
         // Properties that were violated or reached in an unfinished level are reported too.
         self.resolve()?;
         self.collect();
         self.error().map_or(Ok(()), Err)?;
-        let mut found = Numbered { deepest: self.deepest()?, ..self.decide()? };
+        let mut found = Numbered {
+            deepest: self.deepest()?,
+            ..self.decide()?
+        };
         found.discoveries.splice(..0, self.discoveries()?);
         Ok(self.report(found))
     }
@@ -245,9 +278,16 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
         let properties = self.facts.properties;
         let is_violated = self.reported & (properties.always | 1 << properties.count) != 0;
         let is_deep = self.settings.max_depth.is_some_and(|max| self.depth >= max)
-            || self.settings.enough_states.is_some_and(|enough| self.counts().0 >= enough);
-        self.limit = self.limit.or((is_violated && !self.settings.keeps_going).then_some(Limit::Violation));
-        self.limit = self.limit.or((has_states && is_deep).then_some(Limit::Depth));
+            || self
+                .settings
+                .enough_states
+                .is_some_and(|enough| self.counts().0 >= enough);
+        self.limit = self
+            .limit
+            .or((is_violated && !self.settings.keeps_going).then_some(Limit::Violation));
+        self.limit = self
+            .limit
+            .or((has_states && is_deep).then_some(Limit::Depth));
         if self.limit.is_some() || !has_states {
             return None;
         }
@@ -259,7 +299,9 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
 
     /// Inserts and checks the initial states.
     pub fn begin(&mut self) {
-        self.with_level(&[], None, |search, workers, level| search.space.begin(&mut workers[0], level));
+        self.with_level(&[], None, |search, workers, level| {
+            search.space.begin(&mut workers[0], level)
+        });
         self.end_level();
     }
 
@@ -279,7 +321,12 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
 
     pub fn known(&self) -> Known<'_, W> {
         let symmetric = self.facts.symmetry > 1;
-        Known { visited: &self.visited, records: &self.records, exact: self.exact, symmetric }
+        Known {
+            visited: &self.visited,
+            records: &self.records,
+            exact: self.exact,
+            symmetric,
+        }
     }
 
     /// Calls `work` with the workers, and with what they share while they expand `units`.
@@ -344,22 +391,33 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
 
     /// Returns the directory for checkpoints if one is due, and this process explores alone.
     fn due_checkpoint(&self) -> Option<&'a Path> {
-        let (directory, every) =
-            self.settings.checkpoint.as_ref().filter(|_| self.settings.cluster.is_none())?;
+        let (directory, every) = self
+            .settings
+            .checkpoint
+            .as_ref()
+            .filter(|_| self.settings.cluster.is_none())?;
         (self.last_checkpoint.elapsed() >= *every).then_some(directory)
     }
 
     /// Finishes a level: counts it, and makes its new states the frontier.
     pub fn end_level(&mut self) {
         self.collect();
-        for (first, taken) in self.first_depths.iter_mut().zip(&self.workers[0].tally.taken) {
+        for (first, taken) in self
+            .first_depths
+            .iter_mut()
+            .zip(&self.workers[0].tally.taken)
+        {
             *first = first.or((*taken > 0).then_some(self.depth));
         }
         self.next_frontier();
         let (before, after) = (self.level_before, self.counts());
         let (states, generated) = (after.0 - before.0, after.1 - before.1);
         if generated > 0 {
-            self.levels.push(Depth { depth: self.depth, states, generated });
+            self.levels.push(Depth {
+                depth: self.depth,
+                states,
+                generated,
+            });
         }
     }
 
@@ -372,7 +430,11 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
     /// Replaces the frontier by the new states of this level.
     pub fn next_frontier(&mut self) {
         self.frontier = self.take_confirmed();
-        self.frontier.extend(self.workers.iter_mut().flat_map(|worker| worker.cursor.take()));
+        self.frontier.extend(
+            self.workers
+                .iter_mut()
+                .flat_map(|worker| worker.cursor.take()),
+        );
         self.frontier.sort_unstable_by_key(|range| range.start);
         if self.exact {
             self.all.extend(self.frontier.iter().cloned());
@@ -401,8 +463,9 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
     pub fn collect(&mut self) {
         self.gather();
         for (at, found) in self.workers[0].found.iter_mut().enumerate() {
-            if let Some(last) =
-                found.take().filter(|_| (self.reported | self.facts.properties.goals) >> at & 1 == 0)
+            if let Some(last) = found
+                .take()
+                .filter(|_| (self.reported | self.facts.properties.goals) >> at & 1 == 0)
             {
                 self.found[at] = Some(last);
                 self.reported |= 1 << at;
@@ -418,14 +481,21 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
     ) -> Result<Vec<Range<u32>>, Error> {
         let (partition, pump) = others.unzip();
         let left = self.with_level(units, partition, |search, workers, level| {
-            let threads =
-                if HAS_THREADS && states(units) >= search.facts.parallel_min { workers.len() } else { 1 };
+            let threads = if HAS_THREADS && states(units) >= search.facts.parallel_min {
+                workers.len()
+            } else {
+                1
+            };
             search.run_threads(&mut workers[..threads.min(units.len())], level, pump)?;
             let next = level.next_unit.load(Ordering::Relaxed).min(units.len());
             Ok([&level.left.lock(), &units[next..]].concat())
         })?;
         let noticed = self.noticed.take();
-        self.limit = self.is_full.then_some(Limit::States).or(noticed).or_else(|| self.reached_limit());
+        self.limit = self
+            .is_full
+            .then_some(Limit::States)
+            .or(noticed)
+            .or_else(|| self.reached_limit());
         Ok(split(&left))
     }
 
@@ -439,12 +509,20 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
         let run = |worker| self.work(level, || self.space.expand(worker, level));
         let (here, elsewhere) = workers.split_at_mut(usize::from(pump.is_none()));
         std::thread::scope(|scope| {
-            let threads: Vec<_> = elsewhere.iter_mut().map(|worker| scope.spawn(|| run(worker))).collect();
+            let threads: Vec<_> = elsewhere
+                .iter_mut()
+                .map(|worker| scope.spawn(|| run(worker)))
+                .collect();
             here.iter_mut().for_each(run);
             let Some(pump) = pump else { return Ok(()) };
-            while !threads.iter().all(std::thread::ScopedJoinHandle::is_finished) {
+            while !threads
+                .iter()
+                .all(std::thread::ScopedJoinHandle::is_finished)
+            {
                 let pauses = pump(self);
-                level.pause.fetch_or(pauses != Ok(false) || self.must_pause(), Ordering::Relaxed);
+                level
+                    .pause
+                    .fetch_or(pauses != Ok(false) || self.must_pause(), Ordering::Relaxed);
                 pauses?;
             }
             Ok(())
@@ -455,38 +533,65 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
     /// does something only once in a millisecond.
     fn must_pause(&self) -> bool {
         let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        let now = if HAS_THREADS { millis(self.start.elapsed()) } else { self.counts().0 / STATES_PER_MILLI };
+        let now = if HAS_THREADS {
+            millis(self.start.elapsed())
+        } else {
+            self.counts().0 / STATES_PER_MILLI
+        };
         if now <= self.last_look.load(Ordering::Relaxed) {
             return false;
         }
-        let (before, mut limit) = (self.last_look.fetch_max(now, Ordering::Relaxed), self.reached_limit());
+        let (before, mut limit) = (
+            self.last_look.fetch_max(now, Ordering::Relaxed),
+            self.reached_limit(),
+        );
         if now / millis(PROGRESS_INTERVAL) > before / millis(PROGRESS_INTERVAL) {
             self.settings.show(&self.progress());
             // The allocator may keep what was freed when the search moved to disk.
-            let max = self.settings.max_resident.filter(|_| !self.files.as_ref().is_some_and(Files::defers));
-            limit = limit.or(max.filter(|max| memory::current() >= *max).map(|_| Limit::Memory));
+            let max = self
+                .settings
+                .max_resident
+                .filter(|_| !self.files.as_ref().is_some_and(Files::defers));
+            limit = limit.or(max
+                .filter(|max| memory::current() >= *max)
+                .map(|_| Limit::Memory));
         }
-        let is_limited = limit.map(|limit| self.noticed.get_or_init(|| limit)).is_some();
+        let is_limited = limit
+            .map(|limit| self.noticed.get_or_init(|| limit))
+            .is_some();
         is_limited || self.due_checkpoint().is_some() || self.facts.error.get().is_some()
     }
 
     /// Returns the limit that is reached, if any.
     pub fn reached_limit(&self) -> Option<Limit> {
         let settings = self.settings;
-        let new = self.totals.counts().0.saturating_sub(self.others.states_here);
+        let new = self
+            .totals
+            .counts()
+            .0
+            .saturating_sub(self.others.states_here);
         let states = self.counts().0 + new * self.others.count;
         let is_full = || settings.max_memory.is_some_and(|max| self.bytes() >= max);
-        settings.reached_limit(self.start, states).or_else(|| is_full().then_some(Limit::Memory))
+        settings
+            .reached_limit(self.start, states)
+            .or_else(|| is_full().then_some(Limit::Memory))
     }
 
     pub fn progress(&self) -> Progress {
         let (states, generated) = self.counts();
-        let is_finished = self.levels.last().is_some_and(|level| level.depth == self.depth);
+        let is_finished = self
+            .levels
+            .last()
+            .is_some_and(|level| level.depth == self.depth);
         Progress {
             states,
             generated,
             depth: self.depth,
-            frontier: if is_finished { 0 } else { states - self.level_before.0 },
+            frontier: if is_finished {
+                0
+            } else {
+                states - self.level_before.0
+            },
             bytes: self.bytes(),
             elapsed: self.start.elapsed(),
             ..self.space.sizes()
@@ -506,5 +611,8 @@ pub(crate) fn split(ranges: &[Range<u32>]) -> Vec<Range<u32>> {
 
 /// Returns the number of states in these ranges.
 pub(crate) fn states(ranges: &[Range<u32>]) -> u64 {
-    ranges.iter().map(|range| u64::from(range.end - range.start)).sum()
+    ranges
+        .iter()
+        .map(|range| u64::from(range.end - range.start))
+        .sum()
 }

@@ -51,7 +51,10 @@ pub(crate) fn run<S: Explorable>(
     let (count, seed) = settings.walks.unwrap_or_default();
     let (starts, began, mut shown) = (model.starts(), Instant::now(), Instant::now());
     let (mut random, mut reported, mut discoveries) = (Random(seed), 0, Vec::<Discovery<S>>::new());
-    let mut numbered = Numbered { symmetry: 1, ..Numbered::default() };
+    let mut numbered = Numbered {
+        symmetry: 1,
+        ..Numbered::default()
+    };
     let has_time = || settings.reached_limit(began, 0).is_none();
     for _ in (0..count).take_while(|_| !starts.is_empty()) {
         let (initial, start) = &starts[random.below(starts.len())];
@@ -62,16 +65,35 @@ pub(crate) fn run<S: Explorable>(
                 && has_time()
                 && steps < settings.max_depth.unwrap_or(STEPS_DEFAULT) as usize;
             let mut left = goes_on.then(|| random.below(choices.iter().map(weight).sum()))?;
-            let at = choices
-                .iter()
-                .position(|one| left.checked_sub(weight(one)).map(|rest| left = rest).is_none());
+            let at = choices.iter().position(|one| {
+                left.checked_sub(weight(one))
+                    .map(|rest| left = rest)
+                    .is_none()
+            });
             Some(choices.swap_remove(at?))
         });
-        let findings = result.as_ref().map_or(1 << properties.count, |findings| *findings) & !reported;
+        let findings = result
+            .as_ref()
+            .map_or(1 << properties.count, |findings| *findings)
+            & !reported;
         for property in (0..=properties.count).filter(|at| findings >> at & 1 == 1) {
-            let skipped = if result.is_ok() { !(1 << property) } else { reported };
-            let (path, result) = shrink(model, start, skipped, &has_time, (path.clone(), result.clone()));
-            let found = NumberedDiscovery { property, message: result.err(), ..NumberedDiscovery::default() };
+            let skipped = if result.is_ok() {
+                !(1 << property)
+            } else {
+                reported
+            };
+            let (path, result) = shrink(
+                model,
+                start,
+                skipped,
+                &has_time,
+                (path.clone(), result.clone()),
+            );
+            let found = NumberedDiscovery {
+                property,
+                message: result.err(),
+                ..NumberedDiscovery::default()
+            };
             discoveries.push(Discovery {
                 initial: *initial,
                 is_shortest: false,
@@ -81,7 +103,9 @@ pub(crate) fn run<S: Explorable>(
         reported |= findings;
         let progress = &mut numbered.progress;
         progress.states += path.len() as u64 + 1;
-        progress.depth = progress.depth.max(u32::try_from(path.len()).unwrap_or(u32::MAX));
+        progress.depth = progress
+            .depth
+            .max(u32::try_from(path.len()).unwrap_or(u32::MAX));
         (progress.generated, progress.elapsed, numbered.depth) =
             (progress.states, began.elapsed(), progress.depth);
         if shown.elapsed() >= PROGRESS_INTERVAL {
@@ -89,7 +113,9 @@ pub(crate) fn run<S: Explorable>(
             settings.show(progress);
         }
         let stops = !settings.keeps_going && discoveries.iter().any(|found| found.is_violation);
-        numbered.limit = stops.then_some(Limit::Violation).or(settings.reached_limit(began, progress.states));
+        numbered.limit = stops
+            .then_some(Limit::Violation)
+            .or(settings.reached_limit(began, progress.states));
         if numbered.limit.is_some() {
             break;
         }
@@ -112,7 +138,9 @@ fn walk<M: Walkable>(
         while findings == 0 {
             let mut choices = model.choices(&state);
             let next = loop {
-                let Some(action) = choose(&mut choices, path.len()) else { return 0 };
+                let Some(action) = choose(&mut choices, path.len()) else {
+                    return 0;
+                };
                 path.push(action.clone());
                 match model.take(&state, &action) {
                     Some(next) => break next,
@@ -138,12 +166,17 @@ fn shrink<M: Walkable>(
 ) -> Walk<M::Action> {
     loop {
         let before = best.0.len();
-        for length in (2..=before.max(1).ilog2()).rev().map(|log| 1 << log).chain([3, 2, 1]) {
+        for length in (2..=before.max(1).ilog2())
+            .rev()
+            .map(|log| 1 << log)
+            .chain([3, 2, 1])
+        {
             let mut at = 0;
             while at + length <= best.0.len() && has_time() {
                 let mut rest = best.0[..at].iter().chain(&best.0[at + length..]);
-                let fewer =
-                    walk(model, start, skipped, |choices, _| rest.find(|one| choices.contains(one)).cloned());
+                let fewer = walk(model, start, skipped, |choices, _| {
+                    rest.find(|one| choices.contains(one)).cloned()
+                });
                 if fewer.1 != Ok(0) && fewer.1.is_ok() == best.1.is_ok() {
                     best = fewer;
                 } else {

@@ -119,7 +119,9 @@ impl Watchdog {
         properties: &[(&str, Claim)],
         run: impl FnOnce() -> T,
     ) -> T {
-        let Some(timeout) = timeout.filter(|_| HAS_THREADS) else { return run() };
+        let Some(timeout) = timeout.filter(|_| HAS_THREADS) else {
+            return run();
+        };
         self.add_thread();
         WATCHING.fetch_add(1, Ordering::Relaxed);
         std::thread::scope(|scope| {
@@ -138,13 +140,28 @@ impl Watchdog {
 
     fn look(&self, properties: &[(&str, Claim)]) {
         for (activity, last, looks) in &mut *self.0.lock() {
-            let now = activity.upgrade().map_or(0, |activity| activity.load(Ordering::Relaxed));
-            *looks = if std::mem::replace(last, now) == now { *looks + 1 } else { 0 };
-            let Some(at) = ((now & 0xffff) as usize).checked_sub(1).filter(|_| *looks >= LOOKS) else {
+            let now = activity
+                .upgrade()
+                .map_or(0, |activity| activity.load(Ordering::Relaxed));
+            *looks = if std::mem::replace(last, now) == now {
+                *looks + 1
+            } else {
+                0
+            };
+            let Some(at) = ((now & 0xffff) as usize)
+                .checked_sub(1)
+                .filter(|_| *looks >= LOOKS)
+            else {
                 continue;
             };
-            let properties = properties.iter().map(|(name, _)| format!("the property `{name}`"));
-            let name = NAMES.map(String::from).into_iter().chain(properties).nth(at);
+            let properties = properties
+                .iter()
+                .map(|(name, _)| format!("the property `{name}`"));
+            let name = NAMES
+                .map(String::from)
+                .into_iter()
+                .chain(properties)
+                .nth(at);
             let name = name.as_deref().unwrap_or("a precondition");
             // Unlike `eprintln`, this is not held back by the test harness.
             let _ = writeln!(

@@ -7,13 +7,21 @@ use raftlab_explorer::{Mode, Report, System, explore};
 use stateright::actor::Network;
 
 fn explored<S: System>(system: &S, depth: u32, symmetry: bool, mode: Mode) -> Report<S> {
-    let explorer = explore(system).keep_going().max_depth(depth).symmetry(symmetry).mode(mode);
+    let explorer = explore(system)
+        .keep_going()
+        .max_depth(depth)
+        .symmetry(symmetry)
+        .mode(mode);
     explorer.run().expect("a protocol can be explored")
 }
 
 /// Returns the discoveries, each with the length of its path.
 fn path_lengths<S: System>(report: &Report<S>) -> BTreeMap<&'static str, usize> {
-    report.discoveries.iter().map(|discovery| (discovery.property, discovery.path.len())).collect()
+    report
+        .discoveries
+        .iter()
+        .map(|discovery| (discovery.property, discovery.path.len()))
+        .collect()
 }
 
 #[test]
@@ -22,7 +30,10 @@ fn annotated_paxos_has_the_same_states_and_verdicts() {
         let model = paxos::paxos(2, servers, Network::new_unordered_nonduplicating([]));
         let plain = explored(&model, 99, false, Mode::Exact);
         let annotated = explored(&paxos::Annotated(model), 99, true, Mode::Exact);
-        assert_eq!((annotated.symmetry, annotated.progress.states), (1, plain.progress.states));
+        assert_eq!(
+            (annotated.symmetry, annotated.progress.states),
+            (1, plain.progress.states)
+        );
         assert_eq!(annotated.levels, plain.levels);
         assert_eq!(path_lengths(&annotated), path_lengths(&plain));
         assert!(path_lengths(&annotated).contains_key("value chosen"));
@@ -39,7 +50,10 @@ fn annotated_raft_has_the_same_states_and_verdicts() {
         let annotated = raft::Annotated(model);
         for mode in [Mode::Exact, Mode::Fingerprints { seed: 1 }] {
             let full = explored(&annotated, depth, false, mode);
-            assert_eq!((full.progress.states, &full.levels), (plain.progress.states, &plain.levels));
+            assert_eq!(
+                (full.progress.states, &full.levels),
+                (plain.progress.states, &plain.levels)
+            );
             let reduced = explored(&annotated, depth, true, mode);
             assert_eq!(reduced.full_states, plain.progress.states);
             assert!(reduced.progress.states < plain.progress.states);
@@ -48,6 +62,9 @@ fn annotated_raft_has_the_same_states_and_verdicts() {
                 (path_lengths(&plain), path_lengths(&plain))
             );
         }
-        assert_eq!(path_lengths(&plain).contains_key("Election Safety"), servers == 3);
+        assert_eq!(
+            path_lengths(&plain).contains_key("Election Safety"),
+            servers == 3
+        );
     }
 }

@@ -38,7 +38,12 @@ where
         + Sync
         + 'static,
 {
-    model.checker().target_max_depth(depth).spawn_bfs().join().unique_state_count()
+    model
+        .checker()
+        .target_max_depth(depth)
+        .spawn_bfs()
+        .join()
+        .unique_state_count()
 }
 
 macro_rules! assert_counts_agree {
@@ -62,7 +67,10 @@ fn stateright_counts_the_published_number_of_states() {
 fn complete_hash_counts_as_many_states_as_equality() {
     // Covers timers and crashes, a history, random choices, the last message, queues, and storage.
     assert_counts_agree!(5, raft::raft(3, Network::new_unordered_nonduplicating([])));
-    assert_counts_agree!(20, paxos::paxos(1, 3, Network::new_unordered_nonduplicating([])));
+    assert_counts_agree!(
+        20,
+        paxos::paxos(1, 3, Network::new_unordered_nonduplicating([]))
+    );
     assert_counts_agree!(5, lottery(2, false, Network::new_unordered_duplicating([])));
     assert_counts_agree!(6, lottery(2, false, Network::new_ordered([])));
 }
@@ -72,7 +80,10 @@ fn all_timer_combinations() -> Vec<CompleteState<raft::Server, ()>> {
     let model = raft::raft(2, Network::new_unordered_nonduplicating([]));
     let timers = |bits: usize| {
         let mut timers = Timers::new();
-        for (at, timer) in [raft::Timer::Election, raft::Timer::Replication].into_iter().enumerate() {
+        for (at, timer) in [raft::Timer::Election, raft::Timer::Replication]
+            .into_iter()
+            .enumerate()
+        {
             if bits & (1 << at) != 0 {
                 timers.set(timer);
             }
@@ -104,18 +115,31 @@ type Judged = ActorModel<raft::Server>;
 fn model_with_properties(names: &[&'static str]) -> Complete<Judged> {
     let model_with_properties = |model: Judged, name: &&'static str| {
         let condition: fn(&Judged, &ActorModelState<raft::Server>) -> bool =
-            if name.starts_with("not") { |_, _| false } else { |_, _| true };
+            if name.starts_with("not") {
+                |_, _| false
+            } else {
+                |_, _| true
+            };
         model.property(Expectation::Always, name, condition)
     };
-    Complete(names.iter().fold(ActorModel::new((), ()), model_with_properties))
+    Complete(
+        names
+            .iter()
+            .fold(ActorModel::new((), ()), model_with_properties),
+    )
 }
 
-const NAMES: [&str; PROPERTIES_MAX + 1] =
-    ["0", "not 1", "2", "3", "not 4", "5", "6", "7", "8", "9", "10", "11", "12", "13", "14", "not 15", "16"];
+const NAMES: [&str; PROPERTIES_MAX + 1] = [
+    "0", "not 1", "2", "3", "not 4", "5", "6", "7", "8", "9", "10", "11", "12", "13", "14",
+    "not 15", "16",
+];
 
 #[test]
 fn each_property_uses_its_own_condition() {
-    let checker = model_with_properties(&NAMES[..PROPERTIES_MAX]).checker().spawn_bfs().join();
+    let checker = model_with_properties(&NAMES[..PROPERTIES_MAX])
+        .checker()
+        .spawn_bfs()
+        .join();
     let found: BTreeSet<_> = checker.discoveries().into_keys().collect();
     assert_eq!(found, BTreeSet::from(["not 1", "not 4", "not 15"]));
 }
@@ -130,15 +154,24 @@ fn too_many_properties_are_rejected() {
 fn wrapper_preserves_steps_and_diagrams() {
     let model = lottery(2, false, Network::new_unordered_duplicating([]));
     let wrapped = Complete(model.clone());
-    let (plain, complete) = (model.init_states().remove(0), wrapped.init_states().remove(0));
+    let (plain, complete) = (
+        model.init_states().remove(0),
+        wrapped.init_states().remove(0),
+    );
     assert_eq!(complete.0, plain);
     assert_eq!(format!("{complete:?}"), format!("{plain:?}"));
-    let mut steps: Vec<_> =
-        wrapped.next_steps(&complete).into_iter().map(|(action, next)| (action, next.0)).collect();
+    let mut steps: Vec<_> = wrapped
+        .next_steps(&complete)
+        .into_iter()
+        .map(|(action, next)| (action, next.0))
+        .collect();
     assert_eq!(model.next_steps(&plain), steps);
     let (action, _) = steps.remove(0);
     assert_eq!(wrapped.format_action(&action), model.format_action(&action));
-    assert_eq!(wrapped.format_step(&complete, action.clone()), model.format_step(&plain, action.clone()));
+    assert_eq!(
+        wrapped.format_step(&complete, action.clone()),
+        model.format_step(&plain, action.clone())
+    );
     let path = Path::from_actions(&model, plain, [&action]).expect("a path");
     let wrapped_path = Path::from_actions(&wrapped, complete, [&action]).expect("a path");
     let picture = wrapped.as_svg(wrapped_path);

@@ -49,12 +49,20 @@ struct Job {
 
 impl Job {
     fn of(model: &str) -> Job {
-        Job { model: model.into(), threads: 1, split_at: 16, keeps_going: true, ..Job::default() }
+        Job {
+            model: model.into(),
+            threads: 1,
+            split_at: 16,
+            keeps_going: true,
+            ..Job::default()
+        }
     }
 
     fn write(&self) -> String {
-        let option = |number: Option<u64>| number.map_or(String::new(), |number| number.to_string());
-        let path = |path: Option<&PathBuf>| path.map_or(String::new(), |path| path.display().to_string());
+        let option =
+            |number: Option<u64>| number.map_or(String::new(), |number| number.to_string());
+        let path =
+            |path: Option<&PathBuf>| path.map_or(String::new(), |path| path.display().to_string());
         [
             self.model.clone(),
             self.process.to_string(),
@@ -83,7 +91,9 @@ impl Job {
             max_depth: words[5].parse().ok(),
             max_states: words[6].parse().ok(),
             keeps_going: words[7].parse().unwrap(),
-            checkpoints: Some(words[8]).filter(|path| !path.is_empty()).map(Into::into),
+            checkpoints: Some(words[8])
+                .filter(|path| !path.is_empty())
+                .map(Into::into),
             resume: words[9].parse().unwrap(),
             abort_at: words[10].parse().ok(),
             result: words[11].into(),
@@ -95,7 +105,11 @@ impl Job {
         match self.model.as_str() {
             "paxos" => self.explore(&paxos(2, 3, Network::new_unordered_nonduplicating([]))),
             "raft" => self.explore(&raft(3, Network::new_unordered_nonduplicating([]))),
-            "copies" => self.explore(&single_copy(3, 2, Network::new_unordered_nonduplicating([]))),
+            "copies" => self.explore(&single_copy(
+                3,
+                2,
+                Network::new_unordered_nonduplicating([]),
+            )),
             "gossip" => self.explore(&Gossip::new(4)),
             other => panic!("unknown model {other}"),
         }
@@ -103,25 +117,43 @@ impl Job {
 
     fn explore<S: System>(&self, model: &S) -> Result<String, Error> {
         let abort_at = self.abort_at;
-        let explorer = explore(model).threads(self.threads).mode(Mode::Fingerprints { seed: 7 });
+        let explorer = explore(model)
+            .threads(self.threads)
+            .mode(Mode::Fingerprints { seed: 7 });
         let explorer = explorer.on_progress(move |progress| {
             if abort_at.is_some_and(|depth| progress.depth >= depth) {
                 std::process::abort();
             }
         });
-        let explorer = if self.keeps_going { explorer.keep_going() } else { explorer };
-        let explorer = self.max_depth.into_iter().fold(explorer, Explorer::max_depth);
-        let explorer = self.max_states.into_iter().fold(explorer, Explorer::max_states);
+        let explorer = if self.keeps_going {
+            explorer.keep_going()
+        } else {
+            explorer
+        };
+        let explorer = self
+            .max_depth
+            .into_iter()
+            .fold(explorer, Explorer::max_depth);
+        let explorer = self
+            .max_states
+            .into_iter()
+            .fold(explorer, Explorer::max_states);
         if self.hosts.is_empty() {
             return explorer.run().map(|report| outcome(&report));
         }
-        let explorer =
-            self.checkpoints.iter().fold(explorer, |explorer, to| explorer.checkpoint(to, Duration::ZERO));
+        let explorer = self.checkpoints.iter().fold(explorer, |explorer, to| {
+            explorer.checkpoint(to, Duration::ZERO)
+        });
         let resume = self.checkpoints.iter().filter(|_| self.resume);
         let explorer = resume.fold(explorer, Explorer::resume).model_id(());
         let cluster = Cluster::new(self.process, self.hosts.clone()).split_at(self.split_at);
-        let report = explorer.distributed(cluster.connect_timeout(Duration::from_secs(10))).run()?;
-        let distribution = report.distribution.as_ref().expect("distribution statistics");
+        let report = explorer
+            .distributed(cluster.connect_timeout(Duration::from_secs(10)))
+            .run()?;
+        let distribution = report
+            .distribution
+            .as_ref()
+            .expect("distribution statistics");
         assert_eq!(distribution.processes, self.hosts.len());
         assert!(distribution.imbalance() >= 1.0);
         Ok(outcome(&report))
@@ -130,14 +162,22 @@ impl Job {
 
 /// Returns everything that must not depend on the number of processes.
 fn outcome<S: System>(report: &Report<S>) -> String {
-    let counts = (report.progress.states, report.progress.generated, report.full_states, report.depth);
+    let counts = (
+        report.progress.states,
+        report.progress.generated,
+        report.full_states,
+        report.depth,
+    );
     let mut verdicts: Vec<_> = report
         .discoveries
         .iter()
         .map(|found| (found.property, found.is_violation, found.path.len()))
         .collect();
     verdicts.sort_unstable();
-    format!("{counts:?}\n{verdicts:?}\n{:?}\n{:?}\n{:?}", report.limit, report.levels, report.coverage)
+    format!(
+        "{counts:?}\n{verdicts:?}\n{:?}\n{:?}\n{:?}",
+        report.limit, report.levels, report.coverage
+    )
 }
 
 /// Actors that count, and send their count to each other. They are interchangeable, and store no ids.
@@ -151,12 +191,16 @@ impl Gossip {
         let model = ActorModel::new((), ())
             .actors((0..actors).map(|_| Gossiper(actors)))
             .init_network(Network::new_unordered_nonduplicating([]))
-            .property(Expectation::Always, "no actor has counted to two", |_, state| {
-                state.actor_states.iter().all(|count| **count < 2)
-            })
-            .property(Expectation::Sometimes, "an actor has counted", |_, state| {
-                state.actor_states.iter().any(|count| **count > 0)
-            });
+            .property(
+                Expectation::Always,
+                "no actor has counted to two",
+                |_, state| state.actor_states.iter().all(|count| **count < 2),
+            )
+            .property(
+                Expectation::Sometimes,
+                "an actor has counted",
+                |_, state| state.actor_states.iter().any(|count| **count > 0),
+            );
         Gossip(model, actors)
     }
 }
@@ -226,8 +270,11 @@ struct Scratch(PathBuf);
 impl Scratch {
     fn new() -> Scratch {
         static NEXT: AtomicU64 = AtomicU64::new(0);
-        let name =
-            format!("raftlab-distributed-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
+        let name = format!(
+            "raftlab-distributed-{}-{}",
+            std::process::id(),
+            NEXT.fetch_add(1, Ordering::Relaxed)
+        );
         let directory = std::env::temp_dir().join(name);
         fs::create_dir_all(&directory).unwrap();
         Scratch(directory)
@@ -247,8 +294,16 @@ impl Process {
     fn start(job: &Job) -> Process {
         let program = std::env::current_exe().unwrap();
         let mut command = Command::new(program);
-        command.args(["--exact", "distributed::child_process", "--nocapture"]).env(JOB, job.write());
-        Process(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap())
+        command
+            .args(["--exact", "distributed::child_process", "--nocapture"])
+            .env(JOB, job.write());
+        Process(
+            command
+                .stdout(Stdio::null())
+                .stderr(Stdio::null())
+                .spawn()
+                .unwrap(),
+        )
     }
 
     fn wait(&mut self) -> ExitStatus {
@@ -274,7 +329,12 @@ impl Drop for Process {
 fn jobs(job: &Job, processes: usize, scratch: &Path) -> Vec<Job> {
     let hosts = hosts(processes);
     let result = |process: usize| scratch.join(format!("result-{process}"));
-    let job_of = |process| Job { process, hosts: hosts.clone(), result: result(process), ..job.clone() };
+    let job_of = |process| Job {
+        process,
+        hosts: hosts.clone(),
+        result: result(process),
+        ..job.clone()
+    };
     (0..processes).map(job_of).collect()
 }
 
@@ -294,7 +354,10 @@ fn run_all(jobs: &[Job]) -> Vec<String> {
 fn assert_same_result(job: &Job, processes: usize) {
     let scratch = Scratch::new();
     let expected = job.run().unwrap();
-    for (process, found) in run_all(&jobs(job, processes, &scratch.0)).into_iter().enumerate() {
+    for (process, found) in run_all(&jobs(job, processes, &scratch.0))
+        .into_iter()
+        .enumerate()
+    {
         assert_eq!(found, expected, "process {process} of {processes}: {job:?}");
     }
 }
@@ -315,29 +378,69 @@ fn paxos_with_two_and_three_processes() {
     let job = Job::of("paxos");
     assert!(job.run().unwrap().starts_with("(16668, 32971, 16668, 20)"));
     assert_same_result(&job, 2);
-    assert_same_result(&Job { threads: 2, ..job.clone() }, 3);
-    assert_same_result(&Job { split_at: 1_000_000, ..job }, 2);
+    assert_same_result(
+        &Job {
+            threads: 2,
+            ..job.clone()
+        },
+        3,
+    );
+    assert_same_result(
+        &Job {
+            split_at: 1_000_000,
+            ..job
+        },
+        2,
+    );
 }
 
 #[test]
 fn raft_up_to_a_depth() {
-    let job = Job { max_depth: Some(7), ..Job::of("raft") };
+    let job = Job {
+        max_depth: Some(7),
+        ..Job::of("raft")
+    };
     assert_same_result(&job, 2);
-    assert_same_result(&Job { threads: 2, split_at: 3, ..job }, 3);
+    assert_same_result(
+        &Job {
+            threads: 2,
+            split_at: 3,
+            ..job
+        },
+        3,
+    );
 }
 
 #[test]
 fn violation_ends_all_processes_at_the_same_depth() {
-    let job = Job { keeps_going: false, ..Job::of("copies") };
+    let job = Job {
+        keeps_going: false,
+        ..Job::of("copies")
+    };
     assert!(job.run().unwrap().contains("linearizable"));
     assert_same_result(&job, 2);
-    assert_same_result(&Job { split_at: 2, ..job.clone() }, 3);
-    assert_same_result(&Job { keeps_going: true, ..job }, 3);
+    assert_same_result(
+        &Job {
+            split_at: 2,
+            ..job.clone()
+        },
+        3,
+    );
+    assert_same_result(
+        &Job {
+            keeps_going: true,
+            ..job
+        },
+        3,
+    );
 }
 
 #[test]
 fn symmetric_model() {
-    let job = Job { max_depth: Some(6), ..Job::of("gossip") };
+    let job = Job {
+        max_depth: Some(6),
+        ..Job::of("gossip")
+    };
     assert_same_result(&job, 2);
     assert_same_result(&Job { threads: 2, ..job }, 3);
 }
@@ -348,9 +451,15 @@ fn random_systems() {
         let model = system.model();
         let mode = Mode::Fingerprints { seed: 3 };
         let failed = |error: Error| TestCaseError::fail(error.to_string());
-        let expected = explore(&model).keep_going().mode(mode).run().map_err(failed)?;
-        let (processes, split_at) =
-            (2 + usize::from(expected.progress.states % 2 == 0), 1 + expected.progress.states / 20);
+        let expected = explore(&model)
+            .keep_going()
+            .mode(mode)
+            .run()
+            .map_err(failed)?;
+        let (processes, split_at) = (
+            2 + usize::from(expected.progress.states % 2 == 0),
+            1 + expected.progress.states / 20,
+        );
         let hosts = hosts(processes);
         let found: Vec<Result<String, Error>> = std::thread::scope(|scope| {
             let explored: Vec<_> = (0..processes)
@@ -359,11 +468,17 @@ fn random_systems() {
                     let model = &model;
                     scope.spawn(move || {
                         let explorer = explore(model).keep_going().threads(1).mode(mode);
-                        explorer.distributed(cluster).run().map(|report| outcome(&report))
+                        explorer
+                            .distributed(cluster)
+                            .run()
+                            .map(|report| outcome(&report))
                     })
                 })
                 .collect();
-            explored.into_iter().map(|thread| thread.join().unwrap()).collect()
+            explored
+                .into_iter()
+                .map(|thread| thread.join().unwrap())
+                .collect()
         });
         for found in found {
             prop_assert_eq!(found.map_err(failed)?, outcome(&expected));
@@ -376,7 +491,12 @@ fn random_systems() {
 fn limit_in_one_process_ends_all_and_they_can_resume() {
     let scratch = Scratch::new();
     let checkpoints = Some(scratch.0.join("saves"));
-    let job = Job { checkpoints, split_at: 100, max_states: Some(4_000), ..Job::of("paxos") };
+    let job = Job {
+        checkpoints,
+        split_at: 100,
+        max_states: Some(4_000),
+        ..Job::of("paxos")
+    };
     let mut jobs = jobs(&job, 2, &scratch.0);
     for found in run_all(&jobs) {
         assert!(found.contains("Some(States)"), "{found}");
@@ -394,18 +514,31 @@ fn limit_in_one_process_ends_all_and_they_can_resume() {
 fn killed_process_ends_all_and_they_can_resume_from_the_last_checkpoint() {
     let scratch = Scratch::new();
     let checkpoints = Some(scratch.0.join("saves"));
-    let job = Job { checkpoints, split_at: 100, max_depth: Some(8), ..Job::of("raft") };
+    let job = Job {
+        checkpoints,
+        split_at: 100,
+        max_depth: Some(8),
+        ..Job::of("raft")
+    };
     let mut jobs = jobs(&job, 3, &scratch.0);
     jobs[1].abort_at = Some(7);
     let found = run_all(&jobs);
     assert_eq!(found[1], "no result");
     for found in [&found[0], &found[2]] {
-        assert!(found.starts_with("error: distributed exploration: the connection"), "{found}");
+        assert!(
+            found.starts_with("error: distributed exploration: the connection"),
+            "{found}"
+        );
     }
     for job in &mut jobs {
         (job.abort_at, job.resume) = (None, true);
     }
-    let expected = Job { max_depth: Some(8), ..Job::of("raft") }.run().unwrap();
+    let expected = Job {
+        max_depth: Some(8),
+        ..Job::of("raft")
+    }
+    .run()
+    .unwrap();
     for found in run_all(&jobs) {
         assert_eq!(found, expected);
     }
@@ -417,7 +550,10 @@ fn processes_with_different_options_are_rejected() {
     let mut jobs = jobs(&Job::of("paxos"), 2, &scratch.0);
     jobs[1].max_depth = Some(3);
     for found in run_all(&jobs) {
-        assert!(found.contains("the processes run different models or options"), "{found}");
+        assert!(
+            found.contains("the processes run different models or options"),
+            "{found}"
+        );
     }
 }
 
@@ -425,6 +561,10 @@ fn processes_with_different_options_are_rejected() {
 fn missing_process_causes_a_timeout() {
     let model = single_copy(2, 1, Network::new_unordered_nonduplicating([]));
     let cluster = Cluster::new(0, hosts(2)).connect_timeout(Duration::from_millis(200));
-    let error = explore(&model).distributed(cluster).run().err().expect("a missing process");
+    let error = explore(&model)
+        .distributed(cluster)
+        .run()
+        .err()
+        .expect("a missing process");
     assert!(matches!(error, Error::Cluster(_)), "{error}");
 }

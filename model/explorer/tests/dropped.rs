@@ -34,7 +34,10 @@ impl Actor for Sleeper {
             out.send(other, ());
         }
         out.set_timer((), model_timeout());
-        State { ticks: 0, is_awake: false }
+        State {
+            ticks: 0,
+            is_awake: false,
+        }
     }
 
     fn on_msg(&self, _: Id, state: &mut Cow<State>, _: Id, (): (), _: &mut Out<Self>) {
@@ -90,7 +93,9 @@ impl System for Sleepers {
 #[test]
 fn a_message_that_is_really_dead_passes() {
     for listens_at in [None, Some(0)] {
-        let report = explore(&Sleepers::listening_at(listens_at)).run().expect("a report");
+        let report = explore(&Sleepers::listening_at(listens_at))
+            .run()
+            .expect("a report");
         assert!(report.is_complete() && report.dropped_pairs > 0);
     }
 }
@@ -99,8 +104,14 @@ fn a_message_that_is_really_dead_passes() {
 fn a_dropped_message_is_tested_at_once_and_in_all_later_states() {
     for ticks in 1..=TICKS {
         for symmetry in [false, true] {
-            let error = explore(&Sleepers::listening_at(Some(ticks))).symmetry(symmetry).run().err();
-            assert!(matches!(error, Some(Error::NotDead(_))), "{ticks} ticks: {error:?}");
+            let error = explore(&Sleepers::listening_at(Some(ticks)))
+                .symmetry(symmetry)
+                .run()
+                .err();
+            assert!(
+                matches!(error, Some(Error::NotDead(_))),
+                "{ticks} ticks: {error:?}"
+            );
         }
     }
 }
@@ -111,11 +122,19 @@ fn a_message_that_was_dropped_before_a_checkpoint_is_tested_after_it() {
     let mut sleepers = Sleepers::listening_at(Some(TICKS));
     // With one actor, the resumed search does not come by the first tick again.
     sleepers.0.actors.truncate(1);
-    let to_itself = stateright::actor::Envelope { src: Id::from(0), dst: Id::from(0), msg: () };
+    let to_itself = stateright::actor::Envelope {
+        src: Id::from(0),
+        dst: Id::from(0),
+        msg: (),
+    };
     sleepers.0.init_network = Network::new_unordered_duplicating([to_itself]);
 
     let search = || explore(&sleepers).symmetry(false);
-    let first_part = search().max_depth(3).checkpoint(&dir, Duration::MAX).run().expect("no error so far");
+    let first_part = search()
+        .max_depth(3)
+        .checkpoint(&dir, Duration::MAX)
+        .run()
+        .expect("no error so far");
     assert!(!first_part.is_complete());
 
     let error = search().resume(&dir).run().err();

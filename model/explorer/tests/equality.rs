@@ -39,15 +39,27 @@ fn check(report: &Report<TableModel>, expected: &Survey, name: &str) -> Result<(
     prop_assert!(report.is_complete(), "{}", name);
     prop_assert_eq!(&reported(report), expected, "{}", name);
     let (states, generated) = sums(expected);
-    prop_assert_eq!((report.progress.states, report.progress.generated), (states, generated), "{}", name);
+    prop_assert_eq!(
+        (report.progress.states, report.progress.generated),
+        (states, generated),
+        "{}",
+        name
+    );
     prop_assert_eq!(report.full_states, states);
-    let deepest = expected.levels.iter().rposition(|level| level.0 > 0).unwrap_or(0);
+    let deepest = expected
+        .levels
+        .iter()
+        .rposition(|level| level.0 > 0)
+        .unwrap_or(0);
     prop_assert_eq!(report.depth as usize, deepest, "{}", name);
     Ok(())
 }
 
 fn sums(survey: &Survey) -> (u64, u64) {
-    survey.levels.iter().fold((0, 0), |sums, level| (sums.0 + level.0, sums.1 + level.1))
+    survey
+        .levels
+        .iter()
+        .fold((0, 0), |sums, level| (sums.0 + level.0, sums.1 + level.1))
 }
 
 #[test]
@@ -63,35 +75,53 @@ fn random_systems_match_a_naive_search_in_all_cases() {
 
 /// Explores this many random systems in every configuration.
 fn compare_random_systems(systems: u32) {
-    let directory = std::env::temp_dir().join(format!("raftlab-explorer-{}-{systems}", std::process::id()));
+    let directory =
+        std::env::temp_dir().join(format!("raftlab-explorer-{}-{systems}", std::process::id()));
     let (explored, resumed) = (Cell::new(0), Cell::new(0));
     for_each_system(systems, |system| {
         let model = system.model();
         let expected = survey(&model, None);
         // The two naive searches were written independently.
         let counts = system.counts(STATES_MAX).expect("the systems are small");
-        prop_assert_eq!(sums(&expected), (counts.unique as u64, counts.generated as u64));
-        compare(&model, &expected, "exact, one thread", |explorer| explorer.threads(1))?;
-        compare(&model, &expected, "exact, three threads", |explorer| explorer.threads(3))?;
-        compare(&model, &expected, "fingerprints", |explorer| explorer.threads(1).mode(fingerprints(1)))?;
+        prop_assert_eq!(
+            sums(&expected),
+            (counts.unique as u64, counts.generated as u64)
+        );
+        compare(&model, &expected, "exact, one thread", |explorer| {
+            explorer.threads(1)
+        })?;
+        compare(&model, &expected, "exact, three threads", |explorer| {
+            explorer.threads(3)
+        })?;
+        compare(&model, &expected, "fingerprints", |explorer| {
+            explorer.threads(1).mode(fingerprints(1))
+        })?;
         compare(&model, &expected, "fingerprints again", |explorer| {
             explorer.threads(2).mode(fingerprints(2))
         })?;
         let spill = Spill::new(&directory).slots_max(0);
-        compare(&model, &expected, "spilling", |explorer| explorer.threads(2).spill(spill.clone()))?;
+        compare(&model, &expected, "spilling", |explorer| {
+            explorer.threads(2).spill(spill.clone())
+        })?;
         explored.set(explored.get() + 1);
         if explored.get() % IN_PARTS == 0 {
             for mode in [Mode::Exact, fingerprints(5)] {
                 let part = (sums(&expected).0 / 4).max(10);
                 let report = in_parts(&model, mode, part, &directory)?;
-                resumed.set(resumed.get() + usize::from(directory.join("0").join("checkpoint").exists()));
+                resumed.set(
+                    resumed.get() + usize::from(directory.join("0").join("checkpoint").exists()),
+                );
                 let _ = std::fs::remove_dir_all(&directory);
                 check(&report, &expected, "in parts")?;
             }
         }
         Ok(())
     });
-    assert!(resumed.get() > systems as usize / 5, "only {} explorations were resumed", resumed.get());
+    assert!(
+        resumed.get() > systems as usize / 5,
+        "only {} explorations were resumed",
+        resumed.get()
+    );
 }
 
 /// Explores in parts: stops after every `part` states, writes a checkpoint, and resumes it in a new exploration.
@@ -104,11 +134,22 @@ fn in_parts(
     let mut parts = 0;
     loop {
         let at = |parts: u64| directory.join(parts.to_string());
-        let explorer = explore(model).keep_going().threads(1 + usize::from(parts % 2 == 1)).mode(mode);
+        let explorer = explore(model)
+            .keep_going()
+            .threads(1 + usize::from(parts % 2 == 1))
+            .mode(mode);
         let explorer = explorer.take_ignored_deliveries(false).model_id(());
-        let explorer = if parts == 0 { explorer } else { explorer.resume(at(parts - 1)) };
-        let explorer = explorer.checkpoint(at(parts), Duration::from_secs(60)).max_states(part * (parts + 1));
-        let report = explorer.run().map_err(|error| TestCaseError::fail(error.to_string()))?;
+        let explorer = if parts == 0 {
+            explorer
+        } else {
+            explorer.resume(at(parts - 1))
+        };
+        let explorer = explorer
+            .checkpoint(at(parts), Duration::from_secs(60))
+            .max_states(part * (parts + 1));
+        let report = explorer
+            .run()
+            .map_err(|error| TestCaseError::fail(error.to_string()))?;
         match report.limit {
             None => return Ok(report),
             Some(limit) => prop_assert_eq!(limit, Limit::States),

@@ -47,7 +47,10 @@ fn max_states() {
     for mode in [Mode::Exact, Mode::Fingerprints { seed: 1 }] {
         let report = run(&explore(&model).keep_going().mode(mode).max_states(100_000));
         assert_eq!(report.limit, Some(Limit::States));
-        assert!(report.progress.states >= 100_000, "the search stopped early");
+        assert!(
+            report.progress.states >= 100_000,
+            "the search stopped early"
+        );
         assert_levels(&report);
     }
 }
@@ -57,30 +60,53 @@ fn max_depth_checks_the_last_level() {
     let model = raft_with_three_servers();
     let within = |steps| run(&explore(&model).max_depth(steps));
     let seven = within(7);
-    assert_eq!((seven.limit, seven.depth, seven.progress.states), (Some(Limit::Depth), 7, 73_408));
+    assert_eq!(
+        (seven.limit, seven.depth, seven.progress.states),
+        (Some(Limit::Depth), 7, 73_408)
+    );
     assert!(seven.discovery("Election Safety").is_none());
     // Two leaders are elected after eight steps, in the last level here.
     let eight = within(8);
     assert_eq!(eight.limit, Some(Limit::Violation));
-    assert_eq!(eight.discovery("Election Safety").expect("two leaders").path.len(), 8);
-    assert_eq!(run(&explore(&model).keep_going().max_depth(8)).limit, Some(Limit::Depth));
+    assert_eq!(
+        eight
+            .discovery("Election Safety")
+            .expect("two leaders")
+            .path
+            .len(),
+        8
+    );
+    assert_eq!(
+        run(&explore(&model).keep_going().max_depth(8)).limit,
+        Some(Limit::Depth)
+    );
     assert_eq!(within(0).progress.states, 1);
 }
 
 #[test]
 fn timeout() {
-    let report = run(&explore(&without_properties()).keep_going().timeout(Duration::from_millis(150)));
+    let report = run(&explore(&without_properties())
+        .keep_going()
+        .timeout(Duration::from_millis(150)));
     assert_eq!(report.limit, Some(Limit::Time));
-    assert!(report.progress.elapsed < Duration::from_secs(20), "{:?}", report.progress.elapsed);
+    assert!(
+        report.progress.elapsed < Duration::from_secs(20),
+        "{:?}",
+        report.progress.elapsed
+    );
     assert_levels(&report);
 }
 
 #[test]
 fn interrupt() {
     let (model, flag) = (without_properties(), AtomicBool::new(false));
-    let explorer = explore(&model).keep_going().interrupt(&flag).on_progress(|progress: &Progress| {
-        flag.store(progress.states > 10_000, Ordering::Relaxed);
-    });
+    let explorer =
+        explore(&model)
+            .keep_going()
+            .interrupt(&flag)
+            .on_progress(|progress: &Progress| {
+                flag.store(progress.states > 10_000, Ordering::Relaxed);
+            });
     let report = run(&explorer);
     assert_eq!(report.limit, Some(Limit::Interrupt));
     assert_levels(&report);
@@ -92,7 +118,10 @@ fn violation_ends_the_search_unless_keep_going() {
     let report = run(&explore(&model));
     assert_eq!(report.limit, Some(Limit::Violation));
     let violation = report.violations().next().expect("a violation");
-    assert_eq!((violation.property, violation.path.len()), ("Election Safety", 8));
+    assert_eq!(
+        (violation.property, violation.path.len()),
+        ("Election Safety", 8)
+    );
     // The level with the violation was completed, so the report does not depend on the number of threads.
     assert_eq!(report.levels.last().expect("levels").depth, 8);
     assert_eq!(report.progress.states, 277_096);
@@ -112,7 +141,10 @@ fn max_memory() {
                 "{mode:?}: {budget} B given, {} B used, {} states",
                 report.peak_bytes, report.progress.states
             );
-            assert!(over <= budget / 4 + (16 << 20), "{over} B more than {budget} B");
+            assert!(
+                over <= budget / 4 + (16 << 20),
+                "{over} B more than {budget} B"
+            );
         }
     }
 }
@@ -125,24 +157,42 @@ fn limit_reached_after_the_last_state_is_not_reported() {
     assert!(all.is_complete());
     let exactly = |explorer: Explorer<Raft>| {
         let report = run(&explorer);
-        assert_eq!((report.limit, report.progress.states), (None, all.progress.states));
+        assert_eq!(
+            (report.limit, report.progress.states),
+            (None, all.progress.states)
+        );
     };
     exactly(explore(&single_server).max_depth(all.depth + 1));
     // Whether the last level has successors is only known after expanding it.
-    assert_eq!(run(&explore(&single_server).max_depth(all.depth)).limit, Some(Limit::Depth));
+    assert_eq!(
+        run(&explore(&single_server).max_depth(all.depth)).limit,
+        Some(Limit::Depth)
+    );
     exactly(explore(&single_server).max_states(all.progress.states + 1));
     // The same is true for the last state.
-    assert_eq!(run(&explore(&single_server).max_states(all.progress.states)).limit, Some(Limit::States));
+    assert_eq!(
+        run(&explore(&single_server).max_states(all.progress.states)).limit,
+        Some(Limit::States)
+    );
     // A model without actors has one state. It was expanded, so nothing is left.
-    let (empty, flag) = (raft(0, Network::new_unordered_nonduplicating([])), AtomicBool::new(true));
-    assert_eq!(run(&explore(&empty).interrupt(&flag).timeout(Duration::ZERO)).limit, None);
+    let (empty, flag) = (
+        raft(0, Network::new_unordered_nonduplicating([])),
+        AtomicBool::new(true),
+    );
+    assert_eq!(
+        run(&explore(&empty).interrupt(&flag).timeout(Duration::ZERO)).limit,
+        None
+    );
     // Here the last state is a violation, which ends the search unless `keep_going` is set.
     let finite = raft(1, Network::new_unordered_nonduplicating([])).max_crashes(0);
     let finite = finite.property(Expectation::Always, "has successors", |_, state| {
         state.network.len() > 0 || state.timers_set[0].iter().next().is_some()
     });
     let violated = run(&explore(&finite));
-    assert_eq!((violated.limit, violated.violations().count()), (Some(Limit::Violation), 1));
+    assert_eq!(
+        (violated.limit, violated.violations().count()),
+        (Some(Limit::Violation), 1)
+    );
     let report = run(&explore(&finite).keep_going());
     assert_eq!((report.limit, report.violations().count()), (None, 1));
 }
@@ -151,7 +201,8 @@ fn limit_reached_after_the_last_state_is_not_reported() {
 fn progress_is_monotonic() {
     let (model, seen) = (without_properties(), Mutex::new(Vec::<Progress>::new()));
     let explorer = explore(&model).keep_going().max_depth(9);
-    let report = run(&explorer.on_progress(|progress| seen.lock().expect("seen").push(progress.clone())));
+    let report =
+        run(&explorer.on_progress(|progress| seen.lock().expect("seen").push(progress.clone())));
     let mut seen = seen.into_inner().expect("seen");
     assert!(seen.len() >= 5, "only {} progress reports", seen.len());
     seen.push(report.progress);
@@ -165,7 +216,12 @@ fn progress_is_monotonic() {
                 progress.cells.into(),
             ]
         };
-        assert!(numbers(&pair[0]).iter().zip(numbers(&pair[1])).all(|(before, after)| *before <= after));
+        assert!(
+            numbers(&pair[0])
+                .iter()
+                .zip(numbers(&pair[1]))
+                .all(|(before, after)| *before <= after)
+        );
         assert!(pair[0].elapsed <= pair[1].elapsed);
         assert!(pair[1].frontier <= pair[1].states && pair[1].states <= pair[1].generated);
     }
@@ -175,7 +231,11 @@ fn progress_is_monotonic() {
 fn peak() -> Option<usize> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find(|line| line.starts_with("VmHWM:"))?;
-    line.split_whitespace().nth(1)?.parse::<usize>().ok().map(|kilobytes| kilobytes * 1024)
+    line.split_whitespace()
+        .nth(1)?
+        .parse::<usize>()
+        .ok()
+        .map(|kilobytes| kilobytes * 1024)
 }
 
 /// This test must run alone, because it measures the whole process:
@@ -200,10 +260,17 @@ fn reported_memory_matches_used_memory() {
 #[ignore = "ten million states, 1 GB"]
 fn raft_panics_after_twelve_steps() {
     let model = without_properties();
-    let explorer =
-        explore(&model).interchangeable(0..3).keep_going().mode(Mode::Fingerprints { seed: 1 }).max_depth(12);
+    let explorer = explore(&model)
+        .interchangeable(0..3)
+        .keep_going()
+        .mode(Mode::Fingerprints { seed: 1 })
+        .max_depth(12);
     let report = explorer.run().expect("an exploration");
     let panic = report.discovery(PANIC).expect("a panic of the leader");
-    println!("{} steps: {}", panic.path.len(), panic.message.as_deref().unwrap_or(""));
+    println!(
+        "{} steps: {}",
+        panic.path.len(),
+        panic.message.as_deref().unwrap_or("")
+    );
     assert_eq!(panic.path.len(), 12);
 }

@@ -56,7 +56,9 @@ impl Model for Graph {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        vec![Property::<Self>::eventually(NAMES[0], |graph, state| graph.goal[*state])]
+        vec![Property::<Self>::eventually(NAMES[0], |graph, state| {
+            graph.goal[*state]
+        })]
     }
 }
 
@@ -64,7 +66,11 @@ impl Graph {
     fn explored(&self) -> Report<Plain<Graph>> {
         let explorer = explore_model(self).threads(1).fairness(|step| step.1);
         let is_goal = |graph: &Graph, state: &usize| graph.goal[*state];
-        explorer.always_reachable(NAMES[1], is_goal).no_deadlock(is_goal).run().unwrap()
+        explorer
+            .always_reachable(NAMES[1], is_goal)
+            .no_deadlock(is_goal)
+            .run()
+            .unwrap()
     }
 
     fn reachable(&self, from: &[usize], allowed: impl Fn(usize) -> bool) -> States {
@@ -93,7 +99,9 @@ impl Graph {
             let old = stays.clone();
             let serves = |at: usize, class| {
                 !self.is_enabled(at, class)
-                    || self.steps[at].iter().any(|step| step.1 == Some(class) && old.contains(&step.0))
+                    || self.steps[at]
+                        .iter()
+                        .any(|step| step.1 == Some(class) && old.contains(&step.0))
             };
             stays.retain(|&at| {
                 let later = self.reachable(&[at], |at| old.contains(&at));
@@ -101,12 +109,19 @@ impl Graph {
             });
         }
         let all = self.reachable(&self.initial, |_| true);
-        let reaches = |at, is: &dyn Fn(usize) -> bool| self.reachable(&[at], |_| true).into_iter().any(is);
-        let lost: States = all.iter().copied().filter(|&at| !reaches(at, &|at| self.goal[at])).collect();
+        let reaches =
+            |at, is: &dyn Fn(usize) -> bool| self.reachable(&[at], |_| true).into_iter().any(is);
+        let lost: States = all
+            .iter()
+            .copied()
+            .filter(|&at| !reaches(at, &|at| self.goal[at]))
+            .collect();
         let cut = |states: &States| states.iter().filter(|&&at| self.is_cut(at)).count();
         [
             stays.is_empty().then(|| cut(&waiting)),
-            lost.iter().all(|&at| reaches(at, &|at| self.is_cut(at))).then(|| cut(&all)),
+            lost.iter()
+                .all(|&at| reaches(at, &|at| self.is_cut(at)))
+                .then(|| cut(&all)),
             all.iter()
                 .all(|&at| self.goal[at] || (0..3).any(|class| self.is_enabled(at, class)))
                 .then(|| cut(&all)),
@@ -116,16 +131,30 @@ impl Graph {
 
     /// Asserts that a path avoids the goal, and ends or loops fairly.
     fn assert_lasso(&self, initial: usize, path: &[Step], ending: Ending) {
-        let states: Vec<_> =
-            [self.initial[initial]].into_iter().chain(path.iter().map(|step| step.0)).collect();
-        assert!(states.iter().zip(path).all(|(at, step)| self.steps[*at].contains(step)));
+        let states: Vec<_> = [self.initial[initial]]
+            .into_iter()
+            .chain(path.iter().map(|step| step.0))
+            .collect();
+        assert!(
+            states
+                .iter()
+                .zip(path)
+                .all(|(at, step)| self.steps[*at].contains(step))
+        );
         assert!(states.iter().all(|at| !self.goal[*at]));
-        let start = if let Ending::Loop { start } = ending { start } else { path.len() };
+        let start = if let Ending::Loop { start } = ending {
+            start
+        } else {
+            path.len()
+        };
         assert_eq!(states[start], states[path.len()]);
         for class in self.steps[states[start]].iter().filter_map(|step| step.1) {
             let is_taken = path[start..].iter().any(|step| step.1 == Some(class));
             assert!(
-                is_taken || states[start..].iter().any(|at| !self.is_enabled(*at, class)),
+                is_taken
+                    || states[start..]
+                        .iter()
+                        .any(|at| !self.is_enabled(*at, class)),
                 "{self:?} {path:?}"
             );
         }
@@ -136,7 +165,11 @@ impl Graph {
         let mut text = format!("byte s = {}; bit t;\n", self.initial[0]);
         for class in [None, Some(0), Some(1), Some(2)] {
             let (name, idles) = (class.unwrap_or(3), class.is_none());
-            write!(text, "active proctype p{name}() {{ do :: d_step {{ {idles} -> t = 1 - t }}").unwrap();
+            write!(
+                text,
+                "active proctype p{name}() {{ do :: d_step {{ {idles} -> t = 1 - t }}"
+            )
+            .unwrap();
             for (from, steps) in self.steps.iter().enumerate() {
                 for (to, _) in steps.iter().filter(|step| step.1 == class) {
                     write!(text, " :: d_step {{ s == {from} -> s = {to} }}").unwrap();
@@ -144,8 +177,10 @@ impl Graph {
             }
             text += " od }\n";
         }
-        let goals: Vec<_> =
-            (0..self.goal.len()).filter(|at| self.goal[*at]).map(|at| format!(" || s == {at}")).collect();
+        let goals: Vec<_> = (0..self.goal.len())
+            .filter(|at| self.goal[*at])
+            .map(|at| format!(" || s == {at}"))
+            .collect();
         format!("{text}ltl goal {{ <> (t == 2{}) }}\n", goals.concat())
     }
 }
@@ -154,21 +189,43 @@ impl Graph {
 fn graphs(outside: usize) -> impl Iterator<Item = Graph> {
     use prop::collection::vec;
     let step = (0..8 + outside, prop::option::weighted(0.85, 0..3_usize));
-    let parts =
-        (vec(0..8_usize, 1..=1 + outside), vec(vec(step, 1..4), 8), vec(prop::bool::weighted(0.25), 8));
+    let parts = (
+        vec(0..8_usize, 1..=1 + outside),
+        vec(vec(step, 1..4), 8),
+        vec(prop::bool::weighted(0.25), 8),
+    );
     let mut runner = TestRunner::deterministic();
     std::iter::repeat_with(move || parts.new_tree(&mut runner).unwrap().current())
         .map(|(initial, mut steps, goal)| {
-            steps.iter_mut().enumerate().for_each(|(at, steps)| steps.retain(|step| step.0 != at));
-            Graph { initial, steps, goal }
+            steps
+                .iter_mut()
+                .enumerate()
+                .for_each(|(at, steps)| steps.retain(|step| step.0 != at));
+            Graph {
+                initial,
+                steps,
+                goal,
+            }
         })
         .filter(|graph| !graph.goal[graph.initial[0]])
 }
 
 /// Returns for each property the number of cut-off paths, or an error if it is violated.
 fn verdicts(report: &Report<impl Explorable>) -> [Result<usize, ()>; 3] {
-    let cut_off = |name| report.cut_off.iter().find(|cut| cut.0 == name).map_or(0, |cut| cut.1);
-    NAMES.map(|name| report.discovery(name).is_none().then(|| cut_off(name)).ok_or(()))
+    let cut_off = |name| {
+        report
+            .cut_off
+            .iter()
+            .find(|cut| cut.0 == name)
+            .map_or(0, |cut| cut.1)
+    };
+    NAMES.map(|name| {
+        report
+            .discovery(name)
+            .is_none()
+            .then(|| cut_off(name))
+            .ok_or(())
+    })
 }
 
 #[test]
@@ -180,9 +237,18 @@ fn random_graphs_have_the_verdicts_of_a_naive_algorithm() {
         if let Some(lasso) = report.discovery(NAMES[0]) {
             graph.assert_lasso(lasso.initial, &lasso.path, lasso.ending);
         }
-        seen.extend(verdicts(&report).map(|verdict| verdict.map(|cut| cut > 0)).into_iter().enumerate());
+        seen.extend(
+            verdicts(&report)
+                .map(|verdict| verdict.map(|cut| cut > 0))
+                .into_iter()
+                .enumerate(),
+        );
     }
-    assert_eq!(seen.len(), 9, "each property holds, is violated, and is cut off");
+    assert_eq!(
+        seen.len(),
+        9,
+        "each property holds, is violated, and is cut off"
+    );
 }
 
 #[test]
@@ -192,7 +258,11 @@ fn random_graphs_have_the_verdicts_of_spin() {
     for graph in graphs(0).take(60) {
         std::fs::write(directory.path().join("m.pml"), graph.promela()).unwrap();
         let script = "spin -a m.pml && cc -w -DNOREDUCE -DNFAIR=3 -o pan pan.c && ./pan -a -f -w10";
-        let output = Command::new("sh").args(["-c", script]).current_dir(&directory).output().unwrap();
+        let output = Command::new("sh")
+            .args(["-c", script])
+            .current_dir(&directory)
+            .output()
+            .unwrap();
         let errors = u32::from(graph.explored().discovery(NAMES[0]).is_some());
         assert!(
             String::from_utf8_lossy(&output.stdout).contains(&format!("errors: {errors}")),
@@ -211,7 +281,11 @@ type Situation = (CompleteState<TableActor, History>, BTreeSet<Envelope<u8>>);
 type Steps = HashMap<(usize, TableAction), Step>;
 
 /// Returns the situation after an action. Unlike in stateright, a message that its receiver ignores is used up.
-fn after(model: &TableModel, (state, arrived): &Situation, action: &TableAction) -> Option<Situation> {
+fn after(
+    model: &TableModel,
+    (state, arrived): &Situation,
+    action: &TableAction,
+) -> Option<Situation> {
     let state = &state.0;
     let delivered = match *action {
         ActorModelAction::Deliver { src, dst, msg } => Some(Envelope { src, dst, msg }),
@@ -224,13 +298,27 @@ fn after(model: &TableModel, (state, arrived): &Situation, action: &TableAction)
     let Some(next) = model.next_state(state, action.clone()) else {
         let ignored = delivered.filter(|envelope| !state.crashed[usize::from(envelope.dst)])?;
         let used_up = model.next_state(state, ActorModelAction::Drop(ignored))?;
-        return Some((CompleteState(if is_duplicating { state.clone() } else { used_up }), arrived));
+        return Some((
+            CompleteState(if is_duplicating {
+                state.clone()
+            } else {
+                used_up
+            }),
+            arrived,
+        ));
     };
 
     // The same step with an empty network shows what it sends.
     if is_duplicating && !matches!(action, ActorModelAction::Drop(_)) {
-        let emptied = TableModelState { network: set(), ..state.clone() };
-        for sent in model.next_state(&emptied, action.clone())?.network.iter_deliverable() {
+        let emptied = TableModelState {
+            network: set(),
+            ..state.clone()
+        };
+        for sent in model
+            .next_state(&emptied, action.clone())?
+            .network
+            .iter_deliverable()
+        {
             arrived.remove(&sent.to_cloned_msg());
         }
     }
@@ -241,24 +329,37 @@ fn after(model: &TableModel, (state, arrived): &Situation, action: &TableAction)
 fn class_of(action: &TableAction, arrived: &BTreeSet<Envelope<u8>>) -> Option<String> {
     match *action {
         ActorModelAction::Drop(_) | ActorModelAction::Crash(_) => None,
-        ActorModelAction::Deliver { src, dst, msg } if arrived.contains(&Envelope { src, dst, msg }) => None,
+        ActorModelAction::Deliver { src, dst, msg }
+            if arrived.contains(&Envelope { src, dst, msg }) =>
+        {
+            None
+        }
         ActorModelAction::SelectRandom { actor, ref key, .. } => Some(format!("{actor:?} {key}")),
         _ => Some(format!("{action:?}")),
     }
 }
 
 fn is_goal(_: &TableModel, state: &TableModelState) -> bool {
-    format!("{:?}", state.actor_states).bytes().map(usize::from).sum::<usize>() % 3 == 0
+    format!("{:?}", state.actor_states)
+        .bytes()
+        .map(usize::from)
+        .sum::<usize>()
+        % 3
+        == 0
 }
 
 /// Returns the graph of a model, and its steps. `None` if the graph is too large.
 fn graph_of(model: &TableModel) -> Option<(Graph, Steps)> {
     let is_within = |state: &TableModelState| Model::within_boundary(model, state);
     let initial = model.init_states().into_iter().filter(is_within);
-    let mut situations: Vec<Situation> =
-        initial.map(|state| (CompleteState(state), BTreeSet::new())).collect();
+    let mut situations: Vec<Situation> = initial
+        .map(|state| (CompleteState(state), BTreeSet::new()))
+        .collect();
     let mut numbers: HashMap<_, _> = situations.iter().cloned().zip(0..).collect();
-    let mut graph = Graph { initial: vec![0], ..Graph::default() };
+    let mut graph = Graph {
+        initial: vec![0],
+        ..Graph::default()
+    };
     let mut classes = HashMap::new();
     let mut steps = HashMap::new();
 
@@ -267,7 +368,8 @@ fn graph_of(model: &TableModel) -> Option<(Graph, Steps)> {
         model.actions(&situation.0.0, &mut actions);
         let mut moves = Vec::new();
         for action in actions {
-            let Some(next) = after(model, &situation, &action).filter(|next| *next != situation) else {
+            let Some(next) = after(model, &situation, &action).filter(|next| *next != situation)
+            else {
                 continue;
             };
             if is_within(&next.0.0) && !numbers.contains_key(&next) {
@@ -276,8 +378,8 @@ fn graph_of(model: &TableModel) -> Option<(Graph, Steps)> {
             }
 
             let new_class = classes.len();
-            let class =
-                class_of(&action, &situation.1).map(|class| *classes.entry(class).or_insert(new_class));
+            let class = class_of(&action, &situation.1)
+                .map(|class| *classes.entry(class).or_insert(new_class));
             let step = (numbers.get(&next).map_or(usize::MAX, |to| *to), class);
             steps.insert((graph.steps.len(), action), step);
             moves.push(step);
@@ -295,19 +397,31 @@ fn graph_of(model: &TableModel) -> Option<(Graph, Steps)> {
 fn random_actors_have_the_verdicts_of_their_graph() {
     let compared = Cell::new(0);
     for_each_system(60, |system| {
-        let model = system.model().property(Expectation::Eventually, NAMES[0], is_goal);
-        let Some((graph, steps)) = graph_of(&model) else { return Ok(()) };
+        let model = system
+            .model()
+            .property(Expectation::Eventually, NAMES[0], is_goal);
+        let Some((graph, steps)) = graph_of(&model) else {
+            return Ok(());
+        };
         compared.set(compared.get() + 1);
 
         let explorer = explore(&model).keep_going().take_ignored_deliveries(false);
-        let report = explorer.always_reachable(NAMES[1], is_goal).no_deadlock(is_goal).run().unwrap();
+        let report = explorer
+            .always_reachable(NAMES[1], is_goal)
+            .no_deadlock(is_goal)
+            .run()
+            .unwrap();
         let actual = verdicts(&report);
         let expected = verdicts(&graph.explored());
         prop_assert_eq!(actual[0], expected[0]);
         // In a plain graph, duplicates lead out of traps and bookkeeping is movement. So actors can have more violations.
         for property in [1, 2] {
             let may_differ = system.network == NetworkKind::Set && actual[property].is_err();
-            prop_assert!(may_differ || actual[property] == expected[property], "{}", NAMES[property]);
+            prop_assert!(
+                may_differ || actual[property] == expected[property],
+                "{}",
+                NAMES[property]
+            );
         }
 
         if let Some(lasso) = report.discovery(NAMES[0]) {
@@ -319,5 +433,9 @@ fn random_actors_have_the_verdicts_of_their_graph() {
         }
         Ok(())
     });
-    assert!(compared.get() >= 45, "only {} systems were small enough", compared.get());
+    assert!(
+        compared.get() >= 45,
+        "only {} systems were small enough",
+        compared.get()
+    );
 }

@@ -9,7 +9,8 @@ use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use raftlab_explorer::{
-    ACTORS_MAX, Action, Error, Explorer, Limit, Mode, PANIC, Property, Reads, Report, System, explore,
+    ACTORS_MAX, Action, Error, Explorer, Limit, Mode, PANIC, Property, Reads, Report, System,
+    explore,
 };
 use stateright::Expectation;
 use stateright::actor::{
@@ -94,14 +95,25 @@ impl Actor for Counter {
 
     fn on_start(&self, id: Id, stored: &Option<u8>, out: &mut Out<Self>) -> State {
         assert!(self.bug != Bug::PanicsOnStart, "cannot start");
-        assert!(self.bug != Bug::PanicsOnRecovery || stored.is_none(), "cannot start again");
+        assert!(
+            self.bug != Bug::PanicsOnRecovery || stored.is_none(),
+            "cannot start again"
+        );
         out.set_timer((), model_timeout());
         out.save(u8::try_from(usize::from(id)).expect("two actors"));
-        State { bug: self.bug, count: 0, lost: 0, added: 0 }
+        State {
+            bug: self.bug,
+            count: 0,
+            lost: 0,
+            added: 0,
+        }
     }
 
     fn on_msg(&self, _: Id, state: &mut Cow<State>, _: Id, message: Message, _: &mut Out<Self>) {
-        assert!(self.bug != Bug::PanicsOnMessage || message.count < 2, "a second message");
+        assert!(
+            self.bug != Bug::PanicsOnMessage || message.count < 2,
+            "a second message"
+        );
         let state = state.to_mut();
         state.lost = state.lost.max(message.count);
         if self.bug == Bug::HashAdds {
@@ -115,11 +127,17 @@ impl Actor for Counter {
             out.set_timer((), model_timeout());
             return;
         }
-        assert!(self.bug != Bug::PanicsOnTimeout || state.count < 2, "a third tick");
+        assert!(
+            self.bug != Bug::PanicsOnTimeout || state.count < 2,
+            "a third tick"
+        );
         let state = state.to_mut();
         state.count += 1;
         out.set_timer((), model_timeout());
-        let message = |count| Message { is_lost: self.bug == Bug::MessageHashLoses, count };
+        let message = |count| Message {
+            is_lost: self.bug == Bug::MessageHashLoses,
+            count,
+        };
         let next = Id::from((usize::from(id) + 1) % 2);
         match self.bug {
             Bug::Counts => out.send(next, message((called % 200) as u8)),
@@ -138,7 +156,11 @@ fn model(bug: Bug) -> ActorModel<Counter> {
 }
 
 fn bounded(bug: Bug, max: u8) -> ActorModel<Counter> {
-    let actor = || Counter { bug, called: AtomicU32::new(0), max };
+    let actor = || Counter {
+        bug,
+        called: AtomicU32::new(0),
+        max,
+    };
     ActorModel::new((), ())
         .actor(actor())
         .actor(actor())
@@ -154,10 +176,14 @@ fn run<S: System>(explorer: &Explorer<S>) -> Result<Report<S>, Error> {
 
 fn error_of(bug: Bug) -> Error {
     let model = model(bug);
-    let error_with = |mode, threads| match run(&explore(&model).mode(mode).threads(threads).max_depth(12)) {
-        Ok(report) => panic!("{bug:?} was not detected in {} states", report.progress.states),
-        Err(error) => error,
-    };
+    let error_with =
+        |mode, threads| match run(&explore(&model).mode(mode).threads(threads).max_depth(12)) {
+            Ok(report) => panic!(
+                "{bug:?} was not detected in {} states",
+                report.progress.states
+            ),
+            Err(error) => error,
+        };
     error_with(Mode::Fingerprints { seed: 1 }, 2);
     error_with(Mode::Exact, 1)
 }
@@ -173,7 +199,10 @@ fn correct_model_causes_no_error() {
 fn hash_that_omits_a_compared_field() {
     assert!(matches!(error_of(Bug::HashLoses), Error::HashLoses(..)));
     let error = error_of(Bug::MessageHashLoses);
-    assert!(matches!(error, Error::PartHashLoses("message", ..)), "{error}");
+    assert!(
+        matches!(error, Error::PartHashLoses("message", ..)),
+        "{error}"
+    );
 }
 
 #[test]
@@ -195,12 +224,26 @@ fn nondeterministic_actors() {
 #[test]
 fn too_many_actors_or_properties_are_rejected() {
     let many = (0..33).fold(model(Bug::None), |model, at| {
-        model.property(Expectation::Always, format!("property {at}").leak(), |_, _| true)
+        model.property(
+            Expectation::Always,
+            format!("property {at}").leak(),
+            |_, _| true,
+        )
     });
-    assert_eq!(run(&explore(&many)).err(), Some(Error::TooManyProperties(34)));
-    let actor = |_| Counter { bug: Bug::None, called: AtomicU32::new(0), max: 0 };
+    assert_eq!(
+        run(&explore(&many)).err(),
+        Some(Error::TooManyProperties(34))
+    );
+    let actor = |_| Counter {
+        bug: Bug::None,
+        called: AtomicU32::new(0),
+        max: 0,
+    };
     let model_with = |actors| ActorModel::new((), ()).actors((0..actors).map(actor));
-    assert_eq!(run(&explore(&model_with(ACTORS_MAX + 1))).err(), Some(Error::TooManyActors(16)));
+    assert_eq!(
+        run(&explore(&model_with(ACTORS_MAX + 1))).err(),
+        Some(Error::TooManyActors(16))
+    );
     assert!(run(&explore(&model_with(ACTORS_MAX))).is_ok());
 }
 
@@ -220,8 +263,14 @@ fn panic_of<S: System>(system: &S) -> (usize, String) {
 
 #[test]
 fn panic_in_a_handler_is_a_counterexample() {
-    assert_eq!(panic_of(&model(Bug::PanicsOnTimeout)), (3, "a third tick".into()));
-    assert_eq!(panic_of(&model(Bug::PanicsOnMessage)), (3, "a second message".into()));
+    assert_eq!(
+        panic_of(&model(Bug::PanicsOnTimeout)),
+        (3, "a third tick".into())
+    );
+    assert_eq!(
+        panic_of(&model(Bug::PanicsOnMessage)),
+        (3, "a second message".into())
+    );
     let crashing = model(Bug::PanicsOnRecovery).max_crashes(1);
     assert_eq!(panic_of(&crashing), (2, "cannot start again".into()));
 }
@@ -238,15 +287,24 @@ fn panic_in_a_property_of_whole_states_is_a_counterexample() {
         assert!(state.actor_states[1].count < 2, "cannot judge");
         true
     });
-    assert_eq!(panic_of(&late), (2, "a property panicked: cannot judge".into()));
+    assert_eq!(
+        panic_of(&late),
+        (2, "a property panicked: cannot judge".into())
+    );
     let outside = model(Bug::None).within_boundary(|(), state: &ActorModelState<Counter>| {
         assert!(state.actor_states[1].count < 3, "no boundary");
         true
     });
-    assert_eq!(panic_of(&outside), (3, "the boundary panicked: no boundary".into()));
+    assert_eq!(
+        panic_of(&outside),
+        (3, "the boundary panicked: no boundary".into())
+    );
     let first = model(Bug::None).property(Expectation::Always, "panics", |_, _| panic!("never"));
     let error = run(&explore(&first)).err();
-    assert_eq!(error, Some(Error::Panicked("a property panicked: never".into())));
+    assert_eq!(
+        error,
+        Some(Error::Panicked("a property panicked: never".into()))
+    );
 }
 
 /// [`Counter`] with a property, or another method of [`System`], that panics.
@@ -288,7 +346,11 @@ impl System for Parts {
             })),
             _ => Reads::One(Box::new(|_, _| true)),
         };
-        vec![Property { expectation: Expectation::Always, name: "panics", reads }]
+        vec![Property {
+            expectation: Expectation::Always,
+            name: "panics",
+            reads,
+        }]
     }
 
     fn removes_dead(&self) -> bool {
@@ -301,16 +363,25 @@ impl System for Parts {
     }
 
     fn cause(&self, action: &Action<Self>) -> Option<usize> {
-        assert!(self.panics != "cause" || !matches!(action, ActorModelAction::Deliver { .. }), "cause");
+        assert!(
+            self.panics != "cause" || !matches!(action, ActorModelAction::Deliver { .. }),
+            "cause"
+        );
         None
     }
 }
 
 #[test]
 fn panic_in_another_property_is_a_counterexample_or_an_error() {
-    let parts = |panics| Parts { model: model(Bug::None), panics };
+    let parts = |panics| Parts {
+        model: model(Bug::None),
+        panics,
+    };
     for panics in ["pair", "all"] {
-        assert_eq!(panic_of(&parts(panics)), (2, format!("a property panicked: {panics}")));
+        assert_eq!(
+            panic_of(&parts(panics)),
+            (2, format!("a property panicked: {panics}"))
+        );
     }
     for panics in ["one", "step", "message", "is_dead", "cause"] {
         for threads in [1, 2] {
@@ -366,7 +437,11 @@ fn damaged_checkpoints_are_rejected() {
     let model = bounded(Bug::None, 2);
     for mode in [Mode::Exact, Mode::Fingerprints { seed: 1 }] {
         let scratch = Scratch::new();
-        let explorer = explore(&model).threads(1).mode(mode).max_states(5).checkpoint(&scratch.0, NEVER);
+        let explorer = explore(&model)
+            .threads(1)
+            .mode(mode)
+            .max_states(5)
+            .checkpoint(&scratch.0, NEVER);
         assert_eq!(run(&explorer).expect("a part").limit, Some(Limit::States));
         let original = fs::read(scratch.file()).expect("a checkpoint");
         let refused = |bytes: &[u8]| {
@@ -381,13 +456,19 @@ fn damaged_checkpoints_are_rejected() {
             }
         }
         for length in [0, 1, 7, 8, 9, 40, original.len() / 2, original.len() - 1] {
-            assert!(refused(&original[..length]).contains("damaged"), "{length} bytes");
+            assert!(
+                refused(&original[..length]).contains("damaged"),
+                "{length} bytes"
+            );
         }
         assert!(refused(&[&original[..], &[0]].concat()).contains("damaged"));
         fs::write(scratch.file(), &original).expect("a file");
         let rest = run(&resumed(&model, mode, &scratch)).expect("the rest");
         let all = run(&explore(&model).mode(mode)).expect("all");
-        assert_eq!((rest.progress.states, &rest.levels), (all.progress.states, &all.levels));
+        assert_eq!(
+            (rest.progress.states, &rest.levels),
+            (all.progress.states, &all.levels)
+        );
     }
 }
 
@@ -395,7 +476,10 @@ fn damaged_checkpoints_are_rejected() {
 fn checkpoints_of_another_model_are_rejected() {
     let (scratch, fingerprints) = (Scratch::new(), Mode::Fingerprints { seed: 1 });
     let original = model(Bug::None);
-    let explorer = explore(&original).mode(fingerprints).max_states(5).checkpoint(&scratch.0, NEVER);
+    let explorer = explore(&original)
+        .mode(fingerprints)
+        .max_states(5)
+        .checkpoint(&scratch.0, NEVER);
     run(&explorer).expect("a part");
     let others = [
         model(Bug::None).max_crashes(1),
@@ -414,7 +498,10 @@ fn checkpoints_of_another_model_are_rejected() {
     // A model with different behaviour is detected when its actors are run again.
     let other = bounded(Bug::None, 1);
     let states = run(&explore(&original)).expect("all").progress.states;
-    let deep = explore(&original).mode(fingerprints).max_states(states * 2 / 3).checkpoint(&scratch.0, NEVER);
+    let deep = explore(&original)
+        .mode(fingerprints)
+        .max_states(states * 2 / 3)
+        .checkpoint(&scratch.0, NEVER);
     assert_eq!(run(&deep).expect("a part").limit, Some(Limit::States));
     assert!(reason(run(&resumed(&other, fingerprints, &scratch))).contains("has changed"));
     assert!(run(&resumed(&original, fingerprints, &scratch)).is_ok());

@@ -8,7 +8,9 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
 use raftlab_explorer::{Error, Report, explore};
 use stateright::Expectation::{Always, Eventually};
-use stateright::actor::{Actor, ActorModel, ActorModelState, Id, LossyNetwork, Network, Out, model_timeout};
+use stateright::actor::{
+    Actor, ActorModel, ActorModelState, Id, LossyNetwork, Network, Out, model_timeout,
+};
 
 use crate::support::{bag, queues, set};
 
@@ -41,7 +43,13 @@ fn draw(key: impl Hash, end: u8) -> u8 {
 
 impl RandomActor {
     /// Reacts to a message, or without one to the timer.
-    fn react(&self, id: Id, state: &mut Cow<RandomState>, message: Option<u8>, out: &mut Out<Self>) {
+    fn react(
+        &self,
+        id: Id,
+        state: &mut Cow<RandomState>,
+        message: Option<u8>,
+        out: &mut Out<Self>,
+    ) {
         let situation = (self.seed, id, state.value, message);
         if message.is_some() && draw((situation, "ignores"), 2) == 0 {
             return;
@@ -50,7 +58,10 @@ impl RandomActor {
         state.to_mut().value = draw((situation, "value"), 3);
         if state.sends_left > 0 && draw((situation, "sends"), 3) > 0 {
             state.to_mut().sends_left -= 1;
-            out.send(Id::from(1 - usize::from(id)), draw((situation, "message"), 2));
+            out.send(
+                Id::from(1 - usize::from(id)),
+                draw((situation, "message"), 2),
+            );
         }
         if draw((situation, "sets its timer"), 4) == 0 {
             out.set_timer((), model_timeout());
@@ -68,10 +79,20 @@ impl Actor for RandomActor {
     fn on_start(&self, id: Id, _: &Option<()>, out: &mut Out<Self>) -> RandomState {
         out.send(Id::from(1 - usize::from(id)), 0);
         out.set_timer((), model_timeout());
-        RandomState { value: 0, sends_left: SENDS - 1 }
+        RandomState {
+            value: 0,
+            sends_left: SENDS - 1,
+        }
     }
 
-    fn on_msg(&self, id: Id, state: &mut Cow<RandomState>, _: Id, message: u8, out: &mut Out<Self>) {
+    fn on_msg(
+        &self,
+        id: Id,
+        state: &mut Cow<RandomState>,
+        _: Id,
+        message: u8,
+        out: &mut Out<Self>,
+    ) {
         self.react(id, state, Some(message), out);
     }
 
@@ -81,7 +102,9 @@ impl Actor for RandomActor {
 }
 
 fn protocol(seed: u64, network: Network<u8>) -> Protocol {
-    ActorModel::new(seed, History::new()).actors(vec![RandomActor { seed }; 2]).init_network(network)
+    ActorModel::new(seed, History::new())
+        .actors(vec![RandomActor { seed }; 2])
+        .init_network(network)
 }
 
 /// Returns a condition on the actors' values that holds for about one in `rarity` of them.
@@ -96,8 +119,13 @@ fn is_violated(report: &Report<Protocol>, property: &'static str) -> bool {
 
 /// Asserts the law for a pair of networks, given for each protocol whether the property is violated on each of them.
 fn assert_law(name: &str, stricter: &[bool], looser: &[bool]) {
-    let exceptions: Vec<_> = (0..stricter.len()).filter(|&seed| stricter[seed] && !looser[seed]).collect();
-    assert!(exceptions.is_empty(), "{name}: only the stricter network has violations, for {exceptions:?}");
+    let exceptions: Vec<_> = (0..stricter.len())
+        .filter(|&seed| stricter[seed] && !looser[seed])
+        .collect();
+    assert!(
+        exceptions.is_empty(),
+        "{name}: only the stricter network has violations, for {exceptions:?}"
+    );
 
     let violations = stricter.iter().filter(|is_violated| **is_violated).count();
     let passes = looser.iter().filter(|is_violated| !**is_violated).count();
@@ -114,17 +142,24 @@ fn an_always_property_that_fails_on_a_stricter_network_fails_on_a_looser_one() {
             let model = protocol(seed, network.clone())
                 .lossy_network(lossy)
                 .record_msg_in(|_, history, envelope| {
-                    (history.len() < 2).then(|| [&history[..], &[(envelope.dst, *envelope.msg)]].concat())
+                    (history.len() < 2)
+                        .then(|| [&history[..], &[(envelope.dst, *envelope.msg)]].concat())
                 })
-                .property(Always, "actors", |model, state| !has_rare_values(model, state, 4))
-                .property(Always, "history", |model, state| draw((model.cfg, &state.history), 10) > 0)
+                .property(Always, "actors", |model, state| {
+                    !has_rare_values(model, state, 4)
+                })
+                .property(Always, "history", |model, state| {
+                    draw((model.cfg, &state.history), 10) > 0
+                })
                 .property(Always, "network", |model, state| {
                     state.network.len() > 0 || !has_rare_values(model, state, 4)
                 });
             let explorer = || explore(&model).threads(1).keep_going();
             match explorer().run() {
                 // The explorer gives no verdict, so follow its advice.
-                Err(Error::IgnoredDuplicates(_)) => explorer().take_ignored_deliveries(true).run().unwrap(),
+                Err(Error::IgnoredDuplicates(_)) => {
+                    explorer().take_ignored_deliveries(true).run().unwrap()
+                }
                 result => result.unwrap(),
             }
         };
@@ -140,15 +175,38 @@ fn an_always_property_that_fails_on_a_stricter_network_fails_on_a_looser_one() {
     let all = ["actors", "history", "network"];
     let pairs = [
         ("ordered and unordered", &ordered, &unordered, &all[..]),
-        ("ordered, without and with losses", &ordered, &ordered_lossy, &all[..]),
-        ("unordered, without and with losses", &unordered, &unordered_lossy, &all[..]),
-        ("ordered and unordered, with losses", &ordered_lossy, &unordered_lossy, &all[..]),
-        ("unordered with losses, and duplicating", &unordered_lossy, &duplicating, &all[..2]),
+        (
+            "ordered, without and with losses",
+            &ordered,
+            &ordered_lossy,
+            &all[..],
+        ),
+        (
+            "unordered, without and with losses",
+            &unordered,
+            &unordered_lossy,
+            &all[..],
+        ),
+        (
+            "ordered and unordered, with losses",
+            &ordered_lossy,
+            &unordered_lossy,
+            &all[..],
+        ),
+        (
+            "unordered with losses, and duplicating",
+            &unordered_lossy,
+            &duplicating,
+            &all[..2],
+        ),
     ];
     for (networks, stricter, looser, properties) in pairs {
         for property in properties {
             let [stricter, looser] = [stricter, looser].map(|reports| {
-                reports.iter().map(|report| is_violated(report, property)).collect::<Vec<_>>()
+                reports
+                    .iter()
+                    .map(|report| is_violated(report, property))
+                    .collect::<Vec<_>>()
             });
             assert_law(&format!("{property}, {networks}"), &stricter, &looser);
         }
@@ -159,8 +217,10 @@ fn an_always_property_that_fails_on_a_stricter_network_fails_on_a_looser_one() {
 fn an_eventually_property_that_fails_on_a_stricter_network_fails_on_a_looser_one() {
     let violations = |network: Network<u8>| -> Vec<bool> {
         let explore_protocol = |seed| {
-            let model = protocol(seed, network.clone())
-                .property(Eventually, "goal", |model, state| has_rare_values(model, state, 2));
+            let model =
+                protocol(seed, network.clone()).property(Eventually, "goal", |model, state| {
+                    has_rare_values(model, state, 2)
+                });
             is_violated(&explore(&model).threads(1).run().unwrap(), "goal")
         };
         (0..PROTOCOLS).map(explore_protocol).collect()

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
-use raftlab_explorer::{Assumption, Error, Network, Node, Nodes, PANIC, Verdict, explore, own_methods};
+use raftlab_explorer::{
+    Assumption, Error, Network, Node, Nodes, PANIC, Verdict, explore, own_methods,
+};
 
 #[path = "../examples/lock.rs"]
 mod lock;
@@ -23,7 +25,12 @@ struct Counter {
 }
 
 fn counter(hides_count: bool) -> impl Fn(u64) -> Counter {
-    move |id| Counter { id, received: 0, outbox: Vec::new(), hides_count }
+    move |id| Counter {
+        id,
+        received: 0,
+        outbox: Vec::new(),
+        hides_count,
+    }
 }
 
 impl Counter {
@@ -38,7 +45,10 @@ impl Counter {
         }
     }
 
-    #[expect(clippy::trivially_copy_pass_by_ref, reason = "the type of `Node::input`")]
+    #[expect(
+        clippy::trivially_copy_pass_by_ref,
+        reason = "the type of `Node::input`"
+    )]
     fn input(&mut self, _: &bool) {
         self.outbox.push((3 - self.id, 1));
     }
@@ -75,7 +85,9 @@ fn an_incomplete_view_ends_the_exploration_with_an_error() {
     assert!(explore(&complete).run().is_ok());
 
     let incomplete = Nodes::new(2, counter(true)).limit(3, |_| true);
-    let Err(Error::View(text)) = explore(&incomplete).run() else { panic!("the audit found nothing") };
+    let Err(Error::View(text)) = explore(&incomplete).run() else {
+        panic!("the audit found nothing")
+    };
     assert!(text.contains("100)] or []."), "{text}");
 }
 
@@ -117,12 +129,20 @@ impl Node for Clock {
 #[test]
 fn the_audit_finds_a_counter_of_ticks_that_the_view_omits() {
     for looks_at in ["tick", "request"] {
-        let nodes = Nodes::new(1, move |_| Clock { ticks: 0, is_expired: false, looks_at, requests: 0 })
-            .limit(2, |input| *input == "request");
+        let nodes = Nodes::new(1, move |_| Clock {
+            ticks: 0,
+            is_expired: false,
+            looks_at,
+            requests: 0,
+        })
+        .limit(2, |input| *input == "request");
         let Err(Error::View(text)) = explore(&nodes).run() else {
             panic!("{looks_at}: the audit found nothing")
         };
-        assert!(text.contains("\"tick\" (1") && text.contains("`(true, "), "{text}");
+        assert!(
+            text.contains("\"tick\" (1") && text.contains("`(true, "),
+            "{text}"
+        );
     }
 }
 
@@ -130,7 +150,9 @@ fn the_audit_finds_a_counter_of_ticks_that_the_view_omits() {
 fn a_violation_is_saved_as_a_page_a_test_and_a_junit_file() {
     let nodes = Nodes::new(2, counter(false))
         .limit(3, |_| true)
-        .always("no more than one message", |views| views.iter().all(|received| **received <= 1))
+        .always("no more than one message", |views| {
+            views.iter().all(|received| **received <= 1)
+        })
         .sometimes("five messages", |views| views.contains(&&5))
         .regression_tests("use super::Counter;", "Counter::start");
     let directory = directory("violation");
@@ -154,29 +176,48 @@ fn a_regression_test_needs_only_the_code_under_test() {
     // `saved` is the same test, and runs with the others.
     let test = fs::read_to_string(directory.join("n1-gets-no-message.rs")).expect("a test");
     let should_panic = "#[test]\n#[should_panic(expected = \"n1 gets no message\")]\n";
-    assert_eq!(test.replace("#[test]\n", should_panic), include_str!("regression/saved.rs"));
+    assert_eq!(
+        test.replace("#[test]\n", should_panic),
+        include_str!("regression/saved.rs")
+    );
 }
 
 #[test]
 fn verdicts_tell_complete_explorations_from_others() {
-    let nodes = |max| Nodes::new(2, counter(false)).limit(max, |_| true).always("true", |_| true);
+    let nodes = |max| {
+        Nodes::new(2, counter(false))
+            .limit(max, |_| true)
+            .always("true", |_| true)
+    };
     let check = |nodes: &Nodes<Counter>| explore(nodes).check(directory("verdicts"));
     assert_eq!(check(&nodes(1)), Verdict::Verified);
-    assert_eq!(check(&nodes(1).sometimes("two messages", |views| views.contains(&&2))), Verdict::Vacuous);
+    assert_eq!(
+        check(&nodes(1).sometimes("two messages", |views| views.contains(&&2))),
+        Verdict::Vacuous
+    );
     let endless = Nodes::new(2, counter(false));
-    assert_eq!(explore(&endless).max_depth(4).check(directory("verdicts")), Verdict::Incomplete);
+    assert_eq!(
+        explore(&endless).max_depth(4).check(directory("verdicts")),
+        Verdict::Incomplete
+    );
 }
 
 #[test]
 fn networks_can_duplicate_messages_or_keep_their_order() {
     let received = |network| {
-        let nodes = Nodes::new(2, counter(false)).limit(1, |_| true).network(network);
+        let nodes = Nodes::new(2, counter(false))
+            .limit(1, |_| true)
+            .network(network);
         let nodes = nodes.sometimes("two messages", |views| views.contains(&&2));
         let report = explore(&nodes).max_depth(6).run().expect("a report");
         report.discovery("two messages").is_some()
     };
     assert!(received(Network::Duplicating));
-    assert!(![Network::Unordered, Network::Ordered, Network::OrderedLossy].into_iter().any(received));
+    assert!(
+        ![Network::Unordered, Network::Ordered, Network::OrderedLossy]
+            .into_iter()
+            .any(received)
+    );
 }
 
 /// A candidate that asks the two others for their votes.
@@ -210,8 +251,15 @@ struct Faults {
 }
 
 fn candidates(faults: Faults) -> Nodes<Candidate> {
-    Nodes::new(3, move |id| Candidate { id, view: Votes::default(), outbox: Vec::new(), faults })
-        .always("one leader", |views| views.iter().filter(|view| view.granted.len() == 2).count() < 2)
+    Nodes::new(3, move |id| Candidate {
+        id,
+        view: Votes::default(),
+        outbox: Vec::new(),
+        faults,
+    })
+    .always("one leader", |views| {
+        views.iter().filter(|view| view.granted.len() == 2).count() < 2
+    })
 }
 
 impl Node for Candidate {
@@ -232,11 +280,19 @@ impl Node for Candidate {
 
     fn input(&mut self, (): &()) {
         self.view.vote = Some(self.id);
-        self.outbox.extend((1..=3).filter(|id| *id != self.id).map(|id| (id, Request::Vote)));
+        self.outbox.extend(
+            (1..=3)
+                .filter(|id| *id != self.id)
+                .map(|id| (id, Request::Vote)),
+        );
     }
 
     fn inputs(&self) -> Vec<()> {
-        if self.view.vote.is_none() { vec![()] } else { vec![] }
+        if self.view.vote.is_none() {
+            vec![()]
+        } else {
+            vec![]
+        }
     }
 
     fn take_messages(&mut self) -> Vec<(u64, Request)> {
@@ -244,7 +300,10 @@ impl Node for Candidate {
     }
 
     fn view(&self) -> Votes {
-        assert!(!self.faults.panics || self.view.granted.len() < 2, "two votes");
+        assert!(
+            !self.faults.panics || self.view.granted.len() < 2,
+            "two votes"
+        );
         self.view.clone()
     }
 
@@ -254,7 +313,10 @@ impl Node for Candidate {
 
     fn rename_view(view: &Votes, new_id: &dyn Fn(u64) -> u64) -> Votes {
         let granted = view.granted.iter().map(|id| new_id(*id)).collect();
-        Votes { vote: view.vote.map(new_id), granted }
+        Votes {
+            vote: view.vote.map(new_id),
+            granted,
+        }
     }
 }
 
@@ -269,47 +331,78 @@ fn interchangeable_nodes_make_the_exploration_shorter() {
 
 #[test]
 fn nodes_that_behave_differently_are_not_interchangeable() {
-    let nodes = candidates(Faults { refuses: true, ..Faults::default() }).interchangeable(1..=3);
+    let nodes = candidates(Faults {
+        refuses: true,
+        ..Faults::default()
+    })
+    .interchangeable(1..=3);
     assert!(matches!(explore(&nodes).run(), Err(Error::NotSymmetric(_))));
 }
 
 #[test]
 fn a_discarded_message_must_not_cause_a_panic() {
-    let nodes = candidates(Faults { panics_late: true, ..Faults::default() });
+    let nodes = candidates(Faults {
+        panics_late: true,
+        ..Faults::default()
+    });
     assert!(matches!(nodes.audit(100), Err(Error::NotDead(_))));
 }
 
 #[test]
 fn a_discarded_message_is_tested_even_if_the_audit_misses_it() {
-    let nodes = candidates(Faults { panics_late: true, ..Faults::default() }).audit_executions(0);
+    let nodes = candidates(Faults {
+        panics_late: true,
+        ..Faults::default()
+    })
+    .audit_executions(0);
     assert!(matches!(explore(&nodes).run(), Err(Error::NotDead(_))));
 }
 
 #[test]
 fn a_verdict_says_that_views_and_symmetry_were_only_sampled() {
-    let nodes = candidates(Faults::default()).interchangeable(1..=3).audit_executions(20);
+    let nodes = candidates(Faults::default())
+        .interchangeable(1..=3)
+        .audit_executions(20);
     let assumptions = explore(&nodes).run().expect("a report").assumptions;
     assert!(assumptions.ends_with(&[Assumption::Symmetry, Assumption::Views { executions: 20 }]));
 }
 
 #[test]
 fn a_panic_of_the_view_is_a_violation() {
-    let report = explore(&candidates(Faults { panics: true, ..Faults::default() })).run().expect("a report");
+    let report = explore(&candidates(Faults {
+        panics: true,
+        ..Faults::default()
+    }))
+    .run()
+    .expect("a report");
     assert_eq!(report.discovery(PANIC).expect("a panic").path.len(), 5);
 }
 
 #[test]
 fn the_tutorial_shows_the_code_and_the_result_of_the_example() {
     let tutorial = include_str!("../TUTORIAL.md");
-    let example =
-        concat!(include_str!("../examples/lock.rs"), include_str!("../examples/noraft/src/main.rs"));
-    let blocks = tutorial.split("```rust,ignore\n").skip(1).filter_map(|rest| rest.split("```").next());
+    let example = concat!(
+        include_str!("../examples/lock.rs"),
+        include_str!("../examples/noraft/src/main.rs")
+    );
+    let blocks = tutorial
+        .split("```rust,ignore\n")
+        .skip(1)
+        .filter_map(|rest| rest.split("```").next());
     for line in blocks.flat_map(str::lines) {
         assert!(example.contains(line), "not in the example: {line}");
     }
     assert_eq!(lock::main(), Verdict::Violated);
     let junit = std::fs::read_to_string("target/explorer/junit.xml").expect("the results");
-    let steps =
-        junit.split("violated after ").nth(1).and_then(|rest| rest.split('"').next()).expect("a violation");
-    assert!(tutorial.contains(&format!("one client holds the lock is violated after {steps}\n")), "{steps}");
+    let steps = junit
+        .split("violated after ")
+        .nth(1)
+        .and_then(|rest| rest.split('"').next())
+        .expect("a violation");
+    assert!(
+        tutorial.contains(&format!(
+            "one client holds the lock is violated after {steps}\n"
+        )),
+        "{steps}"
+    );
 }

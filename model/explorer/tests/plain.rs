@@ -34,7 +34,11 @@ impl Model for Grid {
     }
 
     fn actions(&self, state: &Counters, actions: &mut Vec<usize>) {
-        actions.extend((self.actions)().into_iter().filter(|at| state.values[at % 5] < self.max));
+        actions.extend(
+            (self.actions)()
+                .into_iter()
+                .filter(|at| state.values[at % 5] < self.max),
+        );
     }
 
     fn next_state(&self, state: &Counters, at: usize) -> Option<Counters> {
@@ -50,11 +54,19 @@ impl Model for Grid {
 
 fn grid() -> Grid {
     let property = Property::<Grid>::always("not full", |_, state| state.values != [8; 5]);
-    Grid { max: 8, actions: || (0..5).collect(), change: |state, at| state.values[at] += 1, property }
+    Grid {
+        max: 8,
+        actions: || (0..5).collect(),
+        change: |state, at| state.values[at] += 1,
+        property,
+    }
 }
 
 fn live_grid() -> Grid {
-    Grid { property: Property::<Grid>::eventually("full", |_, state| state.values == [8; 5]), ..grid() }
+    Grid {
+        property: Property::<Grid>::eventually("full", |_, state| state.values == [8; 5]),
+        ..grid()
+    }
 }
 
 #[test]
@@ -62,15 +74,34 @@ fn random_systems_have_the_same_results_as_plain_models() {
     for_each_system(30, |system| {
         let model = Complete(system.model());
         let (actors, plain) = (
-            explore(&model.0).keep_going().take_ignored_deliveries(false).run().unwrap(),
+            explore(&model.0)
+                .keep_going()
+                .take_ignored_deliveries(false)
+                .run()
+                .unwrap(),
             explore_model(&model).keep_going().run().unwrap(),
         );
-        assert_eq!((&plain.levels, plain.verdict()), (&actors.levels, actors.verdict()));
-        let walks = explore(&model.0).keep_going().max_depth(20).random_walks(20, 1).run().unwrap();
+        assert_eq!(
+            (&plain.levels, plain.verdict()),
+            (&actors.levels, actors.verdict())
+        );
+        let walks = explore(&model.0)
+            .keep_going()
+            .max_depth(20)
+            .random_walks(20, 1)
+            .run()
+            .unwrap();
         for (name, _) in &actors.properties {
             let shortest = actors.discovery(name).map(|found| found.path.len());
-            assert_eq!(plain.discovery(name).map(|found| found.path.len()), shortest);
-            assert!(walks.discovery(name).is_none_or(|found| found.path.len() >= shortest.unwrap()));
+            assert_eq!(
+                plain.discovery(name).map(|found| found.path.len()),
+                shortest
+            );
+            assert!(
+                walks
+                    .discovery(name)
+                    .is_none_or(|found| found.path.len() >= shortest.unwrap())
+            );
         }
         Ok(())
     });
@@ -78,11 +109,21 @@ fn random_systems_have_the_same_results_as_plain_models() {
 
 #[test]
 fn threads_and_the_disk_do_not_change_the_counts_of_stateright() {
-    let (directory, expected) = (tempfile::tempdir().unwrap(), grid().checker().spawn_bfs().join());
+    let (directory, expected) = (
+        tempfile::tempdir().unwrap(),
+        grid().checker().spawn_bfs().join(),
+    );
     // The order of the actions is another in each call.
-    let model = Grid { actions: || (0..5).collect::<HashSet<_>>().into_iter().collect(), ..grid() };
+    let model = Grid {
+        actions: || (0..5).collect::<HashSet<_>>().into_iter().collect(),
+        ..grid()
+    };
     let on_disk = explore_model(&model).spill(Spill::new(directory.path()).slots_max(1 << 14));
-    for explorer in [explore_model(&model).threads(1), explore_model(&model).threads(3), on_disk.threads(2)] {
+    for explorer in [
+        explore_model(&model).threads(1),
+        explore_model(&model).threads(3),
+        on_disk.threads(2),
+    ] {
         let report = explorer.run().unwrap();
         assert_eq!(report.progress.states, expected.unique_state_count() as u64);
         assert_eq!(report.progress.generated, expected.state_count() as u64);
@@ -93,21 +134,42 @@ fn threads_and_the_disk_do_not_change_the_counts_of_stateright() {
 
 #[test]
 fn a_checkpoint_continues_safety_and_liveness_but_not_a_changed_model() {
-    for (model, verdict) in [(grid(), Verdict::Violated), (live_grid(), Verdict::Verified)] {
+    for (model, verdict) in [
+        (grid(), Verdict::Violated),
+        (live_grid(), Verdict::Verified),
+    ] {
         let directory = tempfile::tempdir().unwrap();
-        let first = explore_model(&model).max_states(20_000).checkpoint(directory.path(), Duration::MAX);
+        let first = explore_model(&model)
+            .max_states(20_000)
+            .checkpoint(directory.path(), Duration::MAX);
         assert_eq!(first.run().unwrap().verdict(), Verdict::Incomplete);
-        let report = explore_model(&model).resume(directory.path()).run().unwrap();
-        assert_eq!((report.progress.states, report.verdict()), (59_049, verdict));
-        let changed = Grid { change: |state, at| state.values[at] += 2, ..model.clone() };
-        assert_eq!(explore_model(&changed).resume(directory.path()).run().err(), Some(Error::Changed));
+        let report = explore_model(&model)
+            .resume(directory.path())
+            .run()
+            .unwrap();
+        assert_eq!(
+            (report.progress.states, report.verdict()),
+            (59_049, verdict)
+        );
+        let changed = Grid {
+            change: |state, at| state.values[at] += 2,
+            ..model.clone()
+        };
+        assert_eq!(
+            explore_model(&changed).resume(directory.path()).run().err(),
+            Some(Error::Changed)
+        );
     }
 }
 
 #[test]
 fn a_state_may_have_more_successors_than_the_table_has_room() {
     let change = |state: &mut Counters, at| state.values = [u32::try_from(at).unwrap() + 9; 5];
-    let model = Grid { actions: || (0..50_000).collect(), change, ..grid() };
+    let model = Grid {
+        actions: || (0..50_000).collect(),
+        change,
+        ..grid()
+    };
     let progress = explore_model(&model).max_depth(1).run().unwrap().progress;
     assert_eq!((progress.states, progress.generated), (50_001, 50_001));
 }
@@ -123,39 +185,79 @@ fn symmetry_is_off_for_liveness() {
     let explorer = explore_model(&model).representative(sorted);
     assert_eq!(explorer.run().unwrap().progress.states, 59_049);
     assert_eq!(explorer.safety_only().run().unwrap().progress.states, 1287);
-    assert_eq!(explore_model(&model).random_walks(1, 1).run().err(), Some(Error::NeedsGraph("full")));
+    assert_eq!(
+        explore_model(&model).random_walks(1, 1).run().err(),
+        Some(Error::NeedsGraph("full"))
+    );
 }
 
 #[test]
 fn a_livelock_is_found_in_a_model_without_end() {
     let change = |state: &mut Counters, at| {
-        state.values[at] = if at == 0 { 1 - state.values[0] } else { state.values[at] + 1 }
+        state.values[at] = if at == 0 {
+            1 - state.values[0]
+        } else {
+            state.values[at] + 1
+        }
     };
-    let model = Grid { max: u32::MAX, change, ..live_grid() };
+    let model = Grid {
+        max: u32::MAX,
+        change,
+        ..live_grid()
+    };
     let lasso = explore_model(&model).max_states(1_000_000).run().unwrap();
     assert_eq!(
         (lasso.limit, lasso.discoveries[0].ending),
         (Some(Limit::Violation), Ending::Loop { start: 0 })
     );
     assert_eq!(lasso.discoveries[0].stream(&model).loop_start, Some(0));
-    let fair = explore_model(&model).fairness(|at| Some(*at)).max_depth(1).run().unwrap();
-    assert_eq!((fair.verdict(), fair.cut_off), (Verdict::Incomplete, vec![("full", 5)]));
+    let fair = explore_model(&model)
+        .fairness(|at| Some(*at))
+        .max_depth(1)
+        .run()
+        .unwrap();
+    assert_eq!(
+        (fair.verdict(), fair.cut_off),
+        (Verdict::Incomplete, vec![("full", 5)])
+    );
 }
 
 #[test]
 fn a_search_without_end_names_the_field_that_grows() {
-    let model = Grid { change: |state, at| state.notes.push(at == 0), ..grid() };
+    let model = Grid {
+        change: |state, at| state.notes.push(at == 0),
+        ..grid()
+    };
     let report = explore_model(&model).max_memory(4 << 20).run().unwrap();
-    let growing: Vec<_> = report.growing.iter().map(|growth| (&growth.field[..], growth.is_length)).collect();
-    assert_eq!((report.limit, growing), (Some(Limit::Memory), vec![("state.notes", true)]));
+    let growing: Vec<_> = report
+        .growing
+        .iter()
+        .map(|growth| (&growth.field[..], growth.is_length))
+        .collect();
+    assert_eq!(
+        (report.limit, growing),
+        (Some(Limit::Memory), vec![("state.notes", true)])
+    );
 }
 
 #[test]
 fn a_random_walk_is_shrunk() {
-    let property = Property::<Grid>::always("low", |_, state| state.values[1] < 20 || state.values[3] < 10);
-    let report = explore_model(&Grid { max: 1000, property, ..grid() }).random_walks(100, 1).run().unwrap();
+    let property = Property::<Grid>::always("low", |_, state| {
+        state.values[1] < 20 || state.values[3] < 10
+    });
+    let report = explore_model(&Grid {
+        max: 1000,
+        property,
+        ..grid()
+    })
+    .random_walks(100, 1)
+    .run()
+    .unwrap();
     assert_eq!(report.discoveries[0].path.len(), 30);
-    let none = explore_model(&Grid { max: 2, ..grid() }).random_walks(100, 1).run().unwrap();
+    let none = explore_model(&Grid { max: 2, ..grid() })
+        .random_walks(100, 1)
+        .run()
+        .unwrap();
     assert_eq!(none.verdict(), Verdict::Incomplete);
 }
 
@@ -167,11 +269,19 @@ fn a_panic_has_a_path_and_chance_has_both_results() {
         max: 3,
         ..grid()
     };
-    for explorer in [explore_model(&model), explore_model(&model).random_walks(10, 1)] {
-        assert_eq!(explorer.run().unwrap().discovery(PANIC).unwrap().path, [4, 4, 4]);
+    for explorer in [
+        explore_model(&model),
+        explore_model(&model).random_walks(10, 1),
+    ] {
+        assert_eq!(
+            explorer.run().unwrap().discovery(PANIC).unwrap().path,
+            [4, 4, 4]
+        );
     }
-    let model =
-        Grid { change: |state, at| state.values[at] = CALLS.fetch_add(1, Ordering::Relaxed) % 2, ..grid() };
+    let model = Grid {
+        change: |state, at| state.values[at] = CALLS.fetch_add(1, Ordering::Relaxed) % 2,
+        ..grid()
+    };
     let Err(Error::NotDeterministic { results, .. }) = explore_model(&model).run() else {
         panic!("no error")
     };
@@ -187,11 +297,19 @@ fn a_property_that_never_returns_is_named() {
                 std::thread::park();
             }
         });
-        let _ = explore_model(&Grid { property, ..grid() }).timeout(Duration::ZERO).run();
+        let _ = explore_model(&Grid { property, ..grid() })
+            .timeout(Duration::ZERO)
+            .run();
         return;
     }
     let mut itself = std::process::Command::new(std::env::current_exe().unwrap());
-    let output = itself.env("HANG", "1").arg("a_property_that_never_returns_is_named").output().unwrap();
+    let output = itself
+        .env("HANG", "1")
+        .arg("a_property_that_never_returns_is_named")
+        .output()
+        .unwrap();
     assert_eq!(output.status.code(), Some(70));
-    assert!(String::from_utf8_lossy(&output.stderr).contains("the property `stuck` does not return"));
+    assert!(
+        String::from_utf8_lossy(&output.stderr).contains("the property `stuck` does not return")
+    );
 }

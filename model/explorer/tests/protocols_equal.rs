@@ -29,14 +29,24 @@ fn larger_registers_in_all_cases() {
 
 #[test]
 fn registers_with_a_crash() {
-    compare_in_all_settings(within((4_509, 9_980, 11)), paxos(1, 3, bag()).max_crashes(1));
-    compare_in_all_settings(within((2_578, 4_971, 9)), single_copy(2, 2, bag()).max_crashes(1));
+    compare_in_all_settings(
+        within((4_509, 9_980, 11)),
+        paxos(1, 3, bag()).max_crashes(1),
+    );
+    compare_in_all_settings(
+        within((2_578, 4_971, 9)),
+        single_copy(2, 2, bag()).max_crashes(1),
+    );
 }
 
 /// stateright needs half a minute and a gigabyte for this.
 #[test]
 fn paxos_with_a_million_states() {
-    compare_counts(whole((1_194_428, 2_420_477, 28)), paxos(3, 3, bag()), Mode::Exact);
+    compare_counts(
+        whole((1_194_428, 2_420_477, 28)),
+        paxos(3, 3, bag()),
+        Mode::Exact,
+    );
 }
 
 /// These were counted with a complete hash.
@@ -52,14 +62,24 @@ fn larger_rafts_in_all_cases() {
     compare_in_all_settings(within((277_096, 815_296, 9)), raft(3, bag()));
     compare_in_all_settings(within((35_743, 104_077, 7)), raft(3, set()));
     compare_in_all_settings(within((58_288, 174_040, 8)), raft(3, queues()));
-    compare_in_all_settings(within((194_374, 481_949, 12)), raft(2, bag()).max_crashes(1));
-    compare_in_all_settings(within((67_849, 233_433, 6)), raft(4, bag()).lossy_network(LossyNetwork::Yes));
+    compare_in_all_settings(
+        within((194_374, 481_949, 12)),
+        raft(2, bag()).max_crashes(1),
+    );
+    compare_in_all_settings(
+        within((67_849, 233_433, 6)),
+        raft(4, bag()).lossy_network(LossyNetwork::Yes),
+    );
 }
 
 /// stateright needs 15 seconds and two gigabytes for this.
 #[test]
 fn raft_with_a_million_states() {
-    compare_counts(within((1_062_112, 3_184_717, 10)), raft(3, bag()), Mode::Exact);
+    compare_counts(
+        within((1_062_112, 3_184_717, 10)),
+        raft(3, bag()),
+        Mode::Exact,
+    );
 }
 
 #[test]
@@ -73,5 +93,9 @@ fn raft_with_four_million_states() {
 #[test]
 #[ignore = "sixteen million states, 1 GB"]
 fn raft_with_sixteen_million_states() {
-    compare_counts(within((16_322_366, 50_912_728, 12)), raft(3, bag()), Mode::Exact);
+    compare_counts(
+        within((16_322_366, 50_912_728, 12)),
+        raft(3, bag()),
+        Mode::Exact,
+    );
 }

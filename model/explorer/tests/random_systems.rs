@@ -34,7 +34,9 @@ fn every_feature_occurs_in_reachable_steps_in_all_cases() {
     let tally = tally.into_inner();
     let systems = |name| tally.get(name).copied().unwrap_or(0);
     features().for_each(|name| println!("{:5} systems: {name}", systems(name)));
-    let rare: Vec<_> = features().filter(|name| systems(name) < SYSTEMS_MIN).collect();
+    let rare: Vec<_> = features()
+        .filter(|name| systems(name) < SYSTEMS_MIN)
+        .collect();
     assert!(rare.is_empty(), "too rare: {rare:?}");
 }
 
@@ -48,8 +50,11 @@ fn verdicts(model: &TableModel) -> (Vec<&'static str>, Vec<&'static str>) {
                 let holds = (property.condition)(model, state);
                 (property.expectation == Expectation::Sometimes) == holds
             };
-            reported
-                .extend(silent.extract_if(.., |property| reports(property)).map(|property| property.name));
+            reported.extend(
+                silent
+                    .extract_if(.., |property| reports(property))
+                    .map(|property| property.name),
+            );
         }
     };
     model.init_states().iter().for_each(&mut judge);
@@ -59,7 +64,10 @@ fn verdicts(model: &TableModel) -> (Vec<&'static str>, Vec<&'static str>) {
         next
     });
     searched.expect("the systems are small");
-    (reported, silent.iter().map(|property| property.name).collect())
+    (
+        reported,
+        silent.iter().map(|property| property.name).collect(),
+    )
 }
 
 #[test]
@@ -69,8 +77,11 @@ fn properties_have_both_results_across_systems_in_all_cases() {
     for_each_system(SYSTEMS, |system| {
         let (reported, silent) = verdicts(&system.model());
         let (reported_in, silent_in, failing) = &mut *tallies.borrow_mut();
-        let fails =
-            |name| PROPERTIES.iter().any(|property| property.1 == name && property.0 == Expectation::Always);
+        let fails = |name| {
+            PROPERTIES
+                .iter()
+                .any(|property| property.1 == name && property.0 == Expectation::Always)
+        };
         *failing += usize::from(reported.iter().copied().any(fails));
         for (names, tally) in [(reported, reported_in), (silent, silent_in)] {
             for name in names {
@@ -87,7 +98,14 @@ fn properties_have_both_results_across_systems_in_all_cases() {
         println!("{reported:5} systems with a discovery, {silent:5} without: {name}");
         assert!(silent >= SYSTEMS_MIN, "{name}");
         let constant = ["always true", "always false"].contains(&name);
-        assert!(if constant { reported == 0 } else { reported >= SYSTEMS_MIN }, "{name}");
+        assert!(
+            if constant {
+                reported == 0
+            } else {
+                reported >= SYSTEMS_MIN
+            },
+            "{name}"
+        );
     }
     assert!(failing >= SYSTEMS as usize / 4);
 }
@@ -97,7 +115,9 @@ fn properties_have_both_results_across_systems_in_all_cases() {
 fn state_spaces_are_neither_trivial_nor_large_in_all_cases() {
     let sizes = RefCell::new(Vec::new());
     for_each_system(SYSTEMS, |system| {
-        sizes.borrow_mut().push(system.counts(STATES_MAX).expect("the systems are small"));
+        sizes
+            .borrow_mut()
+            .push(system.counts(STATES_MAX).expect("the systems are small"));
         Ok(())
     });
     let sizes = sizes.into_inner();
@@ -114,10 +134,19 @@ fn state_spaces_are_neither_trivial_nor_large_in_all_cases() {
     percentiles("unique", |counts| counts.unique);
     percentiles("generated", |counts| counts.generated);
     percentiles("depth", |counts| counts.depth);
-    let not_trivial = sizes.iter().filter(|counts| counts.unique > STATES_MIN).count();
-    assert!(not_trivial >= sizes.len() * 9 / 10 && not_trivial < sizes.len(), "{not_trivial}");
+    let not_trivial = sizes
+        .iter()
+        .filter(|counts| counts.unique > STATES_MIN)
+        .count();
+    assert!(
+        not_trivial >= sizes.len() * 9 / 10 && not_trivial < sizes.len(),
+        "{not_trivial}"
+    );
     assert!(sizes.iter().any(|counts| counts.unique > STATES_MAX / 2));
-    assert!(sizes.iter().any(|counts| counts.unique == 0), "some initial state must be outside the boundary");
+    assert!(
+        sizes.iter().any(|counts| counts.unique == 0),
+        "some initial state must be outside the boundary"
+    );
 }
 
 /// A model whose state hash includes the lengths of sets, which stateright's own hash omits.
@@ -144,14 +173,22 @@ impl Model for WithLengths {
     type Action = TableAction;
 
     fn init_states(&self) -> Vec<WithLengthsState> {
-        self.0.init_states().into_iter().map(WithLengthsState).collect()
+        self.0
+            .init_states()
+            .into_iter()
+            .map(WithLengthsState)
+            .collect()
     }
 
     fn actions(&self, state: &WithLengthsState, actions: &mut Vec<TableAction>) {
         self.0.actions(&state.0, actions);
     }
 
-    fn next_state(&self, state: &WithLengthsState, action: TableAction) -> Option<WithLengthsState> {
+    fn next_state(
+        &self,
+        state: &WithLengthsState,
+        action: TableAction,
+    ) -> Option<WithLengthsState> {
         self.0.next_state(&state.0, action).map(WithLengthsState)
     }
 

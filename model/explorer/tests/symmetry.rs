@@ -26,7 +26,12 @@ type Orbits = Vec<(u64, u64)>;
 
 /// Moves each item to its new index, and applies `change`.
 fn moved<T>(items: &[T], by: &Permutation, change: impl Fn(&T) -> T) -> Vec<T> {
-    let mut moved: Vec<_> = by.places().iter().copied().zip(items.iter().map(change)).collect();
+    let mut moved: Vec<_> = by
+        .places()
+        .iter()
+        .copied()
+        .zip(items.iter().map(change))
+        .collect();
     moved.sort_by_key(|(place, _)| *place);
     moved.into_iter().map(|(_, item)| item).collect()
 }
@@ -54,7 +59,9 @@ where
         actor_states: moved(&state.actor_states, by, |item| item.rewrite(&plan)),
         network: state.network.rewrite(&plan),
         timers_set: moved(&state.timers_set, by, timers),
-        random_choices: moved(&state.random_choices, by, |choices: &RandomChoices<_>| choices.rewrite(&plan)),
+        random_choices: moved(&state.random_choices, by, |choices: &RandomChoices<_>| {
+            choices.rewrite(&plan)
+        }),
         crashed: moved(&state.crashed, by, |is_crashed| *is_crashed),
         history: state.history.rewrite(&plan),
         actor_storages: moved(&state.actor_storages, by, |item| item.rewrite(&plan)),
@@ -82,11 +89,17 @@ where
             if seen.contains(&state) {
                 continue;
             }
-            all += group.iter().filter(|by| seen.insert(permuted(&state, by))).count() as u64;
+            all += group
+                .iter()
+                .filter(|by| seen.insert(permuted(&state, by)))
+                .count() as u64;
             level.push(state);
         }
         levels.push((level.len() as u64, all));
-        next = level.iter().flat_map(|state| model.next_states(state)).collect();
+        next = level
+            .iter()
+            .flat_map(|state| model.next_states(state))
+            .collect();
     }
     levels
 }
@@ -109,14 +122,25 @@ where
     let naive = orbits(model, steps as usize);
     let states: u64 = naive.iter().map(|level| level.0).sum();
     let full: u64 = naive.iter().map(|level| level.1).sum();
-    assert!(states > 100 && 2 * full > 3 * states, "{states} orbits of {full} states are too few");
-    let unreduced = symmetric().symmetry(false).keep_going().max_depth(steps).run().expect("all");
+    assert!(
+        states > 100 && 2 * full > 3 * states,
+        "{states} orbits of {full} states are too few"
+    );
+    let unreduced = symmetric()
+        .symmetry(false)
+        .keep_going()
+        .max_depth(steps)
+        .run()
+        .expect("all");
     assert_eq!(unreduced.progress.states, full);
     let check = |report: &Report<_>, setting: &str| {
         assert_eq!(report.full_states, full, "{setting}");
         assert_eq!(report.progress.states, states, "{setting}");
         let levels: Vec<_> = report.levels.iter().map(|level| level.states).collect();
-        assert!(levels.iter().eq(naive.iter().map(|level| &level.0)), "{setting}: {levels:?}");
+        assert!(
+            levels.iter().eq(naive.iter().map(|level| &level.0)),
+            "{setting}: {levels:?}"
+        );
         let path_lengths = |report: &Report<_>| -> Vec<_> {
             let mut found: Vec<_> = report
                 .discoveries
@@ -132,14 +156,22 @@ where
         let configure = || symmetric().keep_going().mode(mode).max_depth(steps);
         for threads in 1..=3 {
             let setting = format!("{mode:?}, {threads} threads");
-            check(&configure().threads(threads).run().expect("an exploration"), &setting);
+            check(
+                &configure().threads(threads).run().expect("an exploration"),
+                &setting,
+            );
         }
         let name = format!("raftlab-explorer-symmetry-{}-{full}", std::process::id());
         let directory = std::env::temp_dir().join(name);
-        let first =
-            configure().max_states(states / 2).checkpoint(&directory, Duration::from_secs(60)).threads(2);
+        let first = configure()
+            .max_states(states / 2)
+            .checkpoint(&directory, Duration::from_secs(60))
+            .threads(2);
         assert_eq!(first.run().expect("a part").limit, Some(Limit::States));
-        check(&configure().resume(&directory).run().expect("the rest"), "in parts");
+        check(
+            &configure().resume(&directory).run().expect("the rest"),
+            "in parts",
+        );
         let _ = std::fs::remove_dir_all(directory);
     }
 }
@@ -154,7 +186,12 @@ fn raft_on_every_network() {
 #[test]
 fn raft_with_four_servers_or_message_loss() {
     compare(&raft::raft(4, bag()), 4);
-    compare(&raft::raft(3, bag()).lossy_network(LossyNetwork::Yes).max_crashes(2), 5);
+    compare(
+        &raft::raft(3, bag())
+            .lossy_network(LossyNetwork::Yes)
+            .max_crashes(2),
+        5,
+    );
 }
 
 #[test]
@@ -181,9 +218,16 @@ fn comparing_the_order_of_ids_is_detected() {
 #[test]
 fn symmetry_can_be_limited_to_some_actors() {
     let model = lottery(3, false, bag());
-    let report = explore(&model).interchangeable(1..3).max_depth(5).run().expect("an exploration");
+    let report = explore(&model)
+        .interchangeable(1..3)
+        .max_depth(5)
+        .run()
+        .expect("an exploration");
     let all = explore(&model).max_depth(5).run().expect("an exploration");
-    assert_eq!((report.symmetry, report.full_states), (2, all.progress.states));
+    assert_eq!(
+        (report.symmetry, report.full_states),
+        (2, all.progress.states)
+    );
 }
 
 /// Raft with a mistake in its symmetry.
@@ -221,7 +265,11 @@ impl System for WithMistake {
             Mistake::Message(holds) => Reads::Message(Box::new(holds)),
             _ => return Vec::new(),
         };
-        vec![Property { expectation: Expectation::Always, name: "wrong", reads }]
+        vec![Property {
+            expectation: Expectation::Always,
+            name: "wrong",
+            reads,
+        }]
     }
 
     fn symmetries(&self) -> Vec<Permutation> {
@@ -248,7 +296,10 @@ impl System for WithMistake {
 }
 
 fn with_mistake(mistake: Mistake) -> WithMistake {
-    WithMistake { system: raft::Annotated(raft::raft(3, bag())), mistake }
+    WithMistake {
+        system: raft::Annotated(raft::raft(3, bag())),
+        mistake,
+    }
 }
 
 fn error_of(mistake: Mistake) -> String {
@@ -258,10 +309,22 @@ fn error_of(mistake: Mistake) -> String {
 #[test]
 fn incomplete_renaming_is_detected() {
     let mistakes: [fn(&raft::State, raft::State) -> raft::State; 4] = [
-        |original, renamed| raft::State { voted_for: original.voted_for, ..renamed },
-        |original, renamed| raft::State { votes: original.votes.clone(), ..renamed },
-        |original, renamed| raft::State { sent_length: original.sent_length.clone(), ..renamed },
-        |original, renamed| raft::State { leader: original.leader, ..renamed },
+        |original, renamed| raft::State {
+            voted_for: original.voted_for,
+            ..renamed
+        },
+        |original, renamed| raft::State {
+            votes: original.votes.clone(),
+            ..renamed
+        },
+        |original, renamed| raft::State {
+            sent_length: original.sent_length.clone(),
+            ..renamed
+        },
+        |original, renamed| raft::State {
+            leader: original.leader,
+            ..renamed
+        },
     ];
     for mistakes in mistakes {
         assert!(!error_of(Mistake::State(mistakes)).is_empty());
@@ -271,8 +334,13 @@ fn incomplete_renaming_is_detected() {
 
 #[test]
 fn asymmetric_property_is_detected() {
-    let error = error_of(Mistake::One(|id, state| id != Id::from(0) || state.term < raft::Term(1)));
-    assert!(error.contains("distinguishes between the actors"), "{error}");
+    let error = error_of(Mistake::One(|id, state| {
+        id != Id::from(0) || state.term < raft::Term(1)
+    }));
+    assert!(
+        error.contains("distinguishes between the actors"),
+        "{error}"
+    );
     let error = error_of(Mistake::Message(|envelope| envelope.src <= envelope.dst));
     assert!(error.contains("a message after renaming"), "{error}");
 }
@@ -296,7 +364,10 @@ fn invalid_symmetry_groups_are_rejected() {
     }
     // Rotations form a group, and the servers are interchangeable under it too.
     let rotations = Mistake::Symmetries(vec![identity, rotation, new(&[2, 0, 1])]);
-    let report = explore(&with_mistake(rotations)).max_depth(5).run().expect("a group");
+    let report = explore(&with_mistake(rotations))
+        .max_depth(5)
+        .run()
+        .expect("a group");
     assert_eq!((report.symmetry, report.full_states), (3, 5_332));
     assert!(Permutation::new(vec![0, 3, 1]).is_none());
 }
@@ -341,10 +412,19 @@ fn paxos_symmetry_is_rejected() {
     assert!(error.contains("initial state"), "{error}");
     // Even if the only client sends a write to every server, ballots are ordered by server.
     let client = Id::from(3);
-    let requests =
-        (0..3).map(|server| Envelope { src: client, dst: Id::from(server), msg: RegisterMsg::Put(7, 'A') });
+    let requests = (0..3).map(|server| Envelope {
+        src: client,
+        dst: Id::from(server),
+        msg: RegisterMsg::Put(7, 'A'),
+    });
     let model = paxos::paxos(0, 3, Network::new_unordered_nonduplicating(requests));
-    let model = model.actor(RegisterActor::Client { put_count: 0, server_count: 3 });
+    let model = model.actor(RegisterActor::Client {
+        put_count: 0,
+        server_count: 3,
+    });
     let error = symmetry_error(explore(&SymmetricPaxos(model)));
-    assert!(error.contains("initial state") || error.contains("an event"), "{error}");
+    assert!(
+        error.contains("initial state") || error.contains("an event"),
+        "{error}"
+    );
 }

@@ -1,6 +1,10 @@
 //! Tests the tables of a search directly. They are private, so they are compiled into this program again.
 
-#![allow(dead_code, unused_imports, reason = "only a part of each table is tested here")]
+#![allow(
+    dead_code,
+    unused_imports,
+    reason = "only a part of each table is tested here"
+)]
 
 #[path = "../src/store/chunks.rs"]
 mod chunks;
@@ -21,7 +25,11 @@ fn slots_are_unique_and_fill_chunks_in_order() {
     for at in 0..5_000_000 {
         let (chunk, place, size) = locate(at);
         assert_eq!((chunk, place), expected);
-        expected = if place + 1 == size { (chunk + 1, 0) } else { (chunk, place + 1) };
+        expected = if place + 1 == size {
+            (chunk + 1, 0)
+        } else {
+            (chunk, place + 1)
+        };
     }
     assert!(locate(u32::MAX).0 < CHUNKS);
 }
@@ -32,7 +40,9 @@ fn words_are_returned_in_order() {
     let (mut full, mut over_the_end) = (0, 0);
     for seed in 0..2_000u64 {
         let visited = Visited::new(32);
-        let mut words: Vec<u64> = (0..seed % 33).map(|at| mix(seed << 8 | at).max(1)).collect();
+        let mut words: Vec<u64> = (0..seed % 33)
+            .map(|at| mix(seed << 8 | at).max(1))
+            .collect();
         for &word in &words {
             visited.put(mix(word), word);
         }
@@ -41,7 +51,14 @@ fn words_are_returned_in_order() {
         assert_eq!(in_order, words, "seed {seed}");
         full += usize::from(words.len() == 32);
         // These are in the first of four buckets, but belong to the last.
-        over_the_end += visited.words().take(8).filter(|&word| mix(word) >= 3 << 62).count();
+        over_the_end += visited
+            .words()
+            .take(8)
+            .filter(|&word| mix(word) >= 3 << 62)
+            .count();
     }
-    assert!(full > 0 && over_the_end > 0, "{full} full, {over_the_end} over the end");
+    assert!(
+        full > 0 && over_the_end > 0,
+        "{full} full, {over_the_end} over the end"
+    );
 }

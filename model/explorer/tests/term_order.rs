@@ -52,15 +52,29 @@ impl Actor for Voter {
     fn on_timeout(&self, id: Id, state: &mut Cow<State>, (): &(), out: &mut Out<Self>) {
         out.set_timer((), model_timeout());
         if state.ballot < BALLOTS {
-            *state.to_mut() = State { ballot: state.ballot + 1, vote: Some(id), has_won: false };
-            let others: Vec<_> = (0..ACTORS).map(Id::from).filter(|other| *other != id).collect();
+            *state.to_mut() = State {
+                ballot: state.ballot + 1,
+                vote: Some(id),
+                has_won: false,
+            };
+            let others: Vec<_> = (0..ACTORS)
+                .map(Id::from)
+                .filter(|other| *other != id)
+                .collect();
             out.broadcast(&others, &Message::Ask(state.ballot));
         } else if self.0 == Some(Flaw::BallotFalls) {
             *state.to_mut() = State::default();
         }
     }
 
-    fn on_msg(&self, id: Id, state: &mut Cow<State>, from: Id, message: Message, out: &mut Out<Self>) {
+    fn on_msg(
+        &self,
+        id: Id,
+        state: &mut Cow<State>,
+        from: Id,
+        message: Message,
+        out: &mut Out<Self>,
+    ) {
         let has = |flaw| self.0 == Some(flaw);
         match message {
             Message::Ask(ballot)
@@ -71,11 +85,21 @@ impl Actor for Voter {
             Message::Ask(ballot) if ballot >= state.ballot => {
                 if ballot > state.ballot {
                     let vote = state.vote.filter(|_| has(Flaw::KeepsVoteInNewBallot));
-                    *state.to_mut() = State { ballot, vote, has_won: false };
+                    *state.to_mut() = State {
+                        ballot,
+                        vote,
+                        has_won: false,
+                    };
                 }
-                if state.vote.is_none_or(|vote| vote == from || vote != id && has(Flaw::VotesTwice)) {
+                if state
+                    .vote
+                    .is_none_or(|vote| vote == from || vote != id && has(Flaw::VotesTwice))
+                {
                     state.to_mut().vote = Some(from);
-                    out.send(from, Message::Vote(ballot - u64::from(has(Flaw::AnswersInOldBallot))));
+                    out.send(
+                        from,
+                        Message::Vote(ballot - u64::from(has(Flaw::AnswersInOldBallot))),
+                    );
                 }
             }
             Message::Vote(ballot)
@@ -101,9 +125,14 @@ impl System for Election {
 
     fn properties(&self) -> Vec<Property<Election>> {
         let are_rivals = |a: &State, b: &State| a.has_won && b.has_won && a.ballot == b.ballot;
-        let reads =
-            Reads::Pair(Box::new(move |(_, a): (Id, &State), (_, b): (Id, &State)| !are_rivals(a, b)));
-        vec![Property { expectation: Expectation::Always, name: "one winner", reads }]
+        let reads = Reads::Pair(Box::new(
+            move |(_, a): (Id, &State), (_, b): (Id, &State)| !are_rivals(a, b),
+        ));
+        vec![Property {
+            expectation: Expectation::Always,
+            name: "one winner",
+            reads,
+        }]
     }
 
     fn has_boundary(&self) -> bool {
@@ -130,14 +159,24 @@ impl Terms<Voter> for Election {
 
     fn enter(&self, _: Id, state: &mut Cow<State>, ballot: u64, _: &mut Out<Voter>) {
         if state.ballot < ballot {
-            *state.to_mut() = State { ballot, ..State::default() };
+            *state.to_mut() = State {
+                ballot,
+                ..State::default()
+            };
         }
     }
 }
 
-fn explored(flaw: Option<Flaw>, reductions: Reductions, threads: usize) -> Result<Report<Election>, Error> {
+fn explored(
+    flaw: Option<Flaw>,
+    reductions: Reductions,
+    threads: usize,
+) -> Result<Report<Election>, Error> {
     let election = Election(ActorModel::new((), ()).actors((0..ACTORS).map(|_| Voter(flaw))));
-    explore(&election).reductions(reductions).threads(threads).run()
+    explore(&election)
+        .reductions(reductions)
+        .threads(threads)
+        .run()
 }
 
 #[test]
@@ -146,15 +185,26 @@ fn a_correct_protocol_passes_with_far_fewer_states() {
         [Reductions::default(), Reductions::ALL].map(|used| explored(None, used, 2).unwrap());
     assert!(full.is_complete() && reduced.is_complete() && reduced.discoveries.is_empty());
     assert_eq!(reduced.reductions, Reductions::ALL);
-    assert!(reduced.progress.states * 20 < full.progress.states, "{:?}", (reduced.progress, full.progress));
-    assert_eq!(explored(None, Reductions::ALL, 1).unwrap().levels, reduced.levels);
+    assert!(
+        reduced.progress.states * 20 < full.progress.states,
+        "{:?}",
+        (reduced.progress, full.progress)
+    );
+    assert_eq!(
+        explored(None, Reductions::ALL, 1).unwrap().levels,
+        reduced.levels
+    );
 }
 
 #[test]
 fn a_violation_has_a_real_path() {
     let [full, reduced] = [Reductions::default(), Reductions::ALL].map(|used| {
         let report = explored(Some(Flaw::VotesTwice), used, 1).unwrap();
-        report.discovery("one winner").expect("a violation").path.len()
+        report
+            .discovery("one winner")
+            .expect("a violation")
+            .path
+            .len()
     });
     assert_eq!((full, reduced), (6, 6));
 }
@@ -163,10 +213,22 @@ fn a_violation_has_a_real_path() {
 fn each_broken_premise_is_named() {
     for (flaw, expected) in [
         (Flaw::BallotFalls, "an actor falls back from term 3"),
-        (Flaw::AnswersInOldBallot, "an actor sends a message of another term"),
-        (Flaw::RefusesWithoutEntering, "an actor handles a message of a later term, but does not reach it"),
-        (Flaw::KeepsVoteInNewBallot, "a message has another result if its term was entered before"),
-        (Flaw::CountsOldVotes, "a message of an earlier term changes an actor"),
+        (
+            Flaw::AnswersInOldBallot,
+            "an actor sends a message of another term",
+        ),
+        (
+            Flaw::RefusesWithoutEntering,
+            "an actor handles a message of a later term, but does not reach it",
+        ),
+        (
+            Flaw::KeepsVoteInNewBallot,
+            "a message has another result if its term was entered before",
+        ),
+        (
+            Flaw::CountsOldVotes,
+            "a message of an earlier term changes an actor",
+        ),
     ] {
         let error = explored(Some(flaw), Reductions::ALL, 1).err();
         assert!(
@@ -179,5 +241,12 @@ fn each_broken_premise_is_named() {
 #[test]
 fn a_plain_model_is_not_reduced() {
     let model = ActorModel::new((), ()).actors((0..2).map(|_| Voter(None)));
-    assert!(!explore(&model).reductions(Reductions::ALL).run().unwrap().reductions.any());
+    assert!(
+        !explore(&model)
+            .reductions(Reductions::ALL)
+            .run()
+            .unwrap()
+            .reductions
+            .any()
+    );
 }

@@ -6,8 +6,8 @@ use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
 use raftlab_explorer::{
-    Assumption, Difference, Error, Explorable, Mode, Network, Node, Nodes, Report, Spill, Verdict, explore,
-    explore_model,
+    Assumption, Difference, Error, Explorable, Mode, Network, Node, Nodes, Report, Spill, Verdict,
+    explore, explore_model,
 };
 use stateright::Expectation::{Always, Eventually};
 use stateright::actor::{Actor, ActorModel, Id, Out, model_timeout};
@@ -15,7 +15,8 @@ use stateright::{Checker, Model, Property, Rewrite, RewritePlan};
 
 use crate::support::{bag, queues, set};
 
-const NETWORKS_WITHOUT_LOSS: [Network; 3] = [Network::Unordered, Network::Duplicating, Network::Ordered];
+const NETWORKS_WITHOUT_LOSS: [Network; 3] =
+    [Network::Unordered, Network::Duplicating, Network::Ordered];
 
 /// n1 tells n2 to start. n2 gets ready at some time of its own.
 struct Starter {
@@ -78,11 +79,20 @@ impl Node for Starter {
 fn explore_starters(protocol: Protocol, network: Network) -> Report<Nodes<Starter>> {
     let start = move |id| {
         let outbox = if id == 1 { vec![(2, ())] } else { Vec::new() };
-        Starter { id, protocol, view: StarterView::default(), outbox }
+        Starter {
+            id,
+            protocol,
+            view: StarterView::default(),
+            outbox,
+        }
     };
-    let nodes = Nodes::new(2, start).network(network).eventually("n2 starts", |views| views[1].has_started);
+    let nodes = Nodes::new(2, start)
+        .network(network)
+        .eventually("n2 starts", |views| views[1].has_started);
     explore(&nodes)
-        .always_reachable("n2 can start", |_, state| state.actor_states[1].view.has_started)
+        .always_reachable("n2 can start", |_, state| {
+            state.actor_states[1].view.has_started
+        })
         .no_deadlock(|_, state| state.actor_states[1].view.has_started)
         .run()
         .unwrap()
@@ -94,7 +104,9 @@ fn a_message_that_arrives_too_early_is_gone() {
         let report = explore_starters(Protocol::DiscardsEarly, network);
         assert_eq!(report.violations().count(), 3, "{network:?}: {report}");
 
-        let differs = report.to_string().contains("unlike stateright: a message that is ignored counts");
+        let differs = report
+            .to_string()
+            .contains("unlike stateright: a message that is ignored counts");
         assert_eq!(differs, network != Network::Ordered);
     }
 }
@@ -112,20 +124,39 @@ fn a_protocol_without_retries_is_verified_only_if_no_message_is_lost() {
         let report = explore_starters(Protocol::AcceptsEarly, network);
         assert_eq!(report.verdict(), Verdict::Verified);
         assert!(report.to_string().contains("assumes: no message is lost"));
-        assert_eq!(report.assumptions.contains(&Assumption::InOrder), network == Network::Ordered);
-        assert_eq!(report.assumptions.contains(&Assumption::NoDuplicates), network != Network::Duplicating);
+        assert_eq!(
+            report.assumptions.contains(&Assumption::InOrder),
+            network == Network::Ordered
+        );
+        assert_eq!(
+            report.assumptions.contains(&Assumption::NoDuplicates),
+            network != Network::Duplicating
+        );
     }
 
     for network in [Network::UnorderedLossy, Network::OrderedLossy] {
-        assert_eq!(explore_starters(Protocol::AcceptsEarly, network).violations().count(), 3);
+        assert_eq!(
+            explore_starters(Protocol::AcceptsEarly, network)
+                .violations()
+                .count(),
+            3
+        );
     }
 }
 
 #[test]
 fn a_verdict_says_that_an_ignored_input_can_come_again() {
     // The input is always possible, but has an effect only once.
-    let nodes = Nodes::new(1, |_| Latch(false)).limit(1, |()| true).eventually("set", |views| *views[0]);
-    assert!(explore(&nodes).run().unwrap().assumptions.contains(&Assumption::IgnoredInputsRepeat));
+    let nodes = Nodes::new(1, |_| Latch(false))
+        .limit(1, |()| true)
+        .eventually("set", |views| *views[0]);
+    assert!(
+        explore(&nodes)
+            .run()
+            .unwrap()
+            .assumptions
+            .contains(&Assumption::IgnoredInputsRepeat)
+    );
 }
 
 /// A node whose only input sets a flag.
@@ -207,76 +238,138 @@ impl Actor for Refusals {
     }
 }
 
-const ONE_REQUEST: Refusals = Refusals { servers: 1, retries: false };
+const ONE_REQUEST: Refusals = Refusals {
+    servers: 1,
+    retries: false,
+};
 
 #[test]
 fn bookkeeping_does_not_hide_a_deadlock() {
     for (servers, retries) in [(1, false), (2, false), (1, true), (2, true)] {
         let with_last_message = Refusals { servers, retries }.model(());
-        let report = explore(&with_last_message).no_deadlock(|_, _| false).run().unwrap();
-        assert_eq!(report.verdict(), Verdict::Violated, "{servers} servers, retries: {retries}");
+        let report = explore(&with_last_message)
+            .no_deadlock(|_, _| false)
+            .run()
+            .unwrap();
+        assert_eq!(
+            report.verdict(),
+            Verdict::Violated,
+            "{servers} servers, retries: {retries}"
+        );
 
-        let with_history =
-            Refusals { servers, retries }.model(false).record_msg_in(|(), is_odd, _| Some(!is_odd));
-        let report = explore(&with_history).no_deadlock(|_, _| false).run().unwrap();
-        assert_eq!(report.verdict(), Verdict::Violated, "{servers} servers, retries: {retries}");
+        let with_history = Refusals { servers, retries }
+            .model(false)
+            .record_msg_in(|(), is_odd, _| Some(!is_odd));
+        let report = explore(&with_history)
+            .no_deadlock(|_, _| false)
+            .run()
+            .unwrap();
+        assert_eq!(
+            report.verdict(),
+            Verdict::Violated,
+            "{servers} servers, retries: {retries}"
+        );
     }
 }
 
 #[test]
 fn the_liveness_of_actors_is_refused_as_a_plain_model() {
-    let model = Refusals { servers: 2, retries: false }.model(());
+    let model = Refusals {
+        servers: 2,
+        retries: false,
+    }
+    .model(());
     let result = explore_model(&model).no_deadlock(|_, _| false).run();
     assert_eq!(result.err(), Some(Error::NeedsActors("no deadlock")));
 }
 
 #[test]
 fn a_property_of_the_network_sees_that_an_ignored_message_is_gone() {
-    let model =
-        ONE_REQUEST
-            .model(())
-            .init_network(bag())
-            .property(Always, "a message is in flight", |_, state| state.network.len() > 0);
-    assert!(model.clone().checker().spawn_bfs().join().discoveries().is_empty());
+    let model = ONE_REQUEST.model(()).init_network(bag()).property(
+        Always,
+        "a message is in flight",
+        |_, state| state.network.len() > 0,
+    );
+    assert!(
+        model
+            .clone()
+            .checker()
+            .spawn_bfs()
+            .join()
+            .discoveries()
+            .is_empty()
+    );
 
-    for explorer in [explore(&model), explore(&model).take_ignored_deliveries(true)] {
+    for explorer in [
+        explore(&model),
+        explore(&model).take_ignored_deliveries(true),
+    ] {
         let report = explorer.run().unwrap();
         assert_eq!(report.verdict(), Verdict::Violated);
         assert_eq!(report.differences, [Difference::IgnoredDeliveries]);
     }
 
-    let as_stateright = explore(&model).take_ignored_deliveries(false).run().unwrap();
+    let as_stateright = explore(&model)
+        .take_ignored_deliveries(false)
+        .run()
+        .unwrap();
     assert_eq!(as_stateright.verdict(), Verdict::Verified);
-    assert!(as_stateright.assumptions.contains(&Assumption::IgnoredDeliveries { tested_depth: None }));
+    assert!(
+        as_stateright
+            .assumptions
+            .contains(&Assumption::IgnoredDeliveries { tested_depth: None })
+    );
 }
 
 #[test]
 fn a_property_of_the_history_sees_an_ignored_message() {
     let counting_refusals = |network| {
-        ONE_REQUEST.model(0).init_network(network).record_msg_in(|(), refusals: &u8, envelope| {
-            (*envelope.msg == Call::Refusal).then(|| 2.min(refusals + 1))
-        })
+        ONE_REQUEST
+            .model(0)
+            .init_network(network)
+            .record_msg_in(|(), refusals: &u8, envelope| {
+                (*envelope.msg == Call::Refusal).then(|| 2.min(refusals + 1))
+            })
     };
     for network in [queues(), bag(), set()] {
-        let model = counting_refusals(network).property(Always, "no refusal", |_, state| state.history == 0);
+        let model = counting_refusals(network)
+            .property(Always, "no refusal", |_, state| state.history == 0);
         assert_eq!(explore(&model).run().unwrap().verdict(), Verdict::Violated);
     }
 
     // Only the author of a model knows whether its history should have the duplicates that a client ignores.
-    let model = counting_refusals(set()).property(Always, "one refusal", |_, state| state.history <= 1);
-    assert_eq!(explore(&model).run().err(), Some(Error::IgnoredDuplicates("one refusal")));
+    let model =
+        counting_refusals(set()).property(Always, "one refusal", |_, state| state.history <= 1);
+    assert_eq!(
+        explore(&model).run().err(),
+        Some(Error::IgnoredDuplicates("one refusal"))
+    );
     for (takes, verdict) in [(true, Verdict::Violated), (false, Verdict::Verified)] {
-        assert_eq!(explore(&model).take_ignored_deliveries(takes).run().unwrap().verdict(), verdict);
+        assert_eq!(
+            explore(&model)
+                .take_ignored_deliveries(takes)
+                .run()
+                .unwrap()
+                .verdict(),
+            verdict
+        );
     }
 }
 
 #[test]
 fn a_verdict_says_if_ignored_deliveries_were_tested_only_in_part() {
-    let many_refusals = Refusals { servers: 9, retries: false }.model(()).init_network(bag());
+    let many_refusals = Refusals {
+        servers: 9,
+        retries: false,
+    }
+    .model(())
+    .init_network(bag());
     let model = many_refusals.property(Always, "true", |_, _| true);
     let report = explore(&model).run().unwrap();
     assert_eq!(report.progress.states, 1 << 9);
-    assert!(report.assumptions.contains(&Assumption::IgnoredDeliveries { tested_depth: Some(7) }));
+    assert!(report.assumptions.contains(&Assumption::IgnoredDeliveries {
+        tested_depth: Some(7)
+    }));
 }
 
 /// A number whose hash is the same for all values.
@@ -323,12 +416,21 @@ impl Actor for Handover {
 
 #[test]
 fn states_that_the_hash_of_stateright_merges_are_told_apart_or_refused() {
-    let model = ActorModel::new((), ()).actors([Handover, Handover]).init_network(bag()).property(
-        Always,
-        "actor 1 has no timer",
-        |_, state| state.timers_set[1].iter().next().is_none(),
+    let model = ActorModel::new((), ())
+        .actors([Handover, Handover])
+        .init_network(bag())
+        .property(Always, "actor 1 has no timer", |_, state| {
+            state.timers_set[1].iter().next().is_none()
+        });
+    assert!(
+        model
+            .clone()
+            .checker()
+            .spawn_bfs()
+            .join()
+            .discoveries()
+            .is_empty()
     );
-    assert!(model.clone().checker().spawn_bfs().join().discoveries().is_empty());
 
     let report = explore(&model).run().unwrap();
     assert_eq!(report.verdict(), Verdict::Violated);
@@ -349,7 +451,10 @@ fn a_history_with_an_incomplete_hash_is_refused() {
         .init_network(queues())
         .record_msg_in(|(), deliveries, _| Some(Unhashed(deliveries.0 + 1)))
         .property(Always, "nothing arrives", |_, state| state.history.0 == 0);
-    assert!(matches!(explore(&model).run(), Err(Error::PartHashLoses("history", ..))));
+    assert!(matches!(
+        explore(&model).run(),
+        Err(Error::PartHashLoses("history", ..))
+    ));
 }
 
 /// Of two equal actors, the first to time out tells the other one. Their next steps reach states with the same hash.
@@ -387,7 +492,9 @@ impl Actor for Twin {
 #[test]
 fn symmetry_does_not_hide_an_incomplete_hash() {
     // Within two steps, only one actor reaches each of the two states.
-    let model = ActorModel::new((), ()).actors([Twin, Twin]).init_network(bag());
+    let model = ActorModel::new((), ())
+        .actors([Twin, Twin])
+        .init_network(bag());
     let result = explore(&model).interchangeable(0..2).max_depth(2).run();
     assert!(matches!(result, Err(Error::HashLoses(..))));
 }
@@ -417,7 +524,11 @@ impl Node for Safe {
     }
 
     fn inputs(&self) -> Vec<Secret> {
-        if self.0 == 0 { vec![Secret(1), Secret(2)] } else { Vec::new() }
+        if self.0 == 0 {
+            vec![Secret(1), Secret(2)]
+        } else {
+            Vec::new()
+        }
     }
 
     fn take_messages(&mut self) -> Vec<(u64, ())> {
@@ -481,17 +592,34 @@ impl Model for Field {
     }
 
     fn properties(&self) -> Vec<Property<Field>> {
-        vec![Property::always("not in the pit", |field: &Field, place| *place != field.pit)]
+        vec![Property::always(
+            "not in the pit",
+            |field: &Field, place| *place != field.pit,
+        )]
     }
 }
 
-const SAFE_FIELD: Field = Field { width: 3, height: 40, pit: (4, 1), trapdoor: None };
+const SAFE_FIELD: Field = Field {
+    width: 3,
+    height: 40,
+    pit: (4, 1),
+    trapdoor: None,
+};
 
 /// Another boundary, another property and another action. Each matters only in the first steps.
 const UNSAFE_FIELDS: [Field; 3] = [
-    Field { width: 6, ..SAFE_FIELD },
-    Field { pit: (1, 1), ..SAFE_FIELD },
-    Field { trapdoor: Some((1, 1)), ..SAFE_FIELD },
+    Field {
+        width: 6,
+        ..SAFE_FIELD
+    },
+    Field {
+        pit: (1, 1),
+        ..SAFE_FIELD
+    },
+    Field {
+        trapdoor: Some((1, 1)),
+        ..SAFE_FIELD
+    },
 ];
 
 fn verdict_of(result: Result<Report<impl Explorable>, Error>) -> Verdict {
@@ -501,13 +629,21 @@ fn verdict_of(result: Result<Report<impl Explorable>, Error>) -> Verdict {
 #[test]
 fn a_resumed_search_of_a_changed_model_has_the_verdict_of_a_fresh_one() {
     let directory = tempfile::tempdir().unwrap();
-    let first = explore_model(&SAFE_FIELD).max_depth(15).checkpoint(directory.path(), Duration::MAX);
+    let first = explore_model(&SAFE_FIELD)
+        .max_depth(15)
+        .checkpoint(directory.path(), Duration::MAX);
     assert_eq!(verdict_of(first.run()), Verdict::Incomplete);
 
     for field in UNSAFE_FIELDS {
-        assert_eq!(verdict_of(explore_model(&field).resume(directory.path()).run()), Verdict::Violated);
+        assert_eq!(
+            verdict_of(explore_model(&field).resume(directory.path()).run()),
+            Verdict::Violated
+        );
     }
-    let unchanged = explore_model(&SAFE_FIELD).resume(directory.path()).run().unwrap();
+    let unchanged = explore_model(&SAFE_FIELD)
+        .resume(directory.path())
+        .run()
+        .unwrap();
     assert_eq!(unchanged.verdict(), Verdict::Verified);
     assert!(unchanged.is_repeated);
 }
@@ -515,27 +651,49 @@ fn a_resumed_search_of_a_changed_model_has_the_verdict_of_a_fresh_one() {
 #[test]
 fn a_resumed_search_of_actors_checks_the_old_states_with_the_new_property() {
     let directory = tempfile::tempdir().unwrap();
-    let model = || Refusals { servers: 2, retries: false }.model(()).init_network(queues());
+    let model = || {
+        Refusals {
+            servers: 2,
+            retries: false,
+        }
+        .model(())
+        .init_network(queues())
+    };
     for expectation in [Always, Eventually] {
         let old = model().property(expectation.clone(), "property", |_, _| true);
-        let first = explore(&old).max_depth(3).checkpoint(directory.path(), Duration::MAX);
+        let first = explore(&old)
+            .max_depth(3)
+            .checkpoint(directory.path(), Duration::MAX);
         assert_eq!(verdict_of(first.run()), Verdict::Incomplete);
 
         let new = match expectation {
             Always => model().property(Always, "property", |_, state| state.network.len() < 2),
             _ => model().property(Eventually, "property", |_, _| false),
         };
-        assert_eq!(verdict_of(explore(&new).resume(directory.path()).run()), Verdict::Violated);
+        assert_eq!(
+            verdict_of(explore(&new).resume(directory.path()).run()),
+            Verdict::Violated
+        );
     }
 }
 
 #[test]
 fn a_model_id_saves_the_repetition_and_refuses_another_model() {
     let directory = tempfile::tempdir().unwrap();
-    let first = explore_model(&SAFE_FIELD).model_id(SAFE_FIELD).max_depth(15);
-    first.checkpoint(directory.path(), Duration::MAX).run().unwrap();
+    let first = explore_model(&SAFE_FIELD)
+        .model_id(SAFE_FIELD)
+        .max_depth(15);
+    first
+        .checkpoint(directory.path(), Duration::MAX)
+        .run()
+        .unwrap();
 
-    let resume = |field: Field| explore_model(&field).model_id(field).resume(directory.path()).run();
+    let resume = |field: Field| {
+        explore_model(&field)
+            .model_id(field)
+            .resume(directory.path())
+            .run()
+    };
     for field in UNSAFE_FIELDS {
         assert!(matches!(resume(field), Err(Error::Checkpoint(..))));
     }
@@ -546,10 +704,19 @@ fn a_model_id_saves_the_repetition_and_refuses_another_model() {
 
 #[test]
 fn a_verdict_says_if_only_some_states_were_compared() {
-    let field = Field { width: 300, height: 300, pit: (300, 300), trapdoor: None };
+    let field = Field {
+        width: 300,
+        height: 300,
+        pit: (300, 300),
+        trapdoor: None,
+    };
     assert_eq!(explore_model(&field).run().unwrap().assumptions, []);
 
-    let short_of_memory = explore_model(&field).threads(1).max_memory(12 << 20).run().unwrap();
+    let short_of_memory = explore_model(&field)
+        .threads(1)
+        .max_memory(12 << 20)
+        .run()
+        .unwrap();
     assert_eq!(short_of_memory.verdict(), Verdict::Verified);
     assert_eq!(short_of_memory.assumptions, [Assumption::EqualHashes]);
 }
@@ -585,6 +752,7 @@ impl Model for Lamp {
 #[test]
 fn fairness_classes_with_the_same_hash_stay_apart() {
     // Neither action stays possible, so weak fairness forces neither.
-    let explorer = explore_model(&Lamp).fairness(|action| (*action < 2).then_some(Unhashed(*action)));
+    let explorer =
+        explore_model(&Lamp).fairness(|action| (*action < 2).then_some(Unhashed(*action)));
     assert_eq!(verdict_of(explorer.run()), Verdict::Violated);
 }

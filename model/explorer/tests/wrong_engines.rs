@@ -3,7 +3,9 @@
 
 use std::cell::RefCell;
 
-use crate::support::random_system::{STATES_MAX, System, TableModel, TableModelState, for_each_system};
+use crate::support::random_system::{
+    STATES_MAX, System, TableModel, TableModelState, for_each_system,
+};
 use crate::support::step::{Response, Step, TableCommand};
 use crate::support::walk::{Counts, TooLarge, walk, walk_by};
 use stateright::actor::{ActorModelAction as Action, Command, Envelope, Id, LossyNetwork, Network};
@@ -43,15 +45,30 @@ const MODEL_BUGS: [(&str, Bug); 11] = [
             }
         }),
     ),
-    ("never loses messages", Bug::ChangesModel(|model| model.lossy_network = LossyNetwork::No)),
-    ("never crashes an actor", Bug::ChangesModel(|model| model.max_crashes = 0)),
+    (
+        "never loses messages",
+        Bug::ChangesModel(|model| model.lossy_network = LossyNetwork::No),
+    ),
+    (
+        "never crashes an actor",
+        Bug::ChangesModel(|model| model.max_crashes = 0),
+    ),
     (
         "crashes only one actor at a time",
         Bug::ChangesModel(|model| model.max_crashes = model.max_crashes.min(1)),
     ),
-    ("ignores the boundary", Bug::ChangesModel(|model| model.within_boundary = |_, _| true)),
-    ("does not record delivered messages", Bug::ChangesModel(|model| model.record_msg_in = |_, _, _| None)),
-    ("does not record sent messages", Bug::ChangesModel(|model| model.record_msg_out = |_, _, _| None)),
+    (
+        "ignores the boundary",
+        Bug::ChangesModel(|model| model.within_boundary = |_, _| true),
+    ),
+    (
+        "does not record delivered messages",
+        Bug::ChangesModel(|model| model.record_msg_in = |_, _, _| None),
+    ),
+    (
+        "does not record sent messages",
+        Bug::ChangesModel(|model| model.record_msg_out = |_, _, _| None),
+    ),
     (
         "starts with an empty network",
         Bug::ChangesModel(|model| retain(&mut model.init_network, |_, _| false)),
@@ -88,9 +105,13 @@ const NETWORK_BUGS: [(&str, Bug); 13] = [
         Bug::ChangesResult(|_, next| {
             if let Network::UnorderedDuplicating(set, _) = &mut next.network {
                 let all: Vec<_> = set.iter().copied().collect();
-                let same =
-                    |one: &Envelope<u8>, other: &Envelope<u8>| (one.dst, one.msg) == (other.dst, other.msg);
-                set.retain(|one| !all.iter().any(|other| same(one, other) && other.src < one.src));
+                let same = |one: &Envelope<u8>, other: &Envelope<u8>| {
+                    (one.dst, one.msg) == (other.dst, other.msg)
+                };
+                set.retain(|one| {
+                    !all.iter()
+                        .any(|other| same(one, other) && other.src < one.src)
+                });
             }
         }),
     ),
@@ -143,7 +164,9 @@ const NETWORK_BUGS: [(&str, Bug); 13] = [
     (
         "discards messages to missing actors",
         Bug::ChangesResult(|step, next| {
-            retain(&mut next.network, |_, dst| usize::from(dst) < step.model.actors.len());
+            retain(&mut next.network, |_, dst| {
+                usize::from(dst) < step.model.actors.len()
+            });
         }),
     ),
     (
@@ -154,7 +177,9 @@ const NETWORK_BUGS: [(&str, Bug); 13] = [
         "discards messages to crashed actors",
         Bug::ChangesResult(|_, next| {
             let down: Vec<_> = next.crashed.clone();
-            retain(&mut next.network, |_, dst| down.get(usize::from(dst)) != Some(&true));
+            retain(&mut next.network, |_, dst| {
+                down.get(usize::from(dst)) != Some(&true)
+            });
         }),
     ),
     (
@@ -172,12 +197,18 @@ const NETWORK_BUGS: [(&str, Bug); 13] = [
 ];
 
 const TIMER_AND_CHOICE_BUGS: [(&str, Bug); 12] = [
-    ("counts a renewed timer as a step", Bug::AddsStep(|step| step.fires() && step.next.is_none())),
+    (
+        "counts a renewed timer as a step",
+        Bug::AddsStep(|step| step.fires() && step.next.is_none()),
+    ),
     (
         "ignores a timer that is renewed twice",
         Bug::SkipsStep(|step| step.fires() && step.next == Some(step.from)),
     ),
-    ("ignores a timeout without a response", Bug::SkipsStep(|step| step.fires() && step.is_silent())),
+    (
+        "ignores a timeout without a response",
+        Bug::SkipsStep(|step| step.fires() && step.is_silent()),
+    ),
     (
         "keeps a timer set after it fires",
         Bug::ChangesResult(|step, next| {
@@ -222,8 +253,14 @@ const TIMER_AND_CHOICE_BUGS: [(&str, Bug); 12] = [
             }
         }),
     ),
-    ("removes duplicate choices", Bug::ChangesResult(|_, next| choices(next).for_each(Vec::dedup))),
-    ("sorts choices", Bug::ChangesResult(|_, next| choices(next).for_each(|among| among.sort_unstable()))),
+    (
+        "removes duplicate choices",
+        Bug::ChangesResult(|_, next| choices(next).for_each(Vec::dedup)),
+    ),
+    (
+        "sorts choices",
+        Bug::ChangesResult(|_, next| choices(next).for_each(|among| among.sort_unstable())),
+    ),
     (
         "clears a choice after handling it, not before",
         Bug::ChangesResult(|step, next| {
@@ -248,11 +285,16 @@ const TIMER_AND_CHOICE_BUGS: [(&str, Bug); 12] = [
 ];
 
 const ACTOR_BUGS: [(&str, Bug); 9] = [
-    ("ignores all steps to the same state", Bug::SkipsStep(|step| step.next == Some(step.from))),
+    (
+        "ignores all steps to the same state",
+        Bug::SkipsStep(|step| step.next == Some(step.from)),
+    ),
     (
         "ignores calls to `to_mut` without a change",
         Bug::SkipsStep(|step| {
-            let same = step.next.is_some_and(|next| next.actor_states == step.from.actor_states);
+            let same = step
+                .next
+                .is_some_and(|next| next.actor_states == step.from.actor_states);
             let ordered = matches!(step.from.network, Network::Ordered(_));
             step.delivers() && step.commands().is_empty() && same && !ordered
         }),
@@ -315,10 +357,18 @@ const ACTOR_BUGS: [(&str, Bug); 9] = [
             let cfg = &step.model.cfg;
             let mut history = step.from.history.clone();
             for (to, sent) in step.response.iter().flat_map(Response::sends) {
-                let envelope = Envelope { src: dst, dst: to, msg: &sent };
+                let envelope = Envelope {
+                    src: dst,
+                    dst: to,
+                    msg: &sent,
+                };
                 history = (step.model.record_msg_out)(cfg, &history, envelope).unwrap_or(history);
             }
-            let envelope = Envelope { src, dst, msg: &msg };
+            let envelope = Envelope {
+                src,
+                dst,
+                msg: &msg,
+            };
             next.history = (step.model.record_msg_in)(cfg, &history, envelope).unwrap_or(history);
         }),
     ),
@@ -327,8 +377,12 @@ const ACTOR_BUGS: [(&str, Bug); 9] = [
 /// Keeps the messages for whose sender and receiver `test` holds.
 fn retain(network: &mut Network<u8>, test: impl Fn(Id, Id) -> bool) {
     match network {
-        Network::UnorderedDuplicating(set, _) => set.retain(|envelope| test(envelope.src, envelope.dst)),
-        Network::UnorderedNonDuplicating(bag) => bag.retain(|envelope, _| test(envelope.src, envelope.dst)),
+        Network::UnorderedDuplicating(set, _) => {
+            set.retain(|envelope| test(envelope.src, envelope.dst))
+        }
+        Network::UnorderedNonDuplicating(bag) => {
+            bag.retain(|envelope, _| test(envelope.src, envelope.dst))
+        }
         Network::Ordered(queues) => queues.retain(|(src, dst), _| test(*src, *dst)),
     }
 }
@@ -336,12 +390,20 @@ fn retain(network: &mut Network<u8>, test: impl Fn(Id, Id) -> bool) {
 /// Returns the commands of the actor, with its index.
 fn commands<'a>(step: &'a Step<'_>) -> impl Iterator<Item = (usize, &'a TableCommand)> {
     let response = step.response.iter();
-    response.flat_map(|response| response.commands.iter().map(|command| (usize::from(response.id), command)))
+    response.flat_map(|response| {
+        response
+            .commands
+            .iter()
+            .map(|command| (usize::from(response.id), command))
+    })
 }
 
 /// Returns the values of all pending random choices.
 fn choices(state: &mut TableModelState) -> impl Iterator<Item = &mut Vec<u8>> {
-    state.random_choices.iter_mut().flat_map(|choices| choices.map.values_mut())
+    state
+        .random_choices
+        .iter_mut()
+        .flat_map(|choices| choices.map.values_mut())
 }
 
 /// Counts states with a bug.
@@ -375,14 +437,25 @@ fn every_wrong_engine_is_detected_in_all_cases() {
         Ok(())
     });
     let systems = systems.into_inner();
-    let engines = MODEL_BUGS.into_iter().chain(NETWORK_BUGS).chain(TIMER_AND_CHOICE_BUGS).chain(ACTOR_BUGS);
+    let engines = MODEL_BUGS
+        .into_iter()
+        .chain(NETWORK_BUGS)
+        .chain(TIMER_AND_CHOICE_BUGS)
+        .chain(ACTOR_BUGS);
     let mut undetected = Vec::new();
     for (name, bug) in engines {
         let detects = |(number, (system, right)): (usize, &(System, Counts))| {
-            let same = |counts: Counts| (counts.unique, counts.generated) == (right.unique, right.generated);
+            let same = |counts: Counts| {
+                (counts.unique, counts.generated) == (right.unique, right.generated)
+            };
             (!count_with_bug(system, bug).is_ok_and(same)).then_some(number + 1)
         };
-        let detected: Vec<_> = systems.iter().enumerate().filter_map(detects).take(DETECTIONS_MIN).collect();
+        let detected: Vec<_> = systems
+            .iter()
+            .enumerate()
+            .filter_map(detects)
+            .take(DETECTIONS_MIN)
+            .collect();
         println!("{name}: detected by systems {detected:?}");
         if detected.len() < DETECTIONS_MIN {
             undetected.push(name);

@@ -37,9 +37,13 @@ impl Node for Server {
 impl Raft for Server {
     fn raft(view: &View) -> RaftState {
         let known = |id: u64| (id > 0).then_some(id);
-        let log = view.log.iter().map(|of| Entry::new(of.term, String::from_utf8_lossy(&of.context)));
+        let log = view
+            .log
+            .iter()
+            .map(|of| Entry::new(of.term, String::from_utf8_lossy(&of.context)));
         let progress = |(id, peer): (&u64, &Option<(u64, u64, String)>)| {
-            peer.as_ref().map(|(matched, next, _)| (*id, Progress::new(*matched, *next)))
+            peer.as_ref()
+                .map(|(matched, next, _)| (*id, Progress::new(*matched, *next)))
         };
         RaftState {
             role: Role::named(&format!("{:?}", view.role)),

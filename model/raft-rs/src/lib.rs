@@ -72,9 +72,14 @@ pub struct Server {
 impl Server {
     /// Starts server `id` in a cluster of these voters.
     pub fn start(id: u64, voters: &'static [u64], config: &Config, is_slow: bool) -> Server {
-        let first: Write = Rc::new(|core| core.set_conf_state((voters.to_vec(), Vec::new()).into()));
+        let first: Write =
+            Rc::new(|core| core.set_conf_state((voters.to_vec(), Vec::new()).into()));
         // The explorer decides when timers fire. A range of one value keeps election timeouts from being random.
-        let config = Config { id, max_election_tick: config.election_tick + 1, ..config.clone() };
+        let config = Config {
+            id,
+            max_election_tick: config.election_tick + 1,
+            ..config.clone()
+        };
         Server::run(config, vec![first], is_slow)
     }
 
@@ -83,7 +88,14 @@ impl Server {
         disk.iter().for_each(|write| write(&mut storage.wl()));
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let raw = RawNode::new(&config, storage, &logger).expect("a valid configuration");
-        Server { raw, config, is_slow, disk, unsynced: VecDeque::new(), outbox: Vec::new() }
+        Server {
+            raw,
+            config,
+            is_slow,
+            disk,
+            unsynced: VecDeque::new(),
+            outbox: Vec::new(),
+        }
     }
 
     /// Crashes and restarts.
@@ -99,22 +111,38 @@ impl Server {
     /// Returns all inputs. Those that are impossible now have no effect.
     pub fn inputs(&self) -> Vec<Input> {
         use Input::{Campaign, Change, Compact, Heartbeat, LeaseEnds, Propose, Sync};
-        (1..=3).map(Change).chain([Campaign, Heartbeat, Propose, Compact, LeaseEnds, Sync]).collect()
+        (1..=3)
+            .map(Change)
+            .chain([Campaign, Heartbeat, Propose, Compact, LeaseEnds, Sync])
+            .collect()
     }
 
     /// Handles an input. The library may refuse it.
     pub fn input(&mut self, input: &Input) {
-        let (applied, is_leader) = (self.raw.raft.raft_log.applied, self.raw.raft.state == StateRole::Leader);
-        let check_quorum = Message { msg_type: MessageType::MsgCheckQuorum, ..Message::default() };
+        let (applied, is_leader) = (
+            self.raw.raft.raft_log.applied,
+            self.raw.raft.state == StateRole::Leader,
+        );
+        let check_quorum = Message {
+            msg_type: MessageType::MsgCheckQuorum,
+            ..Message::default()
+        };
         match *input {
-            Input::Campaign if self.raw.raft.promotable() => self.raw.campaign().unwrap_or_default(),
+            Input::Campaign if self.raw.raft.promotable() => {
+                self.raw.campaign().unwrap_or_default()
+            }
             Input::Heartbeat => self.raw.ping(),
-            Input::Propose if is_leader => self.raw.propose(b"x".to_vec(), Vec::new()).unwrap_or_default(),
+            Input::Propose if is_leader => self
+                .raw
+                .propose(b"x".to_vec(), Vec::new())
+                .unwrap_or_default(),
             Input::Change(id) if is_leader => self.change(id),
             Input::LeaseEnds if is_leader => self.raw.raft.step(check_quorum).unwrap_or_default(),
             Input::LeaseEnds => self.raw.raft.election_elapsed = self.config.election_tick,
             // commitIndex must be on disk before the log is compacted.
-            Input::Compact if self.unsynced.is_empty() => self.save(move |log| log.compact(applied).unwrap()),
+            Input::Compact if self.unsynced.is_empty() => {
+                self.save(move |log| log.compact(applied).unwrap())
+            }
             Input::Sync => self.sync(),
             _ => {}
         }
@@ -122,9 +150,19 @@ impl Server {
 
     fn change(&mut self, node_id: u64) {
         let is_member = self.raw.raft.prs().get(node_id).is_some();
-        let change_type = if is_member { ConfChangeType::RemoveNode } else { ConfChangeType::AddNode };
-        let change = ConfChange { change_type, node_id, ..ConfChange::default() };
-        self.raw.propose_conf_change(format!("{change:?}").into(), change).unwrap_or_default();
+        let change_type = if is_member {
+            ConfChangeType::RemoveNode
+        } else {
+            ConfChangeType::AddNode
+        };
+        let change = ConfChange {
+            change_type,
+            node_id,
+            ..ConfChange::default()
+        };
+        self.raw
+            .propose_conf_change(format!("{change:?}").into(), change)
+            .unwrap_or_default();
     }
 
     /// Does what the library asks for, in the order that its documentation prescribes. Returns the messages that the
@@ -133,30 +171,42 @@ impl Server {
         while self.raw.has_ready() {
             let mut ready = self.raw.ready();
             self.outbox.extend(ready.take_messages());
-            ready.take_committed_entries().iter().for_each(|entry| self.apply(entry));
+            ready
+                .take_committed_entries()
+                .iter()
+                .for_each(|entry| self.apply(entry));
             let (state, messages) = (ready.hs().cloned(), ready.take_persisted_messages());
             let (snapshot, entries) = (ready.snapshot().clone(), ready.take_entries());
             let text = format!("{state:?} {snapshot:?} {entries:?} {messages:?}");
             let write: Write = Rc::new(move |core| {
                 if !snapshot.is_empty() {
-                    core.apply_snapshot(snapshot.clone()).expect("a newer snapshot");
+                    core.apply_snapshot(snapshot.clone())
+                        .expect("a newer snapshot");
                 }
                 core.append(&entries).expect("the next entries");
-                state.iter().for_each(|state| core.set_hardstate(state.clone()));
+                state
+                    .iter()
+                    .for_each(|state| core.set_hardstate(state.clone()));
             });
             write(&mut self.raw.store().wl());
-            self.unsynced.push_back((ready.number(), write, messages, text));
+            self.unsynced
+                .push_back((ready.number(), write, messages, text));
             self.raw.advance_append_async(ready);
             if !self.is_slow {
                 self.sync();
             }
         }
-        std::mem::take(&mut self.outbox).into_iter().map(|message| (message.to, message)).collect()
+        std::mem::take(&mut self.outbox)
+            .into_iter()
+            .map(|message| (message.to, message))
+            .collect()
     }
 
     /// Moves the oldest write to the disk.
     fn sync(&mut self) {
-        let Some((number, write, messages, _)) = self.unsynced.pop_front() else { return };
+        let Some((number, write, messages, _)) = self.unsynced.pop_front() else {
+            return;
+        };
         self.disk.push(write);
         self.outbox.extend(messages);
         self.raw.on_persist_ready(number);
@@ -191,8 +241,14 @@ impl Server {
         let raft = &self.raw.raft;
         let snapshot = raft.raft_log.first_index() - 1;
         let progress = |peer: &Progress| {
-            let how = (peer.state, peer.paused, peer.recent_active, peer.pending_snapshot);
-            (raft.state == StateRole::Leader).then(|| (peer.matched, peer.next_idx, format!("{how:?}")))
+            let how = (
+                peer.state,
+                peer.paused,
+                peer.recent_active,
+                peer.pending_snapshot,
+            );
+            (raft.state == StateRole::Leader)
+                .then(|| (peer.matched, peer.next_idx, format!("{how:?}")))
         };
         let after_crash = || Server::run(self.config.clone(), self.disk.clone(), false).view();
         View {
@@ -202,9 +258,17 @@ impl Server {
             votes: raft.prs().votes().clone().into_iter().collect(),
             snapshot: (snapshot, raft.raft_log.term(snapshot).unwrap_or(0)),
             log: raft.raft_log.all_entries(),
-            peers: raft.prs().iter().map(|(id, peer)| (*id, progress(peer))).collect(),
+            peers: raft
+                .prs()
+                .iter()
+                .map(|(id, peer)| (*id, progress(peer)))
+                .collect(),
             lease_ended: raft.leader_id > 0 && raft.election_elapsed > 0,
-            unsynced: self.unsynced.iter().map(|(.., text)| text.clone()).collect(),
+            unsynced: self
+                .unsynced
+                .iter()
+                .map(|(.., text)| text.clone())
+                .collect(),
             after_crash: self.is_slow.then(|| Box::new(after_crash())),
         }
     }

@@ -26,25 +26,81 @@ struct Check {
 }
 
 fn checks() -> Vec<Check> {
-    let three = Check { elections: 2, voters: &[1, 2, 3], ..Check::default() };
-    let two = Check { voters: &[1, 2], ..three.clone() };
+    let three = Check {
+        elections: 2,
+        voters: &[1, 2, 3],
+        ..Check::default()
+    };
+    let two = Check {
+        voters: &[1, 2],
+        ..three.clone()
+    };
     vec![
-        Check { name: "elections", restarts: 1, ..three.clone() },
-        Check { name: "replication", commands: 1, ..three.clone() },
-        Check { name: "snapshots", elections: 1, commands: 1, compactions: 1, ..three.clone() },
-        Check { name: "pre-vote", pre_vote: true, ..three.clone() },
-        Check { name: "check-quorum", elections: 1, heartbeats: 1, lease_ends: 2, ..three.clone() },
-        Check { name: "membership", elections: 1, commands: 1, changes: 1, ..two.clone() },
-        Check { name: "slow-disks", elections: 1, restarts: 1, is_slow: true, ..three },
-        Check { name: "slow-disks-and-membership", elections: 3, changes: 1, is_slow: true, ..two },
+        Check {
+            name: "elections",
+            restarts: 1,
+            ..three.clone()
+        },
+        Check {
+            name: "replication",
+            commands: 1,
+            ..three.clone()
+        },
+        Check {
+            name: "snapshots",
+            elections: 1,
+            commands: 1,
+            compactions: 1,
+            ..three.clone()
+        },
+        Check {
+            name: "pre-vote",
+            pre_vote: true,
+            ..three.clone()
+        },
+        Check {
+            name: "check-quorum",
+            elections: 1,
+            heartbeats: 1,
+            lease_ends: 2,
+            ..three.clone()
+        },
+        Check {
+            name: "membership",
+            elections: 1,
+            commands: 1,
+            changes: 1,
+            ..two.clone()
+        },
+        Check {
+            name: "slow-disks",
+            elections: 1,
+            restarts: 1,
+            is_slow: true,
+            ..three
+        },
+        Check {
+            name: "slow-disks-and-membership",
+            elections: 3,
+            changes: 1,
+            is_slow: true,
+            ..two
+        },
     ]
 }
 
 fn run(check: Check) -> Verdict {
-    let config = Config { pre_vote: check.pre_vote, check_quorum: check.lease_ends > 0, ..Config::default() };
+    let config = Config {
+        pre_vote: check.pre_vote,
+        check_quorum: check.lease_ends > 0,
+        ..Config::default()
+    };
     let (voters, is_slow) = (check.voters, check.is_slow);
     // Settings as source code, for the generated regression tests.
-    let flags = format!("pre_vote: {}, check_quorum: {}", config.pre_vote, config.check_quorum);
+    let flags = format!(
+        "pre_vote: {}, check_quorum: {}",
+        config.pre_vote, config.check_quorum
+    );
     let imports = format!(
         "use explore_raft_rs::{{Input::*, Server}};\nuse raft::Config;\n\n\
          fn start(id: u64) -> Server {{\n    \
@@ -58,7 +114,9 @@ fn run(check: Check) -> Verdict {
         .limit(check.compactions, |input| matches!(input, Input::Compact))
         .limit(check.changes, |input| matches!(input, Input::Change(_)))
         .limit(check.lease_ends, |input| matches!(input, Input::LeaseEnds))
-        .limit(if is_slow { u32::MAX } else { 0 }, |input| matches!(input, Input::Sync))
+        .limit(if is_slow { u32::MAX } else { 0 }, |input| {
+            matches!(input, Input::Sync)
+        })
         .raft()
         .regression_tests(&imports, "start");
     explore(&nodes).check(format!("target/explorer/{}", check.name))
@@ -66,7 +124,9 @@ fn run(check: Check) -> Verdict {
 
 fn main() -> Verdict {
     let wanted = env::args().nth(1);
-    let checks = checks().into_iter().filter(|check| wanted.as_deref().is_none_or(|name| name == check.name));
+    let checks = checks()
+        .into_iter()
+        .filter(|check| wanted.as_deref().is_none_or(|name| name == check.name));
     let verdicts = checks.map(|check| {
         println!("\n== {}", check.name);
         run(check)

@@ -49,21 +49,37 @@ type Hide = fn(&mut View);
 fn audit(hide: Hide) -> Result<(), Error> {
     use Input::{Campaign, Change, Compact, Heartbeat, LeaseEnds, Propose};
     let cluster = |voters: &'static [u64], with_quorum, is_slow, may: fn(&Input) -> bool| {
-        let config = Config { pre_vote: with_quorum, check_quorum: with_quorum, ..Config::default() };
-        Nodes::new(3, move |id| Hiding(Server::start(id, voters, &config, is_slow), hide))
-            .restarts(1)
-            .limit(3, |input| *input == Campaign)
-            .limit(5, may)
-            .limit(if is_slow { u32::MAX } else { 0 }, |_| true)
+        let config = Config {
+            pre_vote: with_quorum,
+            check_quorum: with_quorum,
+            ..Config::default()
+        };
+        Nodes::new(3, move |id| {
+            Hiding(Server::start(id, voters, &config, is_slow), hide)
+        })
+        .restarts(1)
+        .limit(3, |input| *input == Campaign)
+        .limit(5, may)
+        .limit(if is_slow { u32::MAX } else { 0 }, |_| true)
     };
     let clusters = [
-        cluster(&[1, 2, 3], false, false, |input| matches!(input, Propose | Heartbeat)),
-        cluster(&[1, 2, 3], false, false, |input| matches!(input, Propose | Heartbeat | Compact)),
-        cluster(&[1, 2], false, false, |input| matches!(input, Propose | Change(3) | Compact)),
+        cluster(&[1, 2, 3], false, false, |input| {
+            matches!(input, Propose | Heartbeat)
+        }),
+        cluster(&[1, 2, 3], false, false, |input| {
+            matches!(input, Propose | Heartbeat | Compact)
+        }),
+        cluster(&[1, 2], false, false, |input| {
+            matches!(input, Propose | Change(3) | Compact)
+        }),
         cluster(&[1, 2, 3], true, false, |input| *input == LeaseEnds),
-        cluster(&[1, 2, 3], false, true, |input| !matches!(input, Input::Sync)),
+        cluster(&[1, 2, 3], false, true, |input| {
+            !matches!(input, Input::Sync)
+        }),
     ];
-    clusters.into_iter().try_for_each(|nodes| nodes.audit(1000).map(|_| ()))
+    clusters
+        .into_iter()
+        .try_for_each(|nodes| nodes.audit(1000).map(|_| ()))
 }
 
 #[test]
@@ -83,18 +99,40 @@ fn every_field_matters() {
         ("votes", |view| view.votes.clear()),
         ("snapshot", |view| view.snapshot = (0, 0)),
         ("log", |view| view.log.clear()),
-        ("peers: matchIndex", |view| view.peers.values_mut().flatten().for_each(|peer| peer.0 = 0)),
-        ("peers: nextIndex", |view| view.peers.values_mut().flatten().for_each(|peer| peer.1 = 0)),
-        ("peers: state", |view| view.peers.values_mut().flatten().for_each(|peer| peer.2.clear())),
+        ("peers: matchIndex", |view| {
+            view.peers
+                .values_mut()
+                .flatten()
+                .for_each(|peer| peer.0 = 0)
+        }),
+        ("peers: nextIndex", |view| {
+            view.peers
+                .values_mut()
+                .flatten()
+                .for_each(|peer| peer.1 = 0)
+        }),
+        ("peers: state", |view| {
+            view.peers
+                .values_mut()
+                .flatten()
+                .for_each(|peer| peer.2.clear())
+        }),
         ("lease_ended", |view| view.lease_ended = false),
         ("unsynced", |view| view.unsynced.clear()),
         ("after_crash", |view| view.after_crash = None),
     ];
     let is_missed = |(name, hide): &&(&str, Hide)| {
         let result = audit(*hide);
-        println!("{name}: {}", if result.is_ok() { "missed" } else { "found" });
+        println!(
+            "{name}: {}",
+            if result.is_ok() { "missed" } else { "found" }
+        );
         result.is_ok()
     };
-    let missed: Vec<_> = fields.iter().filter(is_missed).map(|(name, _)| name).collect();
+    let missed: Vec<_> = fields
+        .iter()
+        .filter(is_missed)
+        .map(|(name, _)| name)
+        .collect();
     assert!(missed.is_empty(), "the audit passes without {missed:?}");
 }

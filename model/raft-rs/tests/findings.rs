@@ -6,7 +6,10 @@ use std::process::Command;
 
 /// Runs a check. Returns what it prints, and its exit code.
 fn explore(check: &str) -> (String, Option<i32>) {
-    let output = Command::new(env!("CARGO_BIN_EXE_explore")).arg(check).output().expect("the program runs");
+    let output = Command::new(env!("CARGO_BIN_EXE_explore"))
+        .arg(check)
+        .output()
+        .expect("the program runs");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     println!("{text}");
     (text, output.status.code())
@@ -15,14 +18,20 @@ fn explore(check: &str) -> (String, Option<i32>) {
 #[test]
 fn a_leader_sends_entries_again_that_it_knows_a_follower_to_have() {
     let (text, code) = explore("replication");
-    assert!(text.contains("nextIndex above matchIndex is violated after 18 steps"), "{text}");
+    assert!(
+        text.contains("nextIndex above matchIndex is violated after 18 steps"),
+        "{text}"
+    );
     assert_eq!(code, Some(12));
 }
 
 #[test]
 fn a_removed_leader_panics() {
     let (text, code) = explore("membership");
-    assert!(text.contains("the model's code does not panic is violated after"), "{text}");
+    assert!(
+        text.contains("the model's code does not panic is violated after"),
+        "{text}"
+    );
     assert_eq!(code, Some(12));
 }
 

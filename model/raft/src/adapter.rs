@@ -98,14 +98,30 @@ impl ServerActor {
         let driver = Driver::resume(server.raft().clone().with_config(Arc::clone(&self.config)));
         let applied = &server.ghosts.applied;
         let applied = &applied[..applied.partition_point(|entry| entry.id.index <= server.applied)];
-        let machine = self.machine().map(|machine| machine.restored(applied, None));
-        ServerActor { start: Some(Server { driver, machine, ..server }.into()), known, ..self }
+        let machine = self
+            .machine()
+            .map(|machine| machine.restored(applied, None));
+        ServerActor {
+            start: Some(
+                Server {
+                    driver,
+                    machine,
+                    ..server
+                }
+                .into(),
+            ),
+            known,
+            ..self
+        }
     }
 
     /// Returns this server, which now reports endless growth as a violation of [`NO_GROWTH`](property::NO_GROWTH).
     #[must_use]
     pub(crate) fn reporting_growth(self) -> ServerActor {
-        ServerActor { reports_growth: true, ..self }
+        ServerActor {
+            reports_growth: true,
+            ..self
+        }
     }
 
     /// Returns the server's configurations: the first one, and the one after a restart.
@@ -120,8 +136,16 @@ impl ServerActor {
             return Server::clone(server);
         }
         let options = self.bounds.options(Index(0));
-        let driver = Driver::start(Arc::clone(&self.config), Durable::default(), options, Time(0));
-        Server { machine: self.machine(), ..Server::new(driver, Durable::default()) }
+        let driver = Driver::start(
+            Arc::clone(&self.config),
+            Durable::default(),
+            options,
+            Time(0),
+        );
+        Server {
+            machine: self.machine(),
+            ..Server::new(driver, Durable::default())
+        }
     }
 
     /// Returns an empty state machine. `None` unless the bounds allow clients to retry commands.
@@ -139,15 +163,27 @@ impl ServerActor {
         }
         let mut step = Step::new(self, before.clone());
         let outcome = catch_panic(|| step.handle(event));
-        let Step { mut server, done, broken, .. } = step;
+        let Step {
+            mut server,
+            done,
+            broken,
+            ..
+        } = step;
         server.note_committed();
         if self.bounds.max_config_changes > 0 {
-            server.ghosts.note_commit(server.driver.raft(), before.raft().commit(), &self.initial_voters);
+            server.ghosts.note_commit(
+                server.driver.raft(),
+                before.raft().commit(),
+                &self.initial_voters,
+            );
         }
         if let Err(panic) = outcome {
             let why = panic_message(&*panic);
             server = Server {
-                violation: Some(StepViolation { property: property::NO_PANIC, why }),
+                violation: Some(StepViolation {
+                    property: property::NO_PANIC,
+                    why,
+                }),
                 ..before.clone()
             };
             return (server, StepOutput::default());
@@ -158,7 +194,9 @@ impl ServerActor {
         } else {
             property::broken_step(self.focus, before, &server, restarted)
         };
-        server.violation = violation.or(broken).or_else(|| self.endless_growth(&server, event));
+        server.violation = violation
+            .or(broken)
+            .or_else(|| self.endless_growth(&server, event));
         (server, done)
     }
 
@@ -170,7 +208,10 @@ impl ServerActor {
     /// the states, if a test of the real core shows that this makes no difference. A leader's effects need not wait, and
     /// a candidate counts its own vote when the disk has it: both handle events during a write.
     fn is_ready(&self, server: &Server, event: &Event) -> bool {
-        let is_of_the_host = matches!(event, Event::Fault(_) | Event::Tick(Tick::Sync | Tick::Clock));
+        let is_of_the_host = matches!(
+            event,
+            Event::Fault(_) | Event::Tick(Tick::Sync | Tick::Clock)
+        );
         if server.writing.is_none() || is_of_the_host {
             return true;
         }
@@ -178,7 +219,10 @@ impl ServerActor {
             return false;
         }
 
-        let has_votes = matches!(server.raft().role(), Role::Candidate { .. } | Role::Leader { .. });
+        let has_votes = matches!(
+            server.raft().role(),
+            Role::Candidate { .. } | Role::Leader { .. }
+        );
         has_votes || self.bounds.unreduced || !self.can_wait_for_disk(server, event)
     }
 
@@ -189,32 +233,67 @@ impl ServerActor {
     /// heartbeats for each cause, and one more term for each change, in which a removed leader may hand over.
     fn endless_growth(&self, server: &Server, event: &Event) -> Option<StepViolation> {
         let (raft, bounds) = (server.raft(), &self.bounds);
-        let rounds = 2 * [1, bounds.max_reads, bounds.max_heartbeats, bounds.max_retries]
-            .map(u64::from)
-            .iter()
-            .sum::<u64>();
+        let rounds = 2 * [
+            1,
+            bounds.max_reads,
+            bounds.max_heartbeats,
+            bounds.max_retries,
+        ]
+        .map(u64::from)
+        .iter()
+        .sum::<u64>();
         let sizes = [
-            ("term", raft.term().0, bounds.max_term + 1 + u64::from(bounds.max_config_changes)),
-            ("log", raft.log().last().index.0, bounds.max_index().0 + bounds.max_term),
-            ("number of heartbeat rounds", raft.reads().map_or(0, |reads| reads.round.0), rounds),
+            (
+                "term",
+                raft.term().0,
+                bounds.max_term + 1 + u64::from(bounds.max_config_changes),
+            ),
+            (
+                "log",
+                raft.log().last().index.0,
+                bounds.max_index().0 + bounds.max_term,
+            ),
+            (
+                "number of heartbeat rounds",
+                raft.reads().map_or(0, |reads| reads.round.0),
+                rounds,
+            ),
         ];
-        let (what, size, _) =
-            sizes.into_iter().find(|(_, size, limit)| self.judges_growth() && size > limit)?;
+        let (what, size, _) = sizes
+            .into_iter()
+            .find(|(_, size, limit)| self.judges_growth() && size > limit)?;
         let label = Label(raft.id(), event);
-        let why = format!("the {what} of {} grows to {size} and beyond, last by `{label}`", raft.id());
-        Some(StepViolation { property: property::NO_GROWTH, why })
+        let why = format!(
+            "the {what} of {} grows to {size} and beyond, last by `{label}`",
+            raft.id()
+        );
+        Some(StepViolation {
+            property: property::NO_GROWTH,
+            why,
+        })
     }
 
     fn judges_growth(&self) -> bool {
-        self.reports_growth && self.focus.is_none_or(|focus| focus.name == property::NO_GROWTH)
+        self.reports_growth
+            && self
+                .focus
+                .is_none_or(|focus| focus.name == property::NO_GROWTH)
     }
 
     /// Returns `server` with its core recovered from disk, which means without unsynced writes. A restart must preserve
     /// all of this state.
     fn synced(&self, server: &Server) -> Server {
         let options = self.bounds.options(Index(0));
-        let driver = Driver::start(Arc::clone(&self.restart_config), server.disk.clone(), options, Time(0));
-        Server { driver, ..server.clone() }
+        let driver = Driver::start(
+            Arc::clone(&self.restart_config),
+            server.disk.clone(),
+            options,
+            Time(0),
+        );
+        Server {
+            driver,
+            ..server.clone()
+        }
     }
 
     fn bug(&self) -> Option<HostBug> {

@@ -7,8 +7,8 @@ use std::fmt;
 use std::str::FromStr;
 
 use raftlab_core::{
-    Compaction, Config, DiskIo, Entry, Features, Index, Lease, Limits, NodeId, Options, ReadMode, Rule, Span,
-    Term, Voters,
+    Compaction, Config, DiskIo, Entry, Features, Index, Lease, Limits, NodeId, Options, ReadMode,
+    Rule, Span, Term, Voters,
 };
 
 use crate::listed::listed;
@@ -119,7 +119,9 @@ const LIMITS: [(&str, Limit); 16] = [
     ("transfers", |bounds| &mut bounds.max_transfers),
     ("changes", |bounds| &mut bounds.max_config_changes),
     ("compactions", |bounds| &mut bounds.max_compactions),
-    ("failed snapshots", |bounds| &mut bounds.max_failed_snapshots),
+    ("failed snapshots", |bounds| {
+        &mut bounds.max_failed_snapshots
+    }),
     ("kept entries", |bounds| &mut bounds.max_kept),
     ("reads", |bounds| &mut bounds.max_reads),
     ("clock ticks", |bounds| &mut bounds.max_ticks),
@@ -212,9 +214,15 @@ impl Bounds {
     /// If `id` is not in [`ids`](Bounds::ids), or if a message, a chunk or a window can hold nothing.
     pub fn config(&self, id: NodeId, without: Option<Rule>) -> Config {
         let voters = self.voters();
-        let config = if voters.contains(id) { Config::new(id, voters) } else { Ok(Config::joining(id)) };
+        let config = if voters.contains(id) {
+            Config::new(id, voters)
+        } else {
+            Ok(Config::joining(id))
+        };
         let config = config.and_then(|config| config.with_limits(self.limits()));
-        let config = config.expect("valid bounds give a valid configuration").with(self.features);
+        let config = config
+            .expect("valid bounds give a valid configuration")
+            .with(self.features);
         match without {
             Some(rule) => config.without(rule),
             None => config,
@@ -229,8 +237,16 @@ impl Bounds {
         // The core has two limits for a message. If no entry is larger than a command, either has the same effect.
         let counts_bytes = self.max_entries > 1 && self.max_config_changes + self.max_resends == 0;
         Limits {
-            message_entries: if counts_bytes { usize::MAX } else { self.max_entries },
-            message_bytes: if counts_bytes { of_commands(self.max_entries as u64) } else { u64::MAX },
+            message_entries: if counts_bytes {
+                usize::MAX
+            } else {
+                self.max_entries
+            },
+            message_bytes: if counts_bytes {
+                of_commands(self.max_entries as u64)
+            } else {
+                u64::MAX
+            },
             chunk_bytes: bytes(self.max_chunk),
             window_bytes_min: bytes(self.min_window.unwrap_or(self.max_window)),
             window_bytes_max: bytes(self.max_window),
@@ -242,7 +258,13 @@ impl Bounds {
     /// timers fire at any time.
     pub fn options(&self, applied: Index) -> Options {
         let compaction = self.automatic_compaction.then_some(Compaction::Entries(1));
-        Options { timing: None, seed: 0, disk_io: self.disk_io, compaction, applied }
+        Options {
+            timing: None,
+            seed: 0,
+            disk_io: self.disk_io,
+            compaction,
+            applied,
+        }
     }
 
     /// Returns whether a server in this term may start an election.
@@ -252,7 +274,10 @@ impl Bounds {
 
     /// Returns the features of a server that has restarted.
     pub fn restart_features(&self) -> Features {
-        Features { reads: self.restart_reads.unwrap_or(self.features.reads), ..self.features }
+        Features {
+            reads: self.restart_reads.unwrap_or(self.features.reads),
+            ..self.features
+        }
     }
 
     /// Returns the lease settings of servers before a restart, or else those after it. `None` if neither uses leases:
@@ -264,31 +289,50 @@ impl Bounds {
     /// Returns an upper bound for the length of any log: one no-op per term, plus all proposals, retries, reads and
     /// changes.
     pub fn max_index(&self) -> Index {
-        let of_clients =
-            [self.max_proposals, self.max_resends, self.max_reads, self.max_config_changes].map(u64::from);
+        let of_clients = [
+            self.max_proposals,
+            self.max_resends,
+            self.max_reads,
+            self.max_config_changes,
+        ]
+        .map(u64::from);
         Index(self.max_term + of_clients.iter().sum::<u64>())
     }
 
     /// Returns why a search within these bounds would be meaningless, or `None` if the bounds make sense.
     pub fn trivial(&self) -> Option<&'static str> {
         match self {
-            Bounds { initial_voters: Some(initial_voters), servers, .. } if initial_voters > servers => {
-                Some("more initial voters than servers")
-            }
-            Bounds { initial_voters: Some(0), .. } => Some("0 initial voters: no server can vote"),
+            Bounds {
+                initial_voters: Some(initial_voters),
+                servers,
+                ..
+            } if initial_voters > servers => Some("more initial voters than servers"),
+            Bounds {
+                initial_voters: Some(0),
+                ..
+            } => Some("0 initial voters: no server can vote"),
             Bounds { servers: 0, .. } => Some("0 servers: there is nothing to explore"),
             Bounds { max_term: 0, .. } => {
                 Some("0 terms: no election can start, and nothing else happens without a leader")
             }
-            Bounds { max_timeouts: Some(0), .. } => Some("0 timeouts: no election can start"),
+            Bounds {
+                max_timeouts: Some(0),
+                ..
+            } => Some("0 timeouts: no election can start"),
             Bounds { max_chunk: 0, .. } => Some("0 entries per chunk: no snapshot can be sent"),
-            Bounds { max_entries: 0, .. } => Some("0 entries per message: nothing can be replicated"),
-            Bounds { max_window: 0, .. } | Bounds { min_window: Some(0), .. } => {
-                Some("a window of 0 entries: nothing can be replicated")
+            Bounds { max_entries: 0, .. } => {
+                Some("0 entries per message: nothing can be replicated")
             }
-            Bounds { min_window: Some(min), max_window, .. } if min > max_window => {
-                Some("the first window is larger than the largest one")
-            }
+            Bounds { max_window: 0, .. }
+            | Bounds {
+                min_window: Some(0),
+                ..
+            } => Some("a window of 0 entries: nothing can be replicated"),
+            Bounds {
+                min_window: Some(min),
+                max_window,
+                ..
+            } if min > max_window => Some("the first window is larger than the largest one"),
             _ => None,
         }
     }
@@ -368,8 +412,10 @@ impl Reads {
             "index reads" => Some(ReadMode::Index),
             "log reads" => Some(ReadMode::Log),
             _ => {
-                let (promise, drift) =
-                    part.strip_prefix("lease reads (promise ")?.strip_suffix(')')?.split_once(", drift ")?;
+                let (promise, drift) = part
+                    .strip_prefix("lease reads (promise ")?
+                    .strip_suffix(')')?
+                    .split_once(", drift ")?;
                 let (promise, drift) = (Span(promise.parse().ok()?), Span(drift.parse().ok()?));
                 Some(ReadMode::Lease(Lease { promise, drift }))
             }
@@ -383,7 +429,9 @@ impl FromStr for Bounds {
     fn from_str(text: &str) -> Result<Bounds, ParseBoundsError> {
         let mut bounds = Bounds::default();
         for part in text.split(" · ") {
-            bounds.read(part).ok_or_else(|| ParseBoundsError(format!("unknown bound `{part}`")))?;
+            bounds
+                .read(part)
+                .ok_or_else(|| ParseBoundsError(format!("unknown bound `{part}`")))?;
         }
         Ok(bounds)
     }
@@ -397,11 +445,18 @@ impl Bounds {
             match name {
                 "terms" => self.max_term = limit.parse().ok()?,
                 "timeouts" => self.max_timeouts = Some(limit.parse().ok()?),
-                "entries per message" => self.max_entries = limit.parse().ok().filter(|n| *n > 0)?,
+                "entries per message" => {
+                    self.max_entries = limit.parse().ok().filter(|n| *n > 0)?
+                }
                 "entries per chunk" => self.max_chunk = limit.parse().ok().filter(|n| *n > 0)?,
                 "window" => self.max_window = limit.parse().ok().filter(|n| *n > 0)?,
                 "first window" => {
-                    self.min_window = Some(limit.parse().ok().filter(|n| (1..=self.max_window).contains(n))?);
+                    self.min_window = Some(
+                        limit
+                            .parse()
+                            .ok()
+                            .filter(|n| (1..=self.max_window).contains(n))?,
+                    );
                 }
                 _ => {
                     let (_, field) = LIMITS.iter().find(|(known, _)| *known == name)?;
@@ -411,7 +466,12 @@ impl Bounds {
         } else if let Some(servers) = part.strip_suffix(" servers") {
             self.servers = servers.parse().ok().filter(|n| (1..=9).contains(n))?;
         } else if let Some(initial_voters) = part.strip_suffix(" initial voters") {
-            self.initial_voters = Some(initial_voters.parse().ok().filter(|n| (1..=9).contains(n))?);
+            self.initial_voters = Some(
+                initial_voters
+                    .parse()
+                    .ok()
+                    .filter(|n| (1..=9).contains(n))?,
+            );
         } else if let Some(network) = part.strip_suffix(" network") {
             self.network = network.parse().ok()?;
         } else if let Some(reads) = Reads::parse(part) {
@@ -447,9 +507,13 @@ impl FromStr for NetworkKind {
     type Err = ParseBoundsError;
 
     fn from_str(name: &str) -> Result<NetworkKind, ParseBoundsError> {
-        let known = NetworkKind::ALL.into_iter().find(|kind| kind.name() == name);
+        let known = NetworkKind::ALL
+            .into_iter()
+            .find(|kind| kind.name() == name);
         known.ok_or_else(|| {
-            ParseBoundsError(format!("unknown network `{name}`: expected set, bag or ordered"))
+            ParseBoundsError(format!(
+                "unknown network `{name}`: expected set, bag or ordered"
+            ))
         })
     }
 }

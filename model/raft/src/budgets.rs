@@ -83,8 +83,14 @@ pub(crate) fn cause(bounds: &Bounds, action: &Action) -> Option<usize> {
         ActorModelAction::Timeout(_, Tick::Read(known)) => {
             Some(READS_KNOWING + usize::try_from(known.0).unwrap_or(usize::MAX / 2))
         }
-        ActorModelAction::SelectRandom { actor, random: Fault::Pause, .. } => Some(PAUSES + position(*actor)),
-        _ => COUNTED.iter().position(|(kind, _)| *kind == Kind::of(action)),
+        ActorModelAction::SelectRandom {
+            actor,
+            random: Fault::Pause,
+            ..
+        } => Some(PAUSES + position(*actor)),
+        _ => COUNTED
+            .iter()
+            .position(|(kind, _)| *kind == Kind::of(action)),
     }
 }
 
@@ -115,8 +121,11 @@ fn charge(limits: &[u32], at: usize, spent: &mut [u32]) -> bool {
 /// Returns whether the clock at `slot` may advance without leading another clock by more than `skew`. Stopped clocks
 /// are ignored.
 fn is_within_skew(spent: &[u32], slot: usize, skew: u32) -> bool {
-    let mut others =
-        spent.iter().enumerate().skip(CLOCKS).filter(|(at, clock)| *at != slot && **clock != STOPPED);
+    let mut others = spent
+        .iter()
+        .enumerate()
+        .skip(CLOCKS)
+        .filter(|(at, clock)| *at != slot && **clock != STOPPED);
     others.all(|(_, other)| spent[slot] < other.saturating_add(skew))
 }
 

@@ -55,7 +55,11 @@ impl Kept {
 fn lifetime_to_reach(server: &Server, message: &Message) -> Lifetime {
     // A crash takes a server back to the term on its disk.
     let is_outdated = message.term < server.raft().term().min(server.disk.term);
-    if is_outdated { Lifetime::Forever } else { Lifetime::Term }
+    if is_outdated {
+        Lifetime::Forever
+    } else {
+        Lifetime::Term
+    }
 }
 
 /// Returns whether `message`, sent by `from`, can never again change `server` or make it send anything, if its core
@@ -82,7 +86,8 @@ pub fn is_dead(server: &Server, from: NodeId, message: &Message) -> bool {
     let any_reply_counts = receiver.is_leader() && receiver.config().features().check_quorum;
     // Replies to a leader are dead if they are from an earlier term, or say nothing new about the follower.
     let is_outdated = |of: &dyn Fn(Progress) -> bool| {
-        theirs < ours || theirs == ours && !any_reply_counts && receiver.progress(from).is_none_or(of)
+        theirs < ours
+            || theirs == ours && !any_reply_counts && receiver.progress(from).is_none_or(of)
     };
     match &message.body {
         Body::RequestVote { .. }
@@ -102,12 +107,20 @@ pub fn is_dead(server: &Server, from: NodeId, message: &Message) -> bool {
         Body::PreVoteReply { asked, granted } => !granted || *asked < ours.min(server.disk.term),
         // The follower's progress in receiving a snapshot may go back. The reply is dead once the follower has the
         // whole snapshot, or the leader has a newer one. A report of no bytes is never news.
-        Body::SnapshotReply { last, held, refused } => is_outdated(&|progress| {
+        Body::SnapshotReply {
+            last,
+            held,
+            refused,
+        } => is_outdated(&|progress| {
             let is_empty = *held == 0 && refused.is_none();
-            is_empty || last.index < receiver.log().base().index || progress.match_index >= last.index
+            is_empty
+                || last.index < receiver.log().base().index
+                || progress.match_index >= last.index
         }),
         // A heartbeat round may be waiting for this reply. No round starts twice.
-        Body::AppendReply { round, .. } if theirs == ours && awaits(receiver, from, *round) => false,
+        Body::AppendReply { round, .. } if theirs == ours && awaits(receiver, from, *round) => {
+            false
+        }
         Body::AppendReply { answer, .. } => is_outdated(&|progress| match *answer {
             AppendResult::Accepted { matched } => matched <= progress.match_index,
             AppendResult::Rejected { prev, .. } => {
@@ -122,6 +135,9 @@ pub fn is_dead(server: &Server, from: NodeId, message: &Message) -> bool {
 /// Returns whether a leader still waits for an answer of `peer` to this round of heartbeats.
 fn awaits(leader: &Raft, peer: NodeId, answered: Round) -> bool {
     leader.reads().is_some_and(|Reads { round, open, .. }| {
-        answered == *round && open.as_ref().is_some_and(|open| !open.confirmed.contains_key(&peer))
+        answered == *round
+            && open
+                .as_ref()
+                .is_some_and(|open| !open.confirmed.contains_key(&peer))
     })
 }

@@ -124,11 +124,21 @@ impl fmt::Display for Label<'_> {
         let Label(at, event) = self;
         match event {
             Event::Deliver { from, message } => {
-                write!(f, "deliver {}", Sent { from: *from, to: *at, message })
+                write!(
+                    f,
+                    "deliver {}",
+                    Sent {
+                        from: *from,
+                        to: *at,
+                        message
+                    }
+                )
             }
             Event::Tick(Tick::Transfer(to)) => write!(f, "transfer {at} to {to}"),
             Event::Tick(Tick::RetryOne(follower)) => write!(f, "retry {at} to {follower}"),
-            Event::Tick(Tick::Change(requested)) => write!(f, "change {at}: {}", requested.change()),
+            Event::Tick(Tick::Change(requested)) => {
+                write!(f, "change {at}: {}", requested.change())
+            }
             Event::Tick(Tick::Resend(index)) => write!(f, "resend {at}: the command at {index}"),
             Event::Tick(Tick::Read(Index(0))) => write!(f, "read {at}"),
             Event::Tick(Tick::Read(known)) => write!(f, "read {at} knowing {known}"),
@@ -154,7 +164,11 @@ pub struct Sent<'a> {
 
 impl fmt::Display for Sent<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}@{} → {} {}", self.from, self.message.term, self.to, self.message.body)
+        write!(
+            f,
+            "{}@{} → {} {}",
+            self.from, self.message.term, self.to, self.message.body
+        )
     }
 }
 

@@ -1,7 +1,9 @@
 //! Connection to `raftlab-explorer`: tells it what each property reads, and about budgets, dead messages, terms and symmetry.
 
 use raftlab_core::Message;
-use raftlab_explorer::{Action, PROPERTIES_MAX, Permutation, Property as Explored, Reads, System, Terms};
+use raftlab_explorer::{
+    Action, PROPERTIES_MAX, Permutation, Property as Explored, Reads, System, Terms,
+};
 use stateright::Expectation;
 use stateright::actor::{ActorModel, Envelope, Id};
 
@@ -28,11 +30,24 @@ impl System for RaftModel {
         // Bounds that need the properties of several features can exceed the explorer's limit.
         let is_crowded = self.setup.judged().count() + self.setup.witnesses.len() > PROPERTIES_MAX;
         let (merged, single): (Vec<_>, Vec<_>) = self.setup.judged().partition(|property| {
-            is_crowded && matches!(property.check, Check::Step(_) | Check::Recovery(_) | Check::Core(_))
+            is_crowded
+                && matches!(
+                    property.check,
+                    Check::Step(_) | Check::Recovery(_) | Check::Core(_)
+                )
         });
-        let single = single.into_iter().map(|property| explored(property, self.inner.actors.len()));
-        let witnesses = self.setup.witnesses.iter().map(|witness| witnessed(witness));
-        single.chain(is_crowded.then(|| all_of_steps(merged))).chain(witnesses).collect()
+        let single = single
+            .into_iter()
+            .map(|property| explored(property, self.inner.actors.len()));
+        let witnesses = self
+            .setup
+            .witnesses
+            .iter()
+            .map(|witness| witnessed(witness));
+        single
+            .chain(is_crowded.then(|| all_of_steps(merged)))
+            .chain(witnesses)
+            .collect()
     }
 
     fn has_boundary(&self) -> bool {
@@ -84,7 +99,9 @@ impl System for RaftModel {
     }
 
     fn ignores_all(&self, receiver: Id, state: &Server, messages: &[&Envelope<Message>]) -> bool {
-        let messages = messages.iter().map(|envelope| (node(envelope.src), &envelope.msg));
+        let messages = messages
+            .iter()
+            .map(|envelope| (node(envelope.src), &envelope.msg));
         self.inner.actors[usize::from(receiver)].ignores_all(state, messages)
     }
 
@@ -106,7 +123,12 @@ impl System for RaftModel {
         // are not interchangeable.
         Permutation::all_of(0..servers, servers)
             .into_iter()
-            .filter(|by| by.places().iter().take(initial_voters).all(|place| *place < initial_voters))
+            .filter(|by| {
+                by.places()
+                    .iter()
+                    .take(initial_voters)
+                    .all(|place| *place < initial_voters)
+            })
             .collect()
     }
 
@@ -133,34 +155,49 @@ impl RaftModel {
 /// stored in the server.
 fn explored(property: &'static Property, servers: usize) -> Explored<RaftModel> {
     let reads = match property.check {
-        Check::One(judge) => Reads::One(Box::new(move |_, server: &Server| judge(server.observed()).is_ok())),
+        Check::One(judge) => Reads::One(Box::new(move |_, server: &Server| {
+            judge(server.observed()).is_ok()
+        })),
         Check::Pair(judge) if servers == 1 => Reads::One(Box::new(move |_, server: &Server| {
             judge(server.observed(), server.observed()).is_ok()
         })),
-        Check::Pair(judge) => Reads::Pair(Box::new(move |(_, a): (Id, &Server), (_, b): (Id, &Server)| {
-            judge(a.observed(), b.observed()).is_ok()
-        })),
+        Check::Pair(judge) => Reads::Pair(Box::new(
+            move |(_, a): (Id, &Server), (_, b): (Id, &Server)| {
+                judge(a.observed(), b.observed()).is_ok()
+            },
+        )),
         Check::All(judge) => Reads::All(Box::new(move |servers: &[&Server]| {
             let observed: Vec<Observed> = servers.iter().map(|server| server.observed()).collect();
             judge(&observed).is_ok()
         })),
-        Check::Liveness(schedule) => {
-            Reads::All(Box::new(|servers: &[&Server]| schedule.holds(servers).is_ok()))
-        }
+        Check::Liveness(schedule) => Reads::All(Box::new(|servers: &[&Server]| {
+            schedule.holds(servers).is_ok()
+        })),
         Check::Step(_) | Check::Recovery(_) | Check::Core(_) | Check::NoPanic | Check::NoGrowth => {
             Reads::One(Box::new(|_, server: &Server| {
-                server.violation.as_ref().is_none_or(|broken| broken.property != property.name)
+                server
+                    .violation
+                    .as_ref()
+                    .is_none_or(|broken| broken.property != property.name)
             }))
         }
     };
-    Explored { expectation: Expectation::Always, name: property.name, reads }
+    Explored {
+        expectation: Expectation::Always,
+        name: property.name,
+        reads,
+    }
 }
 
 /// Returns several step properties as one. A replay tells which of them is violated.
 fn all_of_steps(properties: Vec<&'static Property>) -> Explored<RaftModel> {
     let is_one_of = move |name: &str| properties.iter().any(|property| property.name == name);
-    let holds =
-        move |_, server: &Server| server.violation.as_ref().is_none_or(|broken| !is_one_of(broken.property));
+    let holds = move |_, server: &Server| {
+        server
+            .violation
+            .as_ref()
+            .is_none_or(|broken| !is_one_of(broken.property))
+    };
     Explored {
         expectation: Expectation::Always,
         name: "all step properties",
@@ -172,11 +209,18 @@ fn all_of_steps(properties: Vec<&'static Property>) -> Explored<RaftModel> {
 fn witnessed(witness: &'static Witness) -> Explored<RaftModel> {
     let reads = match witness.seen {
         Seen::One(seen) => Reads::One(Box::new(move |_, server: &Server| seen(server))),
-        Seen::Step(seen) => Reads::Step(Box::new(move |_, was: &Server, is: &Server| seen(was, is))),
+        Seen::Step(seen) => {
+            Reads::Step(Box::new(move |_, was: &Server, is: &Server| seen(was, is)))
+        }
         Seen::All(seen) => Reads::All(Box::new(move |servers: &[&Server]| seen(servers))),
         Seen::AtOnce(all) => Reads::All(Box::new(move |servers: &[&Server]| {
-            all.iter().all(|seen| servers.iter().any(|server| seen(server)))
+            all.iter()
+                .all(|seen| servers.iter().any(|server| seen(server)))
         })),
     };
-    Explored { expectation: Expectation::Sometimes, name: witness.name, reads }
+    Explored {
+        expectation: Expectation::Sometimes,
+        name: witness.name,
+        reads,
+    }
 }

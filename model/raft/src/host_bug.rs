@@ -3,7 +3,9 @@
 //! Each reproduces a bug of a real system (see the gallery in `checks`). A bug that needs no second code path in the
 //! core belongs here, even if a real system had it inside its Raft implementation.
 
-use raftlab_core::{AppendResult, Body, Durable, Index, LogId, Message, NodeId, Payload, Raft, Round, Write};
+use raftlab_core::{
+    AppendResult, Body, Durable, Index, LogId, Message, NodeId, Payload, Raft, Round, Write,
+};
 
 use crate::listed::listed;
 
@@ -78,9 +80,10 @@ impl HostBug {
     /// Returns the part of `write` that reaches the disk, or `None` if nothing does.
     pub fn disk_write(self, write: &Write) -> Option<Write> {
         match (self, write) {
-            (HostBug::VoteNotPersisted, Write::Vote { term, .. }) => {
-                Some(Write::Vote { term: *term, voted_for: None })
-            }
+            (HostBug::VoteNotPersisted, Write::Vote { term, .. }) => Some(Write::Vote {
+                term: *term,
+                voted_for: None,
+            }),
             (HostBug::TermNotPersisted, Write::Vote { .. }) => None,
             _ => Some(write.clone()),
         }
@@ -90,11 +93,20 @@ impl HostBug {
     pub fn corrupt_message(self, raft: &Raft, message: &mut Message) {
         let end = raft.log().last();
         match (self, &mut message.body) {
-            (HostBug::VoteComparesIndexOnly, Body::RequestVote { last, .. }) => last.term = end.term,
+            (HostBug::VoteComparesIndexOnly, Body::RequestVote { last, .. }) => {
+                last.term = end.term
+            }
             (
                 HostBug::PrevZeroAlwaysAccepted,
-                Body::AppendEntries { prev: prev @ LogId::ZERO, entries, .. },
-            ) if entries.first().is_some_and(|first| first.id.index > Index(1)) => {
+                Body::AppendEntries {
+                    prev: prev @ LogId::ZERO,
+                    entries,
+                    ..
+                },
+            ) if entries
+                .first()
+                .is_some_and(|first| first.id.index > Index(1)) =>
+            {
                 *prev = end;
                 // A log with this bug identifies entries by their position alone.
                 for (entry, index) in entries.iter_mut().zip(end.index.0 + 1..) {
@@ -111,13 +123,19 @@ impl HostBug {
         match (self, &mut message.body) {
             (
                 HostBug::AckReportsLastIndex,
-                Body::AppendReply { answer: AppendResult::Accepted { matched }, .. },
+                Body::AppendReply {
+                    answer: AppendResult::Accepted { matched },
+                    ..
+                },
             ) => {
                 *matched = end.index;
             }
             (
                 HostBug::RejectionTakenForMatch,
-                Body::AppendReply { answer: AppendResult::Rejected { hint, .. }, .. },
+                Body::AppendReply {
+                    answer: AppendResult::Rejected { hint, .. },
+                    ..
+                },
             ) => *hint = end,
             (HostBug::ProbeAdvancesMatch, Body::AppendEntries { prev, entries, .. })
                 if entries.is_empty() =>
@@ -127,7 +145,10 @@ impl HostBug {
             (HostBug::PrevZeroAlwaysAccepted, Body::InstallSnapshot(_)) => {
                 let entries = raft
                     .log()
-                    .after(raft.log().base().index, raft.config().limits().message_entries)
+                    .after(
+                        raft.log().base().index,
+                        raft.config().limits().message_entries,
+                    )
                     .to_vec();
                 message.body = Body::AppendEntries {
                     prev: LogId::ZERO,
@@ -156,7 +177,11 @@ impl HostBug {
 
     /// Returns whether this bug reports `writes` to the core as durable when they are written, before they are synced.
     pub fn confirms_early(self, writes: &[Write]) -> bool {
-        let votes = || writes.iter().any(|write| matches!(write, Write::Vote { .. }));
+        let votes = || {
+            writes
+                .iter()
+                .any(|write| matches!(write, Write::Vote { .. }))
+        };
         let appends = |only: fn(&Payload) -> bool| {
             writes.iter().any(|write| match write {
                 Write::Log { entries, .. } => entries.iter().all(|entry| only(&entry.payload)),
@@ -181,12 +206,18 @@ impl HostBug {
     ) -> Option<AppendResult> {
         match (self, heard.map(|message| &message.body)) {
             (HostBug::MatchSeeded, _) if after.is_leader() && !before.is_leader() => {
-                Some(AppendResult::Accepted { matched: after.log().last().index })
+                Some(AppendResult::Accepted {
+                    matched: after.log().last().index,
+                })
             }
             (
                 HostBug::RejectionTakenForMatch,
                 Some(Body::AppendReply {
-                    answer: AppendResult::Rejected { hint: LogId { index, .. }, .. },
+                    answer:
+                        AppendResult::Rejected {
+                            hint: LogId { index, .. },
+                            ..
+                        },
                     ..
                 }),
             ) => Some(AppendResult::Accepted { matched: *index }),

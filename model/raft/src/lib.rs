@@ -76,8 +76,8 @@ pub use event::{Action, Event, Fault, Label, Reconfiguration, Sent, Tick};
 pub use host_bug::{HostBug, replaces};
 pub use meters::{Counters, Kind};
 pub use property::{
-    COMPACTION, COUNT, Check, CheckResult, CoreStep, LIVENESS, Length, MEMBERSHIP, NO_GROWTH, NO_PANIC,
-    PROPERTIES, Phase, Property, SESSIONS, STEP_RULES, Schedule, restart_obeys_rules,
+    COMPACTION, COUNT, Check, CheckResult, CoreStep, LIVENESS, Length, MEMBERSHIP, NO_GROWTH,
+    NO_PANIC, PROPERTIES, Phase, Property, SESSIONS, STEP_RULES, Schedule, restart_obeys_rules,
 };
 pub use raftlab_explorer::{catch_panic, panic_message};
 pub use raftlab_spec::ConfigScan;

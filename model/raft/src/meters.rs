@@ -104,7 +104,10 @@ impl Kind {
             ActorModelAction::Timeout(_, Tick::Clock) => Kind::Clock,
             ActorModelAction::Timeout(_, Tick::Sync) => Kind::Sync,
             ActorModelAction::Timeout(_, Tick::Grant) => Kind::Grant,
-            ActorModelAction::SelectRandom { random: Fault::Crash { .. }, .. } => Kind::Crash,
+            ActorModelAction::SelectRandom {
+                random: Fault::Crash { .. },
+                ..
+            } => Kind::Crash,
             ActorModelAction::SelectRandom { .. }
             | ActorModelAction::Crash(_)
             | ActorModelAction::Recover(_) => Kind::Fault,
@@ -122,7 +125,11 @@ impl Kind {
             Kind::Retry => bounds.max_retries > 0,
             Kind::Contact => {
                 // With clocks, the leader-contact timer fires as part of `Clock`.
-                let Features { pre_vote, disregard_votes, .. } = bounds.features;
+                let Features {
+                    pre_vote,
+                    disregard_votes,
+                    ..
+                } = bounds.features;
                 (pre_vote || disregard_votes) && bounds.lease().is_none()
             }
             Kind::Read => bounds.max_reads > 0,
@@ -200,7 +207,10 @@ impl Counters {
     /// Returns how often actions of this kind were possible, and how often one was taken.
     pub fn coverage(&self, kind: Kind) -> (u64, u64) {
         let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        (load(&self.enabled[kind as usize]), load(&self.taken[kind as usize]))
+        (
+            load(&self.enabled[kind as usize]),
+            load(&self.taken[kind as usize]),
+        )
     }
 
     /// Returns the lowest depth at which a witness was seen, in steps from the initial state. `None` if it was never

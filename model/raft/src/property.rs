@@ -65,7 +65,9 @@ impl Check {
     pub fn is_violated_by_pair(self, a: Observed, b: Observed) -> bool {
         match self {
             Check::Pair(judge) => judge(a, b).is_err(),
-            Check::All(judge) => judge(&[a, b]).is_err() && judge(&[a]).is_ok() && judge(&[b]).is_ok(),
+            Check::All(judge) => {
+                judge(&[a, b]).is_err() && judge(&[a]).is_ok() && judge(&[b]).is_ok()
+            }
             _ => false,
         }
     }
@@ -153,13 +155,17 @@ pub const PROPERTIES: &[Property] = &[
         name: "term monotone",
         section: "§5.1",
         statement: "a server's term never decreases, not even in a restart",
-        check: Check::Recovery(|before, after| safety::obeys(&rule::TERM_NEVER_FALLS, before, after)),
+        check: Check::Recovery(|before, after| {
+            safety::obeys(&rule::TERM_NEVER_FALLS, before, after)
+        }),
     },
     Property {
         name: "one vote per term",
         section: "§5.2",
         statement: "a server never changes its vote within a term, not even in a restart",
-        check: Check::Recovery(|before, after| safety::obeys(&rule::ONE_VOTE_PER_TERM, before, after)),
+        check: Check::Recovery(|before, after| {
+            safety::obeys(&rule::ONE_VOTE_PER_TERM, before, after)
+        }),
     },
     Property {
         name: "Linearizability of reads",
@@ -321,12 +327,19 @@ impl Property {
 
     /// Returns all properties: the general ones, then those for liveness, membership, compaction, and sessions.
     pub fn all() -> impl Iterator<Item = &'static Property> + Clone {
-        PROPERTIES.iter().chain(LIVENESS).chain(MEMBERSHIP).chain(COMPACTION).chain(SESSIONS)
+        PROPERTIES
+            .iter()
+            .chain(LIVENESS)
+            .chain(MEMBERSHIP)
+            .chain(COMPACTION)
+            .chain(SESSIONS)
     }
 
     /// Returns the position of the property among [`all`](Property::all).
     pub fn index(&self) -> usize {
-        Property::all().position(|property| property.name == self.name).unwrap_or(COUNT)
+        Property::all()
+            .position(|property| property.name == self.name)
+            .unwrap_or(COUNT)
     }
 
     /// Returns whether this is a liveness property.
@@ -352,12 +365,25 @@ impl Property {
     /// Returns an explanation if the property is violated.
     pub fn holds(&self, servers: &[&Server]) -> CheckResult {
         match self.check {
-            Check::One(judge) => servers.iter().try_for_each(|server| judge(server.observed())),
+            Check::One(judge) => servers
+                .iter()
+                .try_for_each(|server| judge(server.observed())),
             Check::Pair(judge) => pairs(servers).try_for_each(|(a, b)| judge(a, b)),
             Check::Liveness(schedule) => schedule.holds(servers),
-            Check::All(judge) => judge(&servers.iter().map(|server| server.observed()).collect::<Vec<_>>()),
-            Check::Step(_) | Check::Recovery(_) | Check::Core(_) | Check::NoPanic | Check::NoGrowth => {
-                let mut broken = servers.iter().filter_map(|server| server.violation.as_ref());
+            Check::All(judge) => judge(
+                &servers
+                    .iter()
+                    .map(|server| server.observed())
+                    .collect::<Vec<_>>(),
+            ),
+            Check::Step(_)
+            | Check::Recovery(_)
+            | Check::Core(_)
+            | Check::NoPanic
+            | Check::NoGrowth => {
+                let mut broken = servers
+                    .iter()
+                    .filter_map(|server| server.violation.as_ref());
                 broken
                     .find(|broken| broken.property == self.name)
                     .map_or(Ok(()), |broken| Err(broken.why.clone()))
@@ -367,7 +393,9 @@ impl Property {
 
     /// Returns two servers that violate the property together, if there are any.
     pub fn violating_pair(&self, servers: &[&Server]) -> Option<[NodeId; 2]> {
-        pairs(servers).find(|(a, b)| self.check.is_violated_by_pair(*a, *b)).map(|(a, b)| [a.id(), b.id()])
+        pairs(servers)
+            .find(|(a, b)| self.check.is_violated_by_pair(*a, *b))
+            .map(|(a, b)| [a.id(), b.id()])
     }
 
     /// Checks the property for one step of a server. `restarted` means that the server restarted in this step.
@@ -388,7 +416,9 @@ impl Property {
 /// Returns the pairs that [`Check::Pair`] reads.
 fn pairs<'a>(servers: &'a [&'a Server]) -> impl Iterator<Item = (Observed<'a>, Observed<'a>)> {
     servers.iter().flat_map(|a| {
-        let others = servers.iter().filter(|b| b.raft().id() != a.raft().id() || servers.len() == 1);
+        let others = servers
+            .iter()
+            .filter(|b| b.raft().id() != a.raft().id() || servers.len() == 1);
         others.map(|b| (a.observed(), b.observed()))
     })
 }
@@ -400,9 +430,13 @@ pub(crate) fn broken_step(
     after: &Server,
     restarted: bool,
 ) -> Option<StepViolation> {
-    let judged = |property: &&'static Property| focus.is_none_or(|focus| focus.name == property.name);
+    let judged =
+        |property: &&'static Property| focus.is_none_or(|focus| focus.name == property.name);
     PROPERTIES.iter().filter(judged).find_map(|property| {
         let verdict = property.holds_of_step(before.observed(), after.observed(), restarted);
-        verdict.err().map(|why| StepViolation { property: property.name, why })
+        verdict.err().map(|why| StepViolation {
+            property: property.name,
+            why,
+        })
     })
 }

@@ -6,8 +6,8 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 
 use raftlab_core::{
-    Batch, Driver, Durable, Effects, Entry, Index, Membership, Message, NodeId, Payload, Raft, ReadAt, Role,
-    Snapshot, Term, Voters, Write,
+    Batch, Driver, Durable, Effects, Entry, Index, Membership, Message, NodeId, Payload, Raft,
+    ReadAt, Role, Snapshot, Term, Voters, Write,
 };
 
 use crate::host_bug::HostBug;
@@ -199,10 +199,26 @@ impl Server {
 
     /// Returns the view that properties read.
     pub fn observed(&self) -> Observed<'_> {
-        let Server { driver, disk, ghosts, applied, machine, .. } = self;
+        let Server {
+            driver,
+            disk,
+            ghosts,
+            applied,
+            machine,
+            ..
+        } = self;
         let (raft, machine) = (driver.raft(), machine.as_ref());
         let (after, is_synced) = (Index(0), self.is_synced());
-        Observed { raft, disk, ghosts, applied: *applied, machine, after, is_synced, history: None }
+        Observed {
+            raft,
+            disk,
+            ghosts,
+            applied: *applied,
+            machine,
+            after,
+            is_synced,
+            history: None,
+        }
     }
 
     /// Returns whether the disk has finished everything, so that a crash loses no write.
@@ -237,7 +253,12 @@ impl Server {
 
     /// Replaces the state machine with the contents of a snapshot. `machine` is an empty state machine to fill, if the
     /// servers have one.
-    pub fn restore(&mut self, snapshot: &Snapshot, machine: Option<StateMachine>, host: Option<HostBug>) {
+    pub fn restore(
+        &mut self,
+        snapshot: &Snapshot,
+        machine: Option<StateMachine>,
+        host: Option<HostBug>,
+    ) {
         let given = snapshot::decode(&snapshot.reference);
         self.machine = machine.map(|machine| machine.restored(&given, host));
         let known = self.ghosts.applied.len().min(given.len());
@@ -270,16 +291,26 @@ impl Server {
     /// have got its response.
     pub fn last_command(&self) -> Index {
         let is_command = |entry: &&Entry| matches!(entry.payload, Payload::Command(_));
-        self.ghosts.applied.iter().rev().find(is_command).map_or(Index(0), |entry| entry.id.index)
+        self.ghosts
+            .applied
+            .iter()
+            .rev()
+            .find(is_command)
+            .map_or(Index(0), |entry| entry.id.index)
     }
 
     /// Describes what the state machine did since `before`, one line per command.
     pub fn executions_since(&self, before: &Server) -> Vec<String> {
-        let (Some(was), Some(is)) = (&before.machine, &self.machine) else { return Vec::new() };
+        let (Some(was), Some(is)) = (&before.machine, &self.machine) else {
+            return Vec::new();
+        };
         let id = self.raft().id();
         let new = is.answered.get(was.answered.len()..).unwrap_or_default();
         let line = |(at, response): &(Index, Index)| {
-            let entry = self.ghosts.applied_at(*at).map_or(at.to_string(), ToString::to_string);
+            let entry = self
+                .ghosts
+                .applied_at(*at)
+                .map_or(at.to_string(), ToString::to_string);
             if at == response {
                 format!("{id} executes {entry}")
             } else {
@@ -306,10 +337,18 @@ impl Ghosts {
         if to <= before || self.led_terms.last() != Some(&raft.term()) {
             return;
         }
-        match self.commit_quorums.last_mut().filter(|last| last.members == *used) {
+        match self
+            .commit_quorums
+            .last_mut()
+            .filter(|last| last.members == *used)
+        {
             Some(last) => last.to = to,
             None if used.voters() == initial_voters => {}
-            None => self.commit_quorums.push(CommitQuorum { from: before.next(), to, members: used.clone() }),
+            None => self.commit_quorums.push(CommitQuorum {
+                from: before.next(),
+                to,
+                members: used.clone(),
+            }),
         }
     }
 
@@ -334,17 +373,30 @@ impl Observed<'_> {
         let last_given = Index(self.after.0 + self.ghosts.applied.len() as u64);
         let beyond = self.raft.log().between(last_given, self.raft.commit());
         let committed_in = |entry: &Entry| {
-            let position = usize::try_from(entry.id.index.0 - self.after.0).unwrap_or(usize::MAX) - 1;
-            self.ghosts.committed_in.get(position).copied().unwrap_or(self.raft.term())
+            let position =
+                usize::try_from(entry.id.index.0 - self.after.0).unwrap_or(usize::MAX) - 1;
+            self.ghosts
+                .committed_in
+                .get(position)
+                .copied()
+                .unwrap_or(self.raft.term())
         };
-        self.ghosts.applied.iter().chain(beyond).map(move |entry| (entry, committed_in(entry)))
+        self.ghosts
+            .applied
+            .iter()
+            .chain(beyond)
+            .map(move |entry| (entry, committed_in(entry)))
     }
 
     /// Returns the configurations under which this server committed the entry at `index` as leader, except the
     /// initial one.
     pub fn counted(&self, index: Index) -> impl Iterator<Item = &Membership> {
         let covers = move |counted: &&CommitQuorum| (counted.from..=counted.to).contains(&index);
-        self.ghosts.commit_quorums.iter().filter(covers).map(|counted| &counted.members)
+        self.ghosts
+            .commit_quorums
+            .iter()
+            .filter(covers)
+            .map(|counted| &counted.members)
     }
 
     /// Returns the log entries after index `after`. If `after` is 0, they include the entries that a snapshot replaced.

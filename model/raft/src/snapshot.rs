@@ -12,8 +12,8 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Chunk, ChunkToSend, Command, Entry, Index, Input, Log, LogId, Membership, Message, Names, NodeId,
-    Payload, Raft, Snapshot, Term, Voters,
+    Chunk, ChunkToSend, Command, Entry, Index, Input, Log, LogId, Membership, Message, Names,
+    NodeId, Payload, Raft, Snapshot, Term, Voters,
 };
 
 use crate::state_machine::renamed_value;
@@ -68,7 +68,9 @@ impl Received {
         // Only the entries of the first writer become readable.
         let mut state = std::mem::take(&mut self.part);
         let first = state.get(WRITER_AT).copied();
-        writers(&mut state).filter(|writer| Some(**writer) == first).for_each(|writer| *writer = 0);
+        writers(&mut state)
+            .filter(|writer| Some(**writer) == first)
+            .for_each(|writer| *writer = 0);
         Some(chunk.completed(state.into()))
     }
 
@@ -76,7 +78,11 @@ impl Received {
     /// no answer.
     pub fn fail(&mut self) -> Option<Input> {
         let failed = self.take_oldest()?.failed();
-        let rest = self.waiting.iter().take_while(|chunk| chunk.offset > 0).count();
+        let rest = self
+            .waiting
+            .iter()
+            .take_while(|chunk| chunk.offset > 0)
+            .count();
         self.waiting.drain(..rest);
         Some(failed)
     }
@@ -93,8 +99,15 @@ impl Received {
     }
 
     pub(crate) fn renamed(&self, names: &impl Names) -> Received {
-        let waiting = self.waiting.iter().map(|chunk| chunk.renamed(names)).collect();
-        Received { part: names.state(&self.part).to_vec(), waiting }
+        let waiting = self
+            .waiting
+            .iter()
+            .map(|chunk| chunk.renamed(names))
+            .collect();
+        Received {
+            part: names.state(&self.part).to_vec(),
+            waiting,
+        }
     }
 }
 
@@ -102,15 +115,24 @@ impl Received {
 pub(crate) fn take(raft: &Raft, through: Index) -> Input {
     let entries = whole(raft.snapshot().map(AsRef::as_ref), raft.log());
     let state = encode(&entries[..entries.partition_point(|entry| entry.id.index <= through)]);
-    Input::Compact { through, length: state.len() as u64, reference: state.into() }
+    Input::Compact {
+        through,
+        length: state.len() as u64,
+        reference: state.into(),
+    }
 }
 
 /// Reads a chunk from the snapshot of the server `from`, and returns the receiver and the message.
 pub(crate) fn read(from: NodeId, chunk: &ChunkToSend) -> (NodeId, Message) {
     let position = |bytes| usize::try_from(bytes).unwrap_or(usize::MAX);
     // The snapshot of a recorded run is not its own reference. Its missing bytes count as no-ops.
-    let bytes =
-        chunk.snapshot.reference.iter().copied().skip(position(chunk.offset)).chain(std::iter::repeat(0));
+    let bytes = chunk
+        .snapshot
+        .reference
+        .iter()
+        .copied()
+        .skip(position(chunk.offset))
+        .chain(std::iter::repeat(0));
     let mut data: Vec<_> = bytes.take(position(chunk.length)).collect();
     writers(&mut data).for_each(|writer| *writer = u8::try_from(from.0).unwrap_or(u8::MAX));
     (chunk.to, chunk.message(data.into()))
@@ -123,7 +145,10 @@ fn writers(state: &mut [u8]) -> impl Iterator<Item = &mut u8> {
 
 /// Encodes the state of a state machine that applied `entries`, starting at index 1.
 pub fn encode(entries: &[Entry]) -> Vec<u8> {
-    entries.iter().flat_map(|entry| encoded(entry, [mark_of(entries.len()), 0])).collect()
+    entries
+        .iter()
+        .flat_map(|entry| encoded(entry, [mark_of(entries.len()), 0]))
+        .collect()
 }
 
 /// Returns the mark of a snapshot with this many entries. It is never 0, which fits every snapshot.
@@ -142,14 +167,24 @@ fn encoded(entry: &Entry, marks: [u8; 2]) -> Vec<u8> {
         }
     };
     let term = u8::try_from(entry.id.term.0).unwrap_or(u8::MAX);
-    [&[term, kind][..], &carried, &marks, &[0; ENTRY_BYTES - WRITER_AT - 1]].concat()
+    [
+        &[term, kind][..],
+        &carried,
+        &marks,
+        &[0; ENTRY_BYTES - WRITER_AT - 1],
+    ]
+    .concat()
 }
 
 /// Returns the entries that led to an encoded state.
 pub fn decode(state: &[u8]) -> Vec<Entry> {
     let mut entries = decode_any(state);
     let own = [[0, 0], [mark_of(entries.len()), 0]];
-    for (entry, _) in entries.iter_mut().zip(marks(state)).filter(|(_, marks)| !own.contains(marks)) {
+    for (entry, _) in entries
+        .iter_mut()
+        .zip(marks(state))
+        .filter(|(_, marks)| !own.contains(marks))
+    {
         entry.payload = Payload::Command(Command::new(b"?"));
     }
     entries
@@ -165,7 +200,9 @@ fn marks(state: &[u8]) -> impl Iterator<Item = [u8; 2]> {
 /// Returns the entries in some bytes, whichever snapshots they are from.
 fn decode_any(state: &[u8]) -> Vec<Entry> {
     let decoded = |(at, bytes): (usize, &[u8])| {
-        let &[term, kind, a, b, c, d, ..] = bytes else { return None };
+        let &[term, kind, a, b, c, d, ..] = bytes else {
+            return None;
+        };
         let payload = match kind {
             NOOP => Payload::Noop,
             COMMAND => Payload::Command(command([a, b, c, d])),
@@ -175,17 +212,26 @@ fn decode_any(state: &[u8]) -> Vec<Entry> {
                 Payload::Membership(Membership::of(voters).with_learners(learners).into())
             }
         };
-        Some(Entry { id: LogId::new(Term(term.into()), Index(at as u64 + 1)), payload })
+        Some(Entry {
+            id: LogId::new(Term(term.into()), Index(at as u64 + 1)),
+            payload,
+        })
     };
-    state.chunks(ENTRY_BYTES).enumerate().filter_map(decoded).collect()
+    state
+        .chunks(ENTRY_BYTES)
+        .enumerate()
+        .filter_map(decoded)
+        .collect()
 }
 
 /// Returns the configurations among the entries of an encoded state.
 pub fn memberships(state: &[u8]) -> Vec<Arc<Membership>> {
-    let changes = decode(state).into_iter().filter_map(|entry| match entry.payload {
-        Payload::Membership(members) => Some(members),
-        Payload::Noop | Payload::Command(_) => None,
-    });
+    let changes = decode(state)
+        .into_iter()
+        .filter_map(|entry| match entry.payload {
+            Payload::Membership(members) => Some(members),
+            Payload::Noop | Payload::Command(_) => None,
+        });
     changes.collect()
 }
 
@@ -199,13 +245,19 @@ pub(crate) fn renamed(state: &[u8], node: impl Fn(NodeId) -> NodeId) -> Vec<u8> 
             Payload::Membership(members) => {
                 let voters = Voters::new(members.voters().iter().map(&node));
                 Payload::Membership(
-                    Membership::of(voters).with_learners(members.learners().map(&node)).into(),
+                    Membership::of(voters)
+                        .with_learners(members.learners().map(&node))
+                        .into(),
                 )
             }
         };
     }
     let renamed = |writer: u8| {
-        if writer == 0 { 0 } else { u8::try_from(node(NodeId(writer.into())).0).unwrap_or(writer) }
+        if writer == 0 {
+            0
+        } else {
+            u8::try_from(node(NodeId(writer.into())).0).unwrap_or(writer)
+        }
     };
     entries
         .iter()
@@ -216,12 +268,18 @@ pub(crate) fn renamed(state: &[u8], node: impl Fn(NodeId) -> NodeId) -> Vec<u8> 
 
 /// Decodes a command, which is a letter followed by a number.
 fn command(bytes: [u8; 4]) -> Command {
-    let end = bytes.iter().position(|byte| *byte == 0).unwrap_or(bytes.len());
+    let end = bytes
+        .iter()
+        .position(|byte| *byte == 0)
+        .unwrap_or(bytes.len());
     Command::new(&bytes[..end])
 }
 
 fn pad(bytes: &[u8]) -> [u8; 4] {
-    assert!(bytes.len() <= 4, "{bytes:?} is too long for a command of this model");
+    assert!(
+        bytes.len() <= 4,
+        "{bytes:?} is too long for a command of this model"
+    );
     let mut four = [0; 4];
     four[..bytes.len()].copy_from_slice(bytes);
     four

@@ -14,7 +14,9 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use raftlab_core::{Index, Message, NodeId};
-use stateright::actor::{ActorModel, ActorModelAction, ActorModelState, Envelope, Id, LossyNetwork, Network};
+use stateright::actor::{
+    ActorModel, ActorModelAction, ActorModelState, Envelope, Id, LossyNetwork, Network,
+};
 use stateright::{Expectation, Model, Property as Expected};
 
 use crate::adapter::{ServerActor, StepOutput, actor_id, node};
@@ -106,7 +108,11 @@ impl Setup {
     /// Gives all servers the defect `weakening` (a disabled rule or a host bug), and checks only the property `focus`.
     #[must_use]
     pub fn weakened(self, weakening: Weakening, focus: &'static Property) -> Setup {
-        Setup { weakening: Some(weakening), focus: Some(focus), ..self }
+        Setup {
+            weakening: Some(weakening),
+            focus: Some(focus),
+            ..self
+        }
     }
 
     /// Returns whether dead messages are removed from the network.
@@ -123,13 +129,23 @@ impl Setup {
     /// Returns the properties to check.
     pub fn judged(&self) -> impl Iterator<Item = &'static Property> {
         let general = PROPERTIES.iter().filter(|_| self.focus.is_none());
-        let liveness = self.liveness.iter().copied().filter(|_| self.focus.is_none());
+        let liveness = self
+            .liveness
+            .iter()
+            .copied()
+            .filter(|_| self.focus.is_none());
         let changes = self.bounds.max_config_changes > 0;
-        let membership = MEMBERSHIP.iter().filter(move |_| self.focus.is_none() && changes);
+        let membership = MEMBERSHIP
+            .iter()
+            .filter(move |_| self.focus.is_none() && changes);
         let compacts = self.bounds.max_compactions > 0;
-        let compaction = COMPACTION.iter().filter(move |_| self.focus.is_none() && compacts);
+        let compaction = COMPACTION
+            .iter()
+            .filter(move |_| self.focus.is_none() && compacts);
         let resends = self.bounds.max_resends > 0;
-        let sessions = SESSIONS.iter().filter(move |_| self.focus.is_none() && resends);
+        let sessions = SESSIONS
+            .iter()
+            .filter(move |_| self.focus.is_none() && resends);
         let judged = self.focus.into_iter().chain(general).chain(liveness);
         judged.chain(membership).chain(compaction).chain(sessions)
     }
@@ -150,35 +166,60 @@ impl RaftModel {
         };
         // In an unordered network, a lost message is simply one that is never delivered. In a queue it would block
         // the rest.
-        let lossy =
-            if setup.bounds.network == NetworkKind::Ordered { LossyNetwork::Yes } else { LossyNetwork::No };
+        let lossy = if setup.bounds.network == NetworkKind::Ordered {
+            LossyNetwork::Yes
+        } else {
+            LossyNetwork::No
+        };
         let actor = |id| ServerActor::new(id, &setup.bounds, setup.weakening, setup.focus);
         let start = |id: NodeId| setup.start.iter().find(|server| server.raft().id() == id);
-        let last =
-            setup.start.iter().map(|server| server.raft().log().last().index).max().unwrap_or(Index(0));
+        let last = setup
+            .start
+            .iter()
+            .map(|server| server.raft().log().last().index)
+            .max()
+            .unwrap_or(Index(0));
         let actors = setup.bounds.ids().map(|id| match start(id) {
             Some(server) => actor(id).starting_as(server.clone(), last),
             // Do not report endless growth: a search that continues a recorded run may start with long logs.
             None if !setup.start.is_empty() => actor(id),
             None => actor(id).reporting_growth(),
         });
-        let inner = ActorModel::new((), ()).actors(actors).init_network(network).lossy_network(lossy);
+        let inner = ActorModel::new((), ())
+            .actors(actors)
+            .init_network(network)
+            .lossy_network(lossy);
         let counters = Arc::new(Counters::new(setup.witnesses.len()));
-        let (limits, has_term_order) =
-            (budgets::limits(&setup.bounds).into(), setup.why_not_in_term_order().is_none());
+        let (limits, has_term_order) = (
+            budgets::limits(&setup.bounds).into(),
+            setup.why_not_in_term_order().is_none(),
+        );
         let must_keep = Arc::new(Mutex::new(setup.kept.clone()));
-        RaftModel { inner, limits, has_term_order, setup: setup.into(), counters, must_keep }
+        RaftModel {
+            inner,
+            limits,
+            has_term_order,
+            setup: setup.into(),
+            counters,
+            must_keep,
+        }
     }
 
     /// Returns the messages that a search must keep. After a search by the explorer, these are more than
     /// [`Setup::kept`] if it has dropped a message that has an effect.
     pub fn must_keep(&self) -> Kept {
-        self.must_keep.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.must_keep
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 
     /// Records that `message` was dropped, but has an effect on `server`.
     pub(crate) fn keep(&self, server: &Server, message: &Message) {
-        let mut must_keep = self.must_keep.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut must_keep = self
+            .must_keep
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         must_keep.extend(&self.setup.kept, server, message);
     }
 
@@ -198,8 +239,16 @@ impl RaftModel {
     ///
     /// Never, because an actor model always has an initial state.
     pub fn initial(&self) -> State {
-        let inner = self.inner.init_states().pop().expect("an actor model has one initial state");
-        State { inner, spent: vec![0; self.limits.len()].into(), depth: 0 }
+        let inner = self
+            .inner
+            .init_states()
+            .pop()
+            .expect("an actor model has one initial state");
+        State {
+            inner,
+            spent: vec![0; self.limits.len()].into(),
+            depth: 0,
+        }
     }
 
     /// Returns the actions that change the state, each with the state that it leads to.
@@ -207,7 +256,9 @@ impl RaftModel {
         let mut actions = Vec::new();
         self.actions(world, &mut actions);
         let next = |action: Action| {
-            self.next(world, action.clone()).filter(|next| next != world).map(|next| (action, next))
+            self.next(world, action.clone())
+                .filter(|next| next != world)
+                .map(|next| (action, next))
         };
         actions.into_iter().filter_map(next).collect()
     }
@@ -231,14 +282,20 @@ impl RaftModel {
         if self.setup.removes_dead() {
             remove_dead(&self.setup, &mut inner);
         }
-        Some(State { inner, spent, depth: world.depth + 1 })
+        Some(State {
+            inner,
+            spent,
+            depth: world.depth + 1,
+        })
     }
 
     /// Returns the messages and disk writes that `action` causes at its server.
     pub fn explain(&self, world: &State, action: &Action) -> StepOutput {
         at(action).map_or_else(StepOutput::default, |(id, event)| {
             let index = usize::from(actor_id(id));
-            self.inner.actors[index].react(&world.inner.actor_states[index], &event).1
+            self.inner.actors[index]
+                .react(&world.inner.actor_states[index], &event)
+                .1
         })
     }
 
@@ -250,7 +307,9 @@ impl RaftModel {
     /// Counts `action` in `spent` if the bounds allow it. Returns whether they do.
     fn spends(&self, action: &Action, spent: &mut [u32]) -> bool {
         let cause = budgets::cause(&self.setup.bounds, action);
-        cause.is_none_or(|cause| budgets::spend(&self.limits, self.setup.bounds.max_skew, cause, spent))
+        cause.is_none_or(|cause| {
+            budgets::spend(&self.limits, self.setup.bounds.max_skew, cause, spent)
+        })
     }
 
     /// Returns the index of the last acknowledged command, if a server's step from `before` to `after` has raised it.
@@ -259,7 +318,9 @@ impl RaftModel {
     }
 
     fn judge<const AT: usize>(&self, world: &State) -> bool {
-        let property = Property::all().nth(AT).expect("as many judgements as properties");
+        let property = Property::all()
+            .nth(AT)
+            .expect("as many judgements as properties");
         if property.holds(&world.servers()).is_ok() {
             // stateright's simulation starts new random walks until it discovers something. To stop it, report a
             // discovery. The counters still show that no property was violated.
@@ -291,7 +352,10 @@ impl Model for RaftModel {
         self.inner.actions(&world.inner, actions);
         actions.retain(|action| self.affords(world, action));
         if self.setup.only_changes {
-            actions.retain(|action| self.next(world, action.clone()).is_some_and(|next| next != *world));
+            actions.retain(|action| {
+                self.next(world, action.clone())
+                    .is_some_and(|next| next != *world)
+            });
         }
         for action in actions.iter() {
             self.counters.note_enabled(Kind::of(action));
@@ -339,14 +403,21 @@ fn judge_functions() -> [fn(&RaftModel, &State) -> bool; 64] {
 impl State {
     /// Returns the servers, starting with `n1`.
     pub fn servers(&self) -> Vec<&Server> {
-        self.inner.actor_states.iter().map(|server| &**server).collect()
+        self.inner
+            .actor_states
+            .iter()
+            .map(|server| &**server)
+            .collect()
     }
 
     /// Returns the messages that can still arrive, sorted. Queued messages stay in their order.
     pub fn messages(&self) -> Vec<Envelope<&Message>> {
         // stateright's own iterator repeats the first message of a queue forever.
         if let Network::Ordered(queues) = &self.inner.network {
-            return queues.iter().flat_map(|((src, dst), queue)| envelopes(*src, *dst, queue)).collect();
+            return queues
+                .iter()
+                .flat_map(|((src, dst), queue)| envelopes(*src, *dst, queue))
+                .collect();
         }
         let mut all: Vec<_> = self.inner.network.iter_all().collect();
         all.sort_unstable();
@@ -357,19 +428,35 @@ impl State {
     /// parts of a state.
     #[must_use]
     pub fn renamed(&self, renaming: &Renaming) -> State {
-        let State { inner, spent, depth } = self;
-        let servers = inner.actor_states.iter().map(|server| Arc::new(renaming.server(server)));
+        let State {
+            inner,
+            spent,
+            depth,
+        } = self;
+        let servers = inner
+            .actor_states
+            .iter()
+            .map(|server| Arc::new(renaming.server(server)));
         let inner = ActorModelState {
             actor_states: renaming.permuted(servers),
             network: renaming.network(&inner.network),
-            timers_set: renaming.permuted(inner.timers_set.iter().map(|timers| renaming.timers(timers))),
+            timers_set: renaming.permuted(
+                inner
+                    .timers_set
+                    .iter()
+                    .map(|timers| renaming.timers(timers)),
+            ),
             random_choices: renaming.permuted(inner.random_choices.iter().cloned()),
             crashed: renaming.permuted(inner.crashed.iter().copied()),
             history: (),
             actor_storages: renaming.permuted(inner.actor_storages.iter().copied()),
         };
         let spent = budgets::permuted(spent, |at| usize::from(renaming.actor(Id::from(at)))).into();
-        State { inner, spent, depth: *depth }
+        State {
+            inner,
+            spent,
+            depth: *depth,
+        }
     }
 
     /// Returns the number of steps on the path by which the search reached this state.
@@ -381,12 +468,20 @@ impl State {
 /// Returns the server at which an action happens, and the event. `None` if the action concerns only the network.
 pub fn at(action: &Action) -> Option<(NodeId, Event)> {
     match action {
-        ActorModelAction::Deliver { src, dst, msg } => {
-            Some((node(*dst), Event::Deliver { from: node(*src), message: msg.clone() }))
-        }
+        ActorModelAction::Deliver { src, dst, msg } => Some((
+            node(*dst),
+            Event::Deliver {
+                from: node(*src),
+                message: msg.clone(),
+            },
+        )),
         ActorModelAction::Timeout(id, tick) => Some((node(*id), Event::Tick(*tick))),
-        ActorModelAction::SelectRandom { actor, random, .. } => Some((node(*actor), Event::Fault(*random))),
-        ActorModelAction::Drop(_) | ActorModelAction::Crash(_) | ActorModelAction::Recover(_) => None,
+        ActorModelAction::SelectRandom { actor, random, .. } => {
+            Some((node(*actor), Event::Fault(*random)))
+        }
+        ActorModelAction::Drop(_) | ActorModelAction::Crash(_) | ActorModelAction::Recover(_) => {
+            None
+        }
     }
 }
 
@@ -395,7 +490,14 @@ pub fn label(action: &Action) -> String {
     match (action, at(action)) {
         (_, Some((id, event))) => Label(id, &event).to_string(),
         (ActorModelAction::Drop(Envelope { src, dst, msg }), None) => {
-            format!("lose {}", Sent { from: node(*src), to: node(*dst), message: msg })
+            format!(
+                "lose {}",
+                Sent {
+                    from: node(*src),
+                    to: node(*dst),
+                    message: msg
+                }
+            )
         }
         _ => format!("{action:?}"),
     }
@@ -440,7 +542,9 @@ impl Hash for State {
             Network::UnorderedDuplicating(set, _) => {
                 unordered(set.iter().map(|envelope| (envelope, 1))).hash(state);
             }
-            Network::UnorderedNonDuplicating(bag) => unordered(bag.iter().map(|(e, n)| (e, *n))).hash(state),
+            Network::UnorderedNonDuplicating(bag) => {
+                unordered(bag.iter().map(|(e, n)| (e, *n))).hash(state)
+            }
             Network::Ordered(queues) => queues.hash(state),
         }
     }
@@ -459,10 +563,23 @@ fn unordered<T: Hash>(all: impl Iterator<Item = (T, usize)>) -> (u64, u64) {
 impl fmt::Debug for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for server in self.servers() {
-            writeln!(f, "{}{}", server.raft(), if server.is_synced() { "" } else { " unsynced" })?;
+            writeln!(
+                f,
+                "{}{}",
+                server.raft(),
+                if server.is_synced() { "" } else { " unsynced" }
+            )?;
         }
         for Envelope { src, dst, msg } in self.messages() {
-            writeln!(f, "  {}", Sent { from: node(src), to: node(dst), message: msg })?;
+            writeln!(
+                f,
+                "  {}",
+                Sent {
+                    from: node(src),
+                    to: node(dst),
+                    message: msg
+                }
+            )?;
         }
         Ok(())
     }

@@ -14,7 +14,8 @@ use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
 use raftlab_core::{
-    Command, Entry, Index, Names, NodeId, Payload, Request, Sequence, SessionId, SessionOutcome, Sessions,
+    Command, Entry, Index, Names, NodeId, Payload, Request, Sequence, SessionId, SessionOutcome,
+    Sessions,
 };
 
 use crate::host_bug::HostBug;
@@ -53,7 +54,10 @@ impl StateMachine {
 
     /// Returns what a restart finds if the effects of commands are durable, but not the session table.
     pub(crate) fn effects_alone(&self) -> StateMachine {
-        StateMachine { executed: self.executed.clone(), ..StateMachine::new() }
+        StateMachine {
+            executed: self.executed.clone(),
+            ..StateMachine::new()
+        }
     }
 
     /// Returns the state machine of a snapshot that covers these entries. It has sent no responses: the clients got
@@ -65,7 +69,10 @@ impl StateMachine {
         if bug == Some(HostBug::SnapshotWithoutSessions) {
             return self.effects_alone();
         }
-        StateMachine { answered: Vec::new(), ..self }
+        StateMachine {
+            answered: Vec::new(),
+            ..self
+        }
     }
 
     /// Returns whether the next command will fail.
@@ -92,7 +99,10 @@ impl StateMachine {
         if std::mem::take(&mut self.fails) {
             return;
         }
-        let Some(request) = self.request(command, at).filter(|_| bug != Some(HostBug::NoSessions)) else {
+        let Some(request) = self
+            .request(command, at)
+            .filter(|_| bug != Some(HostBug::NoSessions))
+        else {
             self.executed.push((command.clone(), at));
             self.answered.push((at, at));
             return;
@@ -110,25 +120,47 @@ impl StateMachine {
     /// Returns the request as the client sent it. Opens a session if the client has none.
     fn request(&mut self, command: &Command, at: Index) -> Option<Request> {
         let (client, number) = client(command)?;
-        let session = *self.clients.entry(client).or_insert_with(|| self.sessions.open(at).session);
-        Some(Request { session, sequence: Sequence(number), unanswered: Sequence(number) })
+        let session = *self
+            .clients
+            .entry(client)
+            .or_insert_with(|| self.sessions.open(at).session);
+        Some(Request {
+            session,
+            sequence: Sequence(number),
+            unanswered: Sequence(number),
+        })
     }
 
     /// Returns the open sessions among those that were opened up to index `end`. `None` before the first command, and
     /// after a host bug has lost the session table.
     pub(crate) fn open_sessions(&self, end: Index) -> Option<Vec<SessionId>> {
         let all = (1..=end.0).map(|at| SessionId(Index(at)));
-        (!self.clients.is_empty()).then(|| all.filter(|session| self.sessions.is_open(*session)).collect())
+        (!self.clients.is_empty()).then(|| {
+            all.filter(|session| self.sessions.is_open(*session))
+                .collect()
+        })
     }
 
     /// Returns the same state machine with its servers renamed. Sessions are named by indexes, so they stay.
     pub(crate) fn renamed(&self, names: &impl Names) -> StateMachine {
-        let StateMachine { executed, answered, sessions, clients, fails } = self;
+        let StateMachine {
+            executed,
+            answered,
+            sessions,
+            clients,
+            fails,
+        } = self;
         StateMachine {
-            executed: executed.iter().map(|(command, at)| (names.command(command), *at)).collect(),
+            executed: executed
+                .iter()
+                .map(|(command, at)| (names.command(command), *at))
+                .collect(),
             answered: answered.clone(),
             sessions: sessions.clone(),
-            clients: clients.iter().map(|((to, first), open)| ((names.node(*to), *first), *open)).collect(),
+            clients: clients
+                .iter()
+                .map(|((to, first), open)| ((names.node(*to), *first), *open))
+                .collect(),
             fails: *fails,
         }
     }
@@ -142,7 +174,11 @@ pub fn value(proposer: NodeId, number: u32) -> Command {
 /// Returns the client that sent a command, and the number of the command in its session.
 pub(crate) fn client(command: &Command) -> Option<(Client, u64)> {
     let (to, number) = proposer(command)?;
-    Some(if number == 2 { ((to, 1), 2) } else { ((to, number), 1) })
+    Some(if number == 2 {
+        ((to, 1), 2)
+    } else {
+        ((to, number), 1)
+    })
 }
 
 /// Returns the server that proposed a value, and the number of the proposal.

@@ -34,13 +34,25 @@ impl Renaming {
     /// Returns the renaming that gives each server the name that belongs to its new position. `positions` holds the new
     /// position of each server, from 0.
     pub fn of(servers: &[ServerActor], positions: &[usize]) -> Renaming {
-        let configs: Arc<[_]> = servers.iter().map(|server| server.configs().map(Arc::clone)).collect();
-        Renaming { new: positions.iter().map(|&position| configs[position][0].id()).collect(), configs }
+        let configs: Arc<[_]> = servers
+            .iter()
+            .map(|server| server.configs().map(Arc::clone))
+            .collect();
+        Renaming {
+            new: positions
+                .iter()
+                .map(|&position| configs[position][0].id())
+                .collect(),
+            configs,
+        }
     }
 
     /// Returns the new name of server `id`. A name that belongs to none of the servers stays.
     pub fn node(&self, id: NodeId) -> NodeId {
-        self.new.get(usize::from(actor_id(id))).copied().unwrap_or(id)
+        self.new
+            .get(usize::from(actor_id(id)))
+            .copied()
+            .unwrap_or(id)
     }
 
     /// Returns the new id of an actor.
@@ -55,7 +67,10 @@ impl Renaming {
         let new = self.node(server.raft().id());
         let [first, restarted] = &self.configs[usize::from(actor_id(new))];
         let has_restarted = server.raft().config().features() == restarted.features();
-        server.renamed(Arc::clone(if has_restarted { restarted } else { first }), self)
+        server.renamed(
+            Arc::clone(if has_restarted { restarted } else { first }),
+            self,
+        )
     }
 
     /// Returns a message with its names replaced.
@@ -76,12 +91,13 @@ impl Renaming {
             ((self.actor(*src), self.actor(*dst)), messages)
         };
         match network {
-            Network::UnorderedDuplicating(set, last) => {
-                Network::UnorderedDuplicating(set.iter().map(envelope).collect(), last.as_ref().map(envelope))
-            }
-            Network::UnorderedNonDuplicating(bag) => {
-                Network::UnorderedNonDuplicating(bag.iter().map(|(sent, n)| (envelope(sent), *n)).collect())
-            }
+            Network::UnorderedDuplicating(set, last) => Network::UnorderedDuplicating(
+                set.iter().map(envelope).collect(),
+                last.as_ref().map(envelope),
+            ),
+            Network::UnorderedNonDuplicating(bag) => Network::UnorderedNonDuplicating(
+                bag.iter().map(|(sent, n)| (envelope(sent), *n)).collect(),
+            ),
             Network::Ordered(queues) => Network::Ordered(queues.iter().map(queue).collect()),
         }
     }
@@ -163,10 +179,18 @@ impl Ghosts {
     fn renamed(&self, names: &impl Names) -> Ghosts {
         Ghosts {
             led_terms: self.led_terms.clone(),
-            applied: self.applied.iter().map(|entry| entry.renamed(names)).collect(),
+            applied: self
+                .applied
+                .iter()
+                .map(|entry| entry.renamed(names))
+                .collect(),
             committed_in: self.committed_in.clone(),
             highest_commit: self.highest_commit,
-            commit_quorums: self.commit_quorums.iter().map(|quorum| quorum.renamed(names)).collect(),
+            commit_quorums: self
+                .commit_quorums
+                .iter()
+                .map(|quorum| quorum.renamed(names))
+                .collect(),
             misapplied: self.misapplied.as_ref().map(|entry| entry.renamed(names)),
             reads_answered: self.reads_answered,
             stale: self.stale,
@@ -177,6 +201,10 @@ impl Ghosts {
 impl CommitQuorum {
     fn renamed(&self, names: &impl Names) -> CommitQuorum {
         let CommitQuorum { from, to, members } = self;
-        CommitQuorum { from: *from, to: *to, members: members.renamed(names) }
+        CommitQuorum {
+            from: *from,
+            to: *to,
+            members: members.renamed(names),
+        }
     }
 }

@@ -54,24 +54,46 @@ impl Setup {
         let reasons = [
             (bounds.max_term <= 1, "there is only one term"),
             (bounds.unreduced, "the world is unreduced"),
-            (bounds.network != NetworkKind::Set, "the network does not keep messages"),
+            (
+                bounds.network != NetworkKind::Set,
+                "the network does not keep messages",
+            ),
             (!self.start.is_empty(), "the servers have a past"),
-            (self.checks_liveness(), "liveness depends on servers in earlier terms"),
-            (bounds.max_reads > 0, "a read compares moments at different servers"),
+            (
+                self.checks_liveness(),
+                "liveness depends on servers in earlier terms",
+            ),
+            (
+                bounds.max_reads > 0,
+                "a read compares moments at different servers",
+            ),
             (bounds.lease().is_some(), "clocks run across terms"),
-            (bounds.disk == Disk::Buffered, "a crash can lose a term that is not on disk"),
-            (bounds.max_groups > 0, "a group's messages can leave in a later term"),
-            (bounds.features.pre_vote, "a pre-vote is answered in an earlier term"),
+            (
+                bounds.disk == Disk::Buffered,
+                "a crash can lose a term that is not on disk",
+            ),
+            (
+                bounds.max_groups > 0,
+                "a group's messages can leave in a later term",
+            ),
+            (
+                bounds.features.pre_vote,
+                "a pre-vote is answered in an earlier term",
+            ),
             (
                 bounds.features.disregard_votes && bounds.max_config_changes > 0,
                 "a removal is told from an earlier term",
             ),
             (
-                self.witnesses.iter().any(|witness| needs_past.contains(&witness.name)),
+                self.witnesses
+                    .iter()
+                    .any(|witness| needs_past.contains(&witness.name)),
                 "a witness is about an earlier leader",
             ),
         ];
-        reasons.into_iter().find_map(|(applies, why)| applies.then_some(why))
+        reasons
+            .into_iter()
+            .find_map(|(applies, why)| applies.then_some(why))
     }
 }
 
@@ -79,7 +101,12 @@ impl Server {
     /// Forgets what the ghost variables say about single terms before `term`.
     pub fn forget_before(&mut self, term: Term) {
         self.ghosts.led_terms.retain(|led| *led >= term);
-        for committed_in in self.ghosts.committed_in.iter_mut().filter(|committed_in| **committed_in < term) {
+        for committed_in in self
+            .ghosts
+            .committed_in
+            .iter_mut()
+            .filter(|committed_in| **committed_in < term)
+        {
             *committed_in = Term(0);
         }
     }
@@ -95,8 +122,18 @@ impl Terms<ServerActor> for RaftModel {
     }
 
     fn enter(&self, id: Id, server: &mut Cow<Server>, term: u64, out: &mut Out<ServerActor>) {
-        let message = Message { term: Term(term), body: Body::NewerTerm };
-        self.inner.actors[usize::from(id)].handle(server, &Event::Deliver { from: NOBODY, message }, out);
+        let message = Message {
+            term: Term(term),
+            body: Body::NewerTerm,
+        };
+        self.inner.actors[usize::from(id)].handle(
+            server,
+            &Event::Deliver {
+                from: NOBODY,
+                message,
+            },
+            out,
+        );
         server.to_mut().forget_before(Term(term));
     }
 
@@ -104,6 +141,9 @@ impl Terms<ServerActor> for RaftModel {
     /// `Removed`, and that reply takes effect in any term.
     fn outlives_term(&self, message: &Message) -> bool {
         self.setup.bounds.max_config_changes > 0
-            && matches!(message.body, Body::RequestVote { .. } | Body::Removed { .. })
+            && matches!(
+                message.body,
+                Body::RequestVote { .. } | Body::Removed { .. }
+            )
     }
 }

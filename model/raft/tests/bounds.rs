@@ -6,8 +6,15 @@ use raftlab_model::{Bounds, Disk, NetworkKind};
 
 fn any_reads() -> impl Strategy<Value = ReadMode> {
     let lease = (any::<u64>(), any::<u64>());
-    let lease = lease.prop_map(|(promise, drift)| Lease { promise: Span(promise), drift: Span(drift) });
-    prop_oneof![Just(ReadMode::Index), Just(ReadMode::Log), lease.prop_map(ReadMode::Lease)]
+    let lease = lease.prop_map(|(promise, drift)| Lease {
+        promise: Span(promise),
+        drift: Span(drift),
+    });
+    prop_oneof![
+        Just(ReadMode::Index),
+        Just(ReadMode::Log),
+        lease.prop_map(ReadMode::Lease)
+    ]
 }
 
 fn any_bounds() -> impl Strategy<Value = Bounds> {
@@ -17,23 +24,40 @@ fn any_bounds() -> impl Strategy<Value = Bounds> {
     let window = (1_usize..=16).prop_flat_map(|max| (Just(max), prop::option::of(1..=max)));
     let driver = (any::<[u32; 4]>(), any::<[bool; 3]>(), window);
     let servers = (1_usize..=9, prop::option::of(1_usize..=9));
-    let size =
-        (servers, any::<u64>(), prop::option::of(any::<u32>()), (1_usize..=u32::MAX as usize, 1_usize..=99));
+    let size = (
+        servers,
+        any::<u64>(),
+        prop::option::of(any::<u32>()),
+        (1_usize..=u32::MAX as usize, 1_usize..=99),
+    );
     let features = any::<[bool; 3]>();
     let restart_reads = prop::option::of(any_reads());
     let features = (features, any_reads(), restart_reads, any::<bool>());
     (size, causes, disk, network, features, driver).prop_map(
         |(size, causes, disk, network, features, driver)| {
             let (
-                [max_announcements, max_groups, max_failed_snapshots, max_kept],
+                [
+                    max_announcements,
+                    max_groups,
+                    max_failed_snapshots,
+                    max_kept,
+                ],
                 switches,
                 (max_window, min_window),
             ) = driver;
             let [automatic_compaction, is_inline, durable_state_machine] = switches;
             let (features, reads, restart_reads, unreduced) = features;
             let [pre_vote, check_quorum, disregard_votes] = features;
-            let ((servers, initial_voters), max_term, max_timeouts, (max_entries, max_chunk)) = size;
-            let [max_proposals, max_heartbeats, max_retries, max_crashes, max_faults, ..] = causes;
+            let ((servers, initial_voters), max_term, max_timeouts, (max_entries, max_chunk)) =
+                size;
+            let [
+                max_proposals,
+                max_heartbeats,
+                max_retries,
+                max_crashes,
+                max_faults,
+                ..,
+            ] = causes;
             let [
                 ..,
                 max_compactions,
@@ -71,11 +95,20 @@ fn any_bounds() -> impl Strategy<Value = Bounds> {
                 min_window,
                 automatic_compaction,
                 durable_state_machine,
-                disk_io: if is_inline { DiskIo::Inline } else { DiskIo::Parallel },
+                disk_io: if is_inline {
+                    DiskIo::Inline
+                } else {
+                    DiskIo::Parallel
+                },
                 disk,
                 unreduced,
                 network,
-                features: Features { pre_vote, check_quorum, disregard_votes, reads },
+                features: Features {
+                    pre_vote,
+                    check_quorum,
+                    disregard_votes,
+                    reads,
+                },
                 restart_reads,
             }
         },
@@ -117,13 +150,28 @@ fn every_kind_of_invalid_part_is_quoted() {
         ("3 servers · terms <= -1", "`terms <= -1`"),
         ("3 servers · terms<=1", "`terms<=1`"),
         ("3 servers · messages <= 6", "`messages <= 6`"),
-        ("3 servers · entries per message <= 0", "`entries per message <= 0`"),
-        ("3 servers · crashes <= 4294967296", "`crashes <= 4294967296`"),
-        ("3 servers · carrier pigeon network", "`carrier pigeon network`"),
+        (
+            "3 servers · entries per message <= 0",
+            "`entries per message <= 0`",
+        ),
+        (
+            "3 servers · crashes <= 4294967296",
+            "`crashes <= 4294967296`",
+        ),
+        (
+            "3 servers · carrier pigeon network",
+            "`carrier pigeon network`",
+        ),
         ("3 servers · buffered disks", "`buffered disks`"),
         ("3 servers · lease reads", "`lease reads`"),
-        ("3 servers · lease reads (promise 3, drift -1)", "`lease reads (promise 3, drift -1)`"),
-        ("3 servers · restarts with set network", "`restarts with set network`"),
+        (
+            "3 servers · lease reads (promise 3, drift -1)",
+            "`lease reads (promise 3, drift -1)`",
+        ),
+        (
+            "3 servers · restarts with set network",
+            "`restarts with set network`",
+        ),
         ("3 servers ·  set network", "` set network`"),
     ] {
         let error = line.parse::<Bounds>().unwrap_err().to_string();
@@ -134,7 +182,10 @@ fn every_kind_of_invalid_part_is_quoted() {
 #[test]
 fn an_unknown_network_lists_the_valid_ones() {
     let error = "pigeon".parse::<NetworkKind>().unwrap_err();
-    assert_eq!(error.to_string(), "bounds: unknown network `pigeon`: expected set, bag or ordered");
+    assert_eq!(
+        error.to_string(),
+        "bounds: unknown network `pigeon`: expected set, bag or ordered"
+    );
 }
 
 /// Bounds in which nothing can happen are reported as trivial.
@@ -143,10 +194,22 @@ fn trivial_bounds_are_detected() {
     let real = Bounds::default();
     assert_eq!(real.trivial(), None);
     for empty in [
-        Bounds { servers: 0, ..real.clone() },
-        Bounds { max_term: 0, ..real.clone() },
-        Bounds { max_timeouts: Some(0), ..real.clone() },
-        Bounds { max_entries: 0, ..real.clone() },
+        Bounds {
+            servers: 0,
+            ..real.clone()
+        },
+        Bounds {
+            max_term: 0,
+            ..real.clone()
+        },
+        Bounds {
+            max_timeouts: Some(0),
+            ..real.clone()
+        },
+        Bounds {
+            max_entries: 0,
+            ..real.clone()
+        },
     ] {
         assert!(empty.trivial().is_some(), "{empty}");
     }

@@ -16,7 +16,10 @@ fn digest(state: &State) -> u64 {
 /// Returns all states of the servers that a world can reach, ignoring the messages in flight, and the number of all
 /// states.
 fn states_of_servers(bounds: &str, remove_dead: bool) -> (HashSet<u64>, usize) {
-    let setup = Setup { remove_dead, ..Setup::new(bounds.parse().expect("bounds")) };
+    let setup = Setup {
+        remove_dead,
+        ..Setup::new(bounds.parse().expect("bounds"))
+    };
     let model = RaftModel::new(setup);
     let mut seen = HashSet::from([digest(&model.initial())]);
     let mut stack = vec![model.initial()];
@@ -60,6 +63,9 @@ fn removing_dead_messages_loses_no_server_state() {
             with.len(),
             without.len()
         );
-        assert!(fewer < all, "{bounds}: nothing was removed from {all} states");
+        assert!(
+            fewer < all,
+            "{bounds}: nothing was removed from {all} states"
+        );
     }
 }

@@ -10,9 +10,9 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use raftlab_core::{
-    AppendResult, Body, Chunk, Command, Config, Durable, Effects, Entry, Features, Index, Input, Lease,
-    Limits, Log, LogId, Membership, Message, NodeId, Outbox, Payload, Persisted, Raft, ReadId, ReadMode,
-    Role, Round, Rule, Span, Term, Time, Timer, Voters, Write,
+    AppendResult, Body, Chunk, Command, Config, Durable, Effects, Entry, Features, Index, Input,
+    Lease, Limits, Log, LogId, Membership, Message, NodeId, Outbox, Payload, Persisted, Raft,
+    ReadId, ReadMode, Role, Round, Rule, Span, Term, Time, Timer, Voters, Write,
 };
 
 const CASES: u32 = 4_096;
@@ -217,10 +217,22 @@ impl Host {
             ..Limits::default()
         };
         let config = config.with_limits(limits).unwrap();
-        let lease = Lease { promise: Span(3), drift: Span(2) };
+        let lease = Lease {
+            promise: Span(3),
+            drift: Span(2),
+        };
         let reads = ReadMode::Lease(lease);
-        let all = Features { pre_vote: true, check_quorum: true, disregard_votes: true, reads };
-        let config = config.with(if is_extended { all } else { Features::default() });
+        let all = Features {
+            pre_vote: true,
+            check_quorum: true,
+            disregard_votes: true,
+            reads,
+        };
+        let config = config.with(if is_extended {
+            all
+        } else {
+            Features::default()
+        });
         let config = without.map_or_else(|| config.clone(), |rule| config.clone().without(rule));
         let disk = Durable::default();
         let (raft, _) = Raft::recover(config, disk.clone());
@@ -243,7 +255,10 @@ impl Host {
         match action {
             Action::Message { from, term, body } => {
                 let message = self.message(*term, body);
-                self.step(Input::Receive { from: *from, message });
+                self.step(Input::Receive {
+                    from: *from,
+                    message,
+                });
             }
             Action::Timeout(timer) => {
                 self.timers.remove(timer);
@@ -257,7 +272,11 @@ impl Host {
             Action::Transfer(to) => self.step(Input::Transfer(*to)),
             Action::Compact(through) => {
                 let through = Index(through.relative_to(self.raft.commit().0));
-                self.step(Input::Compact { through, length: 3, reference: [1, 2, 3].into() });
+                self.step(Input::Compact {
+                    through,
+                    length: 3,
+                    reference: [1, 2, 3].into(),
+                });
             }
             Action::Sync => self.sync(),
             Action::OldToken(at) => {
@@ -272,28 +291,45 @@ impl Host {
     /// Returns the message with numbers relative to the server's current state.
     fn message(&self, term: Number, body: &AnyBody) -> Message {
         let (now, end) = (self.raft.term().0, self.raft.log().last().index.0);
-        let at =
-            |(term, index): Position| LogId::new(Term(term.relative_to(now)), Index(index.relative_to(end)));
-        let noop = |id| Entry { id, payload: Payload::Noop };
+        let at = |(term, index): Position| {
+            LogId::new(Term(term.relative_to(now)), Index(index.relative_to(end)))
+        };
+        let noop = |id| Entry {
+            id,
+            payload: Payload::Noop,
+        };
         let entries_after = |prev: LogId, rises: &[u8]| {
             let next = |last: &mut LogId, rise: &u8| {
-                *last = LogId::new(Term(last.term.0.saturating_add((*rise).into())), last.index.next());
+                *last = LogId::new(
+                    Term(last.term.0.saturating_add((*rise).into())),
+                    last.index.next(),
+                );
                 Some(noop(*last))
             };
             rises.iter().scan(prev, next).collect()
         };
-        let round = self.raft.reads().map_or(Round::default(), |reads| reads.round);
+        let round = self
+            .raft
+            .reads()
+            .map_or(Round::default(), |reads| reads.round);
         let body = match body {
-            AnyBody::RequestVote(last, transfer) => {
-                Body::RequestVote { last: at(*last), transfer: *transfer }
-            }
+            AnyBody::RequestVote(last, transfer) => Body::RequestVote {
+                last: at(*last),
+                transfer: *transfer,
+            },
             // A vote that was granted before it was requested would make a leader whose term is not durable. Only a
             // forger can send one, because RequestVote leaves after that write.
             AnyBody::VoteReply(granted) => {
                 let asked = self.votes.get(&Term(term.relative_to(now))) == Some(&ME);
-                Body::VoteReply { granted: *granted && asked }
+                Body::VoteReply {
+                    granted: *granted && asked,
+                }
             }
-            AnyBody::Append { prev, rises, commit } => {
+            AnyBody::Append {
+                prev,
+                rises,
+                commit,
+            } => {
                 let prev = at(*prev);
                 Body::AppendEntries {
                     prev,
@@ -302,7 +338,11 @@ impl Host {
                     round,
                 }
             }
-            AnyBody::Repeat { back, rises, commit } => {
+            AnyBody::Repeat {
+                back,
+                rises,
+                commit,
+            } => {
                 let index = Index(end.saturating_sub((*back).into()));
                 let prev = LogId::new(self.raft.log().term_at(index).unwrap_or_default(), index);
                 Body::AppendEntries {
@@ -312,35 +352,56 @@ impl Host {
                     round,
                 }
             }
-            AnyBody::Scattered { prev, entries, commit } => Body::AppendEntries {
+            AnyBody::Scattered {
+                prev,
+                entries,
+                commit,
+            } => Body::AppendEntries {
                 prev: at(*prev),
                 entries: entries.iter().map(|id| noop(at(*id))).collect(),
                 commit: Index(commit.relative_to(end)),
                 round,
             },
             AnyBody::Accepted(matched) => Body::AppendReply {
-                answer: AppendResult::Accepted { matched: Index(matched.relative_to(end)) },
+                answer: AppendResult::Accepted {
+                    matched: Index(matched.relative_to(end)),
+                },
                 round,
                 promise: Span(0),
             },
             AnyBody::Rejected(prev, hint) => {
-                let answer = AppendResult::Rejected { prev: Index(prev.relative_to(end)), hint: at(*hint) };
-                Body::AppendReply { answer, round, promise: Span(0) }
+                let answer = AppendResult::Rejected {
+                    prev: Index(prev.relative_to(end)),
+                    hint: at(*hint),
+                };
+                Body::AppendReply {
+                    answer,
+                    round,
+                    promise: Span(0),
+                }
             }
             AnyBody::NewerTerm => Body::NewerTerm,
             AnyBody::TimeoutNow => Body::TimeoutNow,
             AnyBody::PreVote(last) => Body::PreVote { last: at(*last) },
-            AnyBody::PreVoteReply(asked, granted) => {
-                Body::PreVoteReply { asked: Term(asked.relative_to(now)), granted: *granted }
-            }
+            AnyBody::PreVoteReply(asked, granted) => Body::PreVoteReply {
+                asked: Term(asked.relative_to(now)),
+                granted: *granted,
+            },
             AnyBody::Chunk { new, offset, bytes } => self.chunk(new.map(at), *offset, *bytes),
             AnyBody::SnapshotReply(last, held, refused) => {
                 let refused = refused.map(|offset| offset.relative_to(1));
-                Body::SnapshotReply { last: at(*last), held: held.relative_to(1), refused }
+                Body::SnapshotReply {
+                    last: at(*last),
+                    held: held.relative_to(1),
+                    refused,
+                }
             }
             AnyBody::Removed(entry) => Body::Removed { at: at(*entry) },
         };
-        Message { term: Term(term.relative_to(now)), body }
+        Message {
+            term: Term(term.relative_to(now)),
+            body,
+        }
     }
 
     /// Returns a chunk of a three-byte snapshot: of a new one, or of the one that the server is receiving.
@@ -350,7 +411,8 @@ impl Host {
         let last = incoming.map_or(self.raft.log().last(), |incoming| incoming.last);
         Body::InstallSnapshot(Chunk {
             last: new.unwrap_or(last),
-            membership: Membership::of(self.raft.config().initial_membership().voters().clone()).into(),
+            membership: Membership::of(self.raft.config().initial_membership().voters().clone())
+                .into(),
             offset: offset.relative_to(held),
             length: 3,
             data: vec![7; usize::from(bytes)].into(),
@@ -364,7 +426,11 @@ impl Host {
         self.record_situations(commit, &log);
         self.timers.extend(&effects.restart);
         let belong_to_role = effects.restart.iter().all(|timer| self.raft.runs(*timer));
-        assert!(belong_to_role, "{} must not start {:?}", self.raft, effects.restart);
+        assert!(
+            belong_to_role,
+            "{} must not start {:?}",
+            self.raft, effects.restart
+        );
         let is_running = |timer: Timer| self.timers.contains(&timer);
         // In the highest possible term there is no further election to wait for.
         let is_last_term = self.raft.term() == Term(u64::MAX);
@@ -377,16 +443,30 @@ impl Host {
         assert!(self.raft.term() >= term, "the term decreased");
         assert!(self.raft.commit() >= commit, "commitIndex decreased");
         let kept = vote.is_none() || self.raft.voted_for() == vote;
-        assert!(kept || self.raft.term() > term, "the vote of term {term} changed");
+        assert!(
+            kept || self.raft.term() > term,
+            "the vote of term {term} changed"
+        );
         let chunks = effects.chunks_to_store.clone();
         self.carry_out(effects);
         let base = self.raft.log().base().index;
         let start = self.raft.log().between(base, self.raft.commit());
-        let compacted = self.committed.iter().take_while(|entry| entry.id.index <= base).count();
+        let compacted = self
+            .committed
+            .iter()
+            .take_while(|entry| entry.id.index <= base)
+            .count();
         let known = &self.committed[compacted..];
-        assert!(start.starts_with(known), "{known:?} was committed, but now the log has {start:?}");
+        assert!(
+            start.starts_with(known),
+            "{known:?} was committed, but now the log has {start:?}"
+        );
         for chunk in chunks {
-            self.step(if chunk.is_last() { chunk.completed([7; 3].into()) } else { chunk.stored() });
+            self.step(if chunk.is_last() {
+                chunk.completed([7; 3].into())
+            } else {
+                chunk.stored()
+            });
         }
     }
 
@@ -401,9 +481,15 @@ impl Host {
                 raft.log().base() == log.base() && !raft.log().entries().starts_with(log.entries()),
                 "replaced entries",
             ),
-            (raft.log().base().index > log.base().index && !committed, "compacted its log"),
+            (
+                raft.log().base().index > log.base().index && !committed,
+                "compacted its log",
+            ),
             (raft.log().base().index > commit, "installed a snapshot"),
-            (matches!(raft.role(), Role::PreCandidate { .. }), "started a pre-vote"),
+            (
+                matches!(raft.role(), Role::PreCandidate { .. }),
+                "started a pre-vote",
+            ),
             (raft.term() == Term(u64::MAX), "reached the highest term"),
         ] {
             if occurs {
@@ -415,7 +501,8 @@ impl Host {
     /// Sends early messages. Everything else happens now, or waits for the disk.
     fn carry_out(&mut self, mut effects: Effects) {
         for (to, message) in effects.take_at_once() {
-            let may_be_early = matches!(message.body, Body::AppendEntries { .. } | Body::TimeoutNow);
+            let may_be_early =
+                matches!(message.body, Body::AppendEntries { .. } | Body::TimeoutNow);
             assert!(may_be_early, "{message} was sent early");
             self.send(to, &message);
         }
@@ -433,7 +520,13 @@ impl Host {
             }
             Ok::<_, std::convert::Infallible>(())
         });
-        let Ok(Outbox { messages, restored, committed, persisted, reads: _ }) = outbox;
+        let Ok(Outbox {
+            messages,
+            restored,
+            committed,
+            persisted,
+            reads: _,
+        }) = outbox;
         let memory = Durable {
             term: self.raft.term(),
             voted_for: self.raft.voted_for(),
@@ -446,12 +539,19 @@ impl Host {
             self.send(to, &message);
         }
         if let Some(snapshot) = restored {
-            assert!(snapshot.last.index > self.applied, "the snapshot is older than the state machine");
+            assert!(
+                snapshot.last.index > self.applied,
+                "the snapshot is older than the state machine"
+            );
             self.committed.clear();
             self.applied = snapshot.last.index;
         }
         for entry in committed {
-            assert_eq!(entry.id.index, self.applied.next(), "committed out of order");
+            assert_eq!(
+                entry.id.index,
+                self.applied.next(),
+                "committed out of order"
+            );
             self.applied = entry.id.index;
             self.committed.push(entry);
         }
@@ -530,7 +630,10 @@ proptest! {
 fn runs(without: Option<Rule>) -> impl Iterator<Item = (Host, Vec<Action>)> {
     let mut runner = TestRunner::deterministic();
     (0..1_600).map(move |run| {
-        let actions = prop::collection::vec(action(), INPUTS).new_tree(&mut runner).unwrap().current();
+        let actions = prop::collection::vec(action(), INPUTS)
+            .new_tree(&mut runner)
+            .unwrap()
+            .current();
         (Host::new(run % 2 == 0, run % 4 == 0, without), actions)
     })
 }
@@ -548,7 +651,10 @@ fn every_situation_occurs_in_many_runs() {
         }
     }
     assert_eq!(seen.len(), 9, "{seen:?}");
-    assert!(seen.values().all(|runs| *runs >= 20), "number of 1,600 runs with each situation: {seen:?}");
+    assert!(
+        seen.values().all(|runs| *runs >= 20),
+        "number of 1,600 runs with each situation: {seen:?}"
+    );
 }
 
 /// The test can fail: without any of these rules, some run breaks a promise.
@@ -563,8 +669,14 @@ fn without_a_rule_some_run_breaks_a_promise() {
         Rule::CommitNeverFalls,
     ] {
         let breaks = |(mut host, actions): (Host, Vec<Action>)| {
-            catch_unwind(AssertUnwindSafe(|| actions.iter().for_each(|action| host.apply(action)))).is_err()
+            catch_unwind(AssertUnwindSafe(|| {
+                actions.iter().for_each(|action| host.apply(action))
+            }))
+            .is_err()
         };
-        assert!(runs(Some(rule)).any(breaks), "without {rule}, no run breaks a promise");
+        assert!(
+            runs(Some(rule)).any(breaks),
+            "without {rule}, no run breaks a promise"
+        );
     }
 }

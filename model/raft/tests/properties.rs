@@ -6,12 +6,13 @@
 use std::collections::{HashSet, VecDeque};
 
 use raftlab_core::{
-    AppendResult, Body, Driver, Durable, Entry, Index, Log, LogId, Message, NodeId, Payload, Raft, Round,
-    Rule, Span, Term,
+    AppendResult, Body, Driver, Durable, Entry, Index, Log, LogId, Message, NodeId, Payload, Raft,
+    Round, Rule, Span, Term,
 };
 use raftlab_model::{
-    Bounds, COMPACTION, Check, Event, HostBug, MEMBERSHIP, NO_GROWTH, NO_PANIC, PROPERTIES, Phase, Property,
-    RaftModel, Schedule, Server, ServerActor, Setup, State, StepViolation, Tick, Weakening,
+    Bounds, COMPACTION, Check, Event, HostBug, MEMBERSHIP, NO_GROWTH, NO_PANIC, PROPERTIES, Phase,
+    Property, RaftModel, Schedule, Server, ServerActor, Setup, State, StepViolation, Tick,
+    Weakening,
 };
 
 use crate::share::{Share, long_test};
@@ -57,54 +58,146 @@ const NEGATIVE_CONTROLS: &[(&str, Weakening, &str)] = &[
         Weakening::HostBug(HostBug::RewriteAfterError),
         "proposals <= 1 · faults <= 1 · buffered disk",
     ),
-    ("Log Matching", Weakening::Rule(Rule::OnlyLeaderAppends), "proposals <= 2"),
-    ("Leader Completeness", Weakening::Rule(Rule::UpToDateLog), "terms <= 2 · timeouts <= 2"),
+    (
+        "Log Matching",
+        Weakening::Rule(Rule::OnlyLeaderAppends),
+        "proposals <= 2",
+    ),
+    (
+        "Leader Completeness",
+        Weakening::Rule(Rule::UpToDateLog),
+        "terms <= 2 · timeouts <= 2",
+    ),
     (
         "State Machine Safety",
         Weakening::HostBug(HostBug::RestartAppliesLog),
         "terms <= 2 · timeouts <= 2 · crashes <= 1",
     ),
-    ("committed on a quorum", Weakening::Rule(Rule::MajorityCommits), ""),
-    ("commit rule", Weakening::Rule(Rule::CommitOwnTerm), "terms <= 2 · timeouts <= 2"),
-    ("matchIndex is correct", Weakening::HostBug(HostBug::MatchSeeded), ""),
-    ("nextIndex above matchIndex", Weakening::Rule(Rule::NextAboveMatch), "2 servers · terms <= 3"),
-    ("matchIndex monotone", Weakening::Rule(Rule::MatchNeverFalls), "heartbeats <= 1"),
-    ("commitIndex monotone", Weakening::Rule(Rule::CommitNeverFalls), "proposals <= 1"),
-    ("term monotone", Weakening::Rule(Rule::TermNeverFalls), "terms <= 2"),
-    ("one vote per term", Weakening::HostBug(HostBug::VoteNotPersisted), "crashes <= 1"),
+    (
+        "committed on a quorum",
+        Weakening::Rule(Rule::MajorityCommits),
+        "",
+    ),
+    (
+        "commit rule",
+        Weakening::Rule(Rule::CommitOwnTerm),
+        "terms <= 2 · timeouts <= 2",
+    ),
+    (
+        "matchIndex is correct",
+        Weakening::HostBug(HostBug::MatchSeeded),
+        "",
+    ),
+    (
+        "nextIndex above matchIndex",
+        Weakening::Rule(Rule::NextAboveMatch),
+        "2 servers · terms <= 3",
+    ),
+    (
+        "matchIndex monotone",
+        Weakening::Rule(Rule::MatchNeverFalls),
+        "heartbeats <= 1",
+    ),
+    (
+        "commitIndex monotone",
+        Weakening::Rule(Rule::CommitNeverFalls),
+        "proposals <= 1",
+    ),
+    (
+        "term monotone",
+        Weakening::Rule(Rule::TermNeverFalls),
+        "terms <= 2",
+    ),
+    (
+        "one vote per term",
+        Weakening::HostBug(HostBug::VoteNotPersisted),
+        "crashes <= 1",
+    ),
     (
         "Linearizability of reads",
         Weakening::Rule(Rule::ReadConfirmsLeadership),
         "terms <= 2 · timeouts <= 2 · reads <= 1",
     ),
-    (NO_PANIC, Weakening::Rule(Rule::OnlyLeaderAppends), "proposals <= 1"),
-    ("persistent state is on disk", Weakening::HostBug(HostBug::VoteNotPersisted), ""),
-    ("acknowledgements are current", Weakening::Rule(Rule::AcksOfThisTerm), "2 servers · terms <= 3"),
-    ("replies are true", Weakening::Rule(Rule::PrevEntryMatches), "terms <= 3 · timeouts <= 3"),
-    ("timers are started", Weakening::Rule(Rule::DeposedLeaderStartsTimer), "terms <= 2 · timeouts <= 2"),
+    (
+        NO_PANIC,
+        Weakening::Rule(Rule::OnlyLeaderAppends),
+        "proposals <= 1",
+    ),
+    (
+        "persistent state is on disk",
+        Weakening::HostBug(HostBug::VoteNotPersisted),
+        "",
+    ),
+    (
+        "acknowledgements are current",
+        Weakening::Rule(Rule::AcksOfThisTerm),
+        "2 servers · terms <= 3",
+    ),
+    (
+        "replies are true",
+        Weakening::Rule(Rule::PrevEntryMatches),
+        "terms <= 3 · timeouts <= 3",
+    ),
+    (
+        "timers are started",
+        Weakening::Rule(Rule::DeposedLeaderStartsTimer),
+        "terms <= 2 · timeouts <= 2",
+    ),
     (
         "requests are answered",
         Weakening::Rule(Rule::DeposedLeaderRefusesReads),
         "terms <= 2 · timeouts <= 2 · reads <= 1",
     ),
-    ("windows are respected", Weakening::Rule(Rule::RepliesOpenWindow), "timeouts <= 1 · proposals <= 1"),
+    (
+        "windows are respected",
+        Weakening::Rule(Rule::RepliesOpenWindow),
+        "timeouts <= 1 · proposals <= 1",
+    ),
     (
         "needed entries are kept",
         Weakening::Rule(Rule::NeededEntriesKept),
         "timeouts <= 1 · compactions <= 1 · kept entries <= 1",
     ),
-    ("timers restart for a cause", Weakening::Rule(Rule::RefusalKeepsTimer), ""),
-    ("terms rise for a cause", Weakening::Rule(Rule::PreVoteFirst), "pre-vote"),
+    (
+        "timers restart for a cause",
+        Weakening::Rule(Rule::RefusalKeepsTimer),
+        "",
+    ),
+    (
+        "terms rise for a cause",
+        Weakening::Rule(Rule::PreVoteFirst),
+        "pre-vote",
+    ),
     (
         "leaders step down for a cause",
         Weakening::Rule(Rule::LeaderHearsMajority),
         "timeouts <= 1 · check-quorum",
     ),
-    ("the rules of a step", Weakening::Rule(Rule::MajorityElects), ""),
-    ("electing quorums overlap", Weakening::Rule(Rule::OneServerAtATime), "timeouts <= 1 · changes <= 1"),
-    ("configurations overlap", Weakening::Rule(Rule::OneServerAtATime), "timeouts <= 1 · changes <= 1"),
-    ("leaders are voters", Weakening::Rule(Rule::RemovedLeaderStepsDown), "timeouts <= 1 · changes <= 1"),
-    ("one change in flight", Weakening::Rule(Rule::OneChangeAtATime), "timeouts <= 1 · changes <= 2"),
+    (
+        "the rules of a step",
+        Weakening::Rule(Rule::MajorityElects),
+        "",
+    ),
+    (
+        "electing quorums overlap",
+        Weakening::Rule(Rule::OneServerAtATime),
+        "timeouts <= 1 · changes <= 1",
+    ),
+    (
+        "configurations overlap",
+        Weakening::Rule(Rule::OneServerAtATime),
+        "timeouts <= 1 · changes <= 1",
+    ),
+    (
+        "leaders are voters",
+        Weakening::Rule(Rule::RemovedLeaderStepsDown),
+        "timeouts <= 1 · changes <= 1",
+    ),
+    (
+        "one change in flight",
+        Weakening::Rule(Rule::OneChangeAtATime),
+        "timeouts <= 1 · changes <= 2",
+    ),
     (
         "the latest configuration is in use",
         Weakening::Rule(Rule::ConfigAtAppend),
@@ -118,7 +211,11 @@ const NEGATIVE_CONTROLS: &[(&str, Weakening, &str)] = &[
 ];
 
 fn bounds(causes: &str) -> Bounds {
-    let causes = if causes.is_empty() { String::new() } else { format!(" · {causes}") };
+    let causes = if causes.is_empty() {
+        String::new()
+    } else {
+        format!(" · {causes}")
+    };
     format!("3 servers{causes}").parse().expect("bounds")
 }
 
@@ -127,7 +224,10 @@ fn every_property_has_a_negative_control() {
     let controlled: Vec<_> = NEGATIVE_CONTROLS.iter().map(|(name, ..)| *name).collect();
     let all = PROPERTIES.iter().chain(MEMBERSHIP).chain(COMPACTION);
     // No weakening makes a server grow without end.
-    let all: Vec<_> = all.map(|property| property.name).filter(|name| *name != NO_GROWTH).collect();
+    let all: Vec<_> = all
+        .map(|property| property.name)
+        .filter(|name| *name != NO_GROWTH)
+        .collect();
     assert_eq!(controlled, all);
 }
 
@@ -137,7 +237,12 @@ fn every_property_is_violated_by_its_weakening() {
     for (name, weakening, causes) in NEGATIVE_CONTROLS {
         let setup = Setup::new(bounds(causes)).weakened(*weakening, property(name));
         // Some weakenings take effect only through a message that a correct core would ignore.
-        match violation(setup.clone()).or_else(|| violation(Setup { remove_dead: false, ..setup })) {
+        match violation(setup.clone()).or_else(|| {
+            violation(Setup {
+                remove_dead: false,
+                ..setup
+            })
+        }) {
             Some((states, why)) => println!("{states:>7}  {name}: {why}"),
             None => holds.push((name, weakening)),
         }
@@ -156,15 +261,26 @@ fn a_removed_server_that_is_not_told_makes_leadership_unstable() {
 /// No rule weakens the timers. But a hasty server has another election timeout than the one that the limits assume.
 #[test]
 fn a_timer_outside_its_limits_is_reported() {
-    let Check::Liveness(timed) = property("timers fire in time").check else { panic!("it has a schedule") };
+    let Check::Liveness(timed) = property("timers fire in time").check else {
+        panic!("it has a schedule")
+    };
     let model = RaftModel::new(Setup::new(bounds("")));
     let initial = model.initial();
     assert_eq!(timed.holds(&initial.servers()), Ok(()));
 
     // With n1 as the hasty server, its timer is early. Without any server of that name, all timers are late.
-    for (hasty, expected) in [(1, "must run for at least 1000 ms"), (9, "has not fired after 2000 ms")] {
-        let phases = vec![Phase { hasty: Some(NodeId(hasty)), ..timed.phases[0] }].leak();
-        let why = Schedule { phases, ..*timed }.holds(&initial.servers()).unwrap_err();
+    for (hasty, expected) in [
+        (1, "must run for at least 1000 ms"),
+        (9, "has not fired after 2000 ms"),
+    ] {
+        let phases = vec![Phase {
+            hasty: Some(NodeId(hasty)),
+            ..timed.phases[0]
+        }]
+        .leak();
+        let why = Schedule { phases, ..*timed }
+            .holds(&initial.servers())
+            .unwrap_err();
         assert!(why.contains(expected), "{why}");
     }
 }
@@ -180,8 +296,13 @@ fn a_leader_that_repeats_nothing_seems_to_back_off_for_ever() {
 #[test]
 fn a_leader_that_never_compacts_is_reported() {
     let compacts = property("a silent follower does not block compaction");
-    let holds_within =
-        |causes| compacts.holds(&RaftModel::new(Setup::new(bounds(causes))).initial().servers());
+    let holds_within = |causes| {
+        compacts.holds(
+            &RaftModel::new(Setup::new(bounds(causes)))
+                .initial()
+                .servers(),
+        )
+    };
     assert_eq!(holds_within("automatic compaction"), Ok(()));
     assert!(holds_within("").is_err());
 }
@@ -189,10 +310,21 @@ fn a_leader_that_never_compacts_is_reported() {
 /// A thread remembers how schedules end, across searches.
 #[test]
 fn a_correct_core_does_not_vouch_for_a_weakened_one() {
-    let (world, hasty) =
-        (bounds("timeouts <= 1 · crashes <= 1"), property("a hasty server does not block elections"));
-    assert_eq!(violation(Setup { focus: Some(hasty), ..Setup::new(world.clone()) }), None);
-    assert!(violation(Setup::new(world).weakened(Weakening::Rule(Rule::RefusalKeepsTimer), hasty)).is_some());
+    let (world, hasty) = (
+        bounds("timeouts <= 1 · crashes <= 1"),
+        property("a hasty server does not block elections"),
+    );
+    assert_eq!(
+        violation(Setup {
+            focus: Some(hasty),
+            ..Setup::new(world.clone())
+        }),
+        None
+    );
+    assert!(
+        violation(Setup::new(world).weakened(Weakening::Rule(Rule::RefusalKeepsTimer), hasty))
+            .is_some()
+    );
 }
 
 /// No trace of the gallery violates this one either.
@@ -200,12 +332,18 @@ fn a_correct_core_does_not_vouch_for_a_weakened_one() {
 fn a_server_that_does_not_answer_an_old_leader_never_catches_up() {
     let setup = Setup::new(bounds("timeouts <= 1 · disregard-votes"));
     let weakening = Weakening::Rule(Rule::StaleRequestAnswered);
-    assert!(violation(setup.weakened(weakening, property("a server that was cut off catches up"))).is_some());
+    assert!(
+        violation(setup.weakened(weakening, property("a server that was cut off catches up")))
+            .is_some()
+    );
 }
 
 fn every_property_holds_without_the_weakening(share: Share) {
     for (name, _, causes) in share.of(NEGATIVE_CONTROLS) {
-        let setup = Setup { focus: Some(property(name)), ..Setup::new(bounds(causes)) };
+        let setup = Setup {
+            focus: Some(property(name)),
+            ..Setup::new(bounds(causes))
+        };
         assert_eq!(violation(setup), None, "{name}");
     }
 }
@@ -213,8 +351,10 @@ long_test!(every_property_holds_without_the_weakening);
 
 /// Returns entries of these terms.
 fn entries(terms: &[u64]) -> Vec<Entry> {
-    let entry =
-        |(at, term): (u64, &u64)| Entry { id: LogId::new(Term(*term), Index(at)), payload: Payload::Noop };
+    let entry = |(at, term): (u64, &u64)| Entry {
+        id: LogId::new(Term(*term), Index(at)),
+        payload: Payload::Noop,
+    };
     (1..).zip(terms).map(entry).collect()
 }
 
@@ -226,7 +366,11 @@ fn actor(id: u64) -> ServerActor {
 fn server(id: u64, term: u64, terms: &[u64]) -> Server {
     let mut log = Log::default();
     log.replace_after(Index(0), &entries(terms));
-    let disk = Durable { term: Term(term), log, ..Durable::default() };
+    let disk = Durable {
+        term: Term(term),
+        log,
+        ..Durable::default()
+    };
     let config = Bounds::default().config(NodeId(id), None);
     let (raft, _) = Raft::recover(config, disk.clone());
     Server::new(Driver::resume(raft), disk)
@@ -234,14 +378,22 @@ fn server(id: u64, term: u64, terms: &[u64]) -> Server {
 
 /// Returns the server after it received `body` from `from`, in its own term.
 fn after(server: &Server, from: u64, body: Body) -> Server {
-    let message = Message { term: server.raft().term(), body };
-    let event = Event::Deliver { from: NodeId(from), message };
+    let message = Message {
+        term: server.raft().term(),
+        body,
+    };
+    let event = Event::Deliver {
+        from: NodeId(from),
+        message,
+    };
     actor(server.raft().id().0).react(server, &event).0
 }
 
 /// Returns the server after it was elected in the next term, with the vote of `voter`.
 fn elected(server: &Server, voter: u64) -> Server {
-    let candidate = actor(server.raft().id().0).react(server, &Event::Tick(Tick::Election)).0;
+    let candidate = actor(server.raft().id().0)
+        .react(server, &Event::Tick(Tick::Election))
+        .0;
     after(&candidate, voter, Body::VoteReply { granted: true })
 }
 
@@ -265,7 +417,11 @@ fn accepts_and_rejects(name: &str, good: &[Server], bad: &[Server]) {
 fn growth_beyond_the_bounds_names_the_event() {
     let model = RaftModel::new(Setup::new(bounds("terms <= 2")));
     let n1 = &raftlab_explorer::System::model(&model).actors[0];
-    let timeout_in = |term| n1.react(&server(1, term, &[]), &Event::Tick(Tick::Election)).0.violation;
+    let timeout_in = |term| {
+        n1.react(&server(1, term, &[]), &Event::Tick(Tick::Election))
+            .0
+            .violation
+    };
     assert_eq!(timeout_in(1), None);
     let StepViolation { property, why } = timeout_in(3).expect("term 4 is beyond the bounds");
     assert_eq!(property, NO_GROWTH);
@@ -292,7 +448,10 @@ fn logs_may_differ_only_after_their_last_shared_entry() {
 #[test]
 fn a_leader_must_have_entries_committed_in_earlier_terms() {
     let n2 = applied(server(2, 1, &[1, 1]), &[1, 1], 1);
-    let (complete, short) = (elected(&server(1, 1, &[1, 1]), 3), elected(&server(1, 1, &[1]), 3));
+    let (complete, short) = (
+        elected(&server(1, 1, &[1, 1]), 3),
+        elected(&server(1, 1, &[1]), 3),
+    );
     accepts_and_rejects("Leader Completeness", &[complete, n2.clone()], &[short, n2]);
 }
 
@@ -300,7 +459,11 @@ fn a_leader_must_have_entries_committed_in_earlier_terms() {
 fn a_leader_must_have_the_entries_that_it_committed_before_a_crash() {
     let remembers = |log: &[u64]| applied(elected(&server(1, 1, log), 3), &[1, 1], 1);
     let (complete, short, idle) = (remembers(&[1, 1]), remembers(&[1]), server(2, 0, &[]));
-    accepts_and_rejects("Leader Completeness", &[complete.clone(), idle.clone()], &[short.clone(), idle]);
+    accepts_and_rejects(
+        "Leader Completeness",
+        &[complete.clone(), idle.clone()],
+        &[short.clone(), idle],
+    );
     accepts_and_rejects("Leader Completeness", &[complete], &[short]);
 }
 
@@ -309,22 +472,38 @@ fn a_leader_must_have_the_entries_that_it_committed_before_a_crash() {
 fn the_term_of_the_commit_counts() {
     let n1 = elected(&server(1, 1, &[1]), 3);
     let committed_in = |term| applied(server(2, 3, &[1, 1]), &[1, 1], term);
-    accepts_and_rejects("Leader Completeness", &[n1.clone(), committed_in(2)], &[n1, committed_in(1)]);
+    accepts_and_rejects(
+        "Leader Completeness",
+        &[n1.clone(), committed_in(2)],
+        &[n1, committed_in(1)],
+    );
 }
 
 /// Entries that are committed but not applied count with the server's current term.
 #[test]
 fn committed_entries_count_before_they_are_applied() {
-    let heartbeat =
-        |prev| Body::AppendEntries { prev, entries: Vec::new(), commit: Index(1), round: Round::default() };
+    let heartbeat = |prev| Body::AppendEntries {
+        prev,
+        entries: Vec::new(),
+        commit: Index(1),
+        round: Round::default(),
+    };
     let after_heartbeat = |term| {
-        let mut n2 = after(&server(2, term, &[1]), 3, heartbeat(LogId::new(Term(1), Index(1))));
+        let mut n2 = after(
+            &server(2, term, &[1]),
+            3,
+            heartbeat(LogId::new(Term(1), Index(1))),
+        );
         assert_eq!(n2.raft().commit(), Index(1));
         n2.ghosts = raftlab_model::Ghosts::default();
         n2
     };
     let n1 = elected(&server(1, 1, &[]), 3);
-    accepts_and_rejects("Leader Completeness", &[n1.clone(), after_heartbeat(2)], &[n1, after_heartbeat(1)]);
+    accepts_and_rejects(
+        "Leader Completeness",
+        &[n1.clone(), after_heartbeat(2)],
+        &[n1, after_heartbeat(1)],
+    );
 }
 
 /// A server that learned of a commit in term 1 and has not applied the entry yet still knows that term in term 3.
@@ -337,7 +516,13 @@ fn the_term_of_the_commit_counts_before_the_entry_is_applied() {
         round: Round::default(),
     };
     let knows = after(&server(2, 1, &[1]), 3, commit);
-    let event = Event::Deliver { from: NodeId(3), message: Message { term: Term(3), body: Body::NewerTerm } };
+    let event = Event::Deliver {
+        from: NodeId(3),
+        message: Message {
+            term: Term(3),
+            body: Body::NewerTerm,
+        },
+    };
     let (mut n2, _) = actor(2).react(&knows, &event);
     n2.ghosts.applied.clear();
     assert_eq!((n2.raft().commit(), n2.raft().term()), (Index(1), Term(3)));
@@ -351,20 +536,40 @@ fn the_term_of_the_commit_counts_before_the_entry_is_applied() {
 /// A leader of an *earlier* term may lack the entry: it has been replaced and does not know it yet.
 #[test]
 fn a_replaced_leader_may_lack_later_commits() {
-    let (old, newer) = (elected(&server(1, 1, &[1]), 3), applied(server(2, 3, &[1, 3]), &[1, 3], 3));
-    assert_eq!(property("Leader Completeness").holds(&[&old, &newer]), Ok(()));
+    let (old, newer) = (
+        elected(&server(1, 1, &[1]), 3),
+        applied(server(2, 3, &[1, 3]), &[1, 3], 3),
+    );
+    assert_eq!(
+        property("Leader Completeness").holds(&[&old, &newer]),
+        Ok(())
+    );
 }
 
 #[test]
 fn state_machines_agree_index_by_index() {
     let n1 = applied(server(1, 2, &[1, 2]), &[1, 2], 2);
-    let (behind, other) = (applied(server(2, 2, &[1]), &[1], 2), applied(server(2, 2, &[1, 1]), &[1, 1], 2));
-    accepts_and_rejects("State Machine Safety", &[n1.clone(), behind.clone()], &[n1.clone(), other]);
+    let (behind, other) = (
+        applied(server(2, 2, &[1]), &[1], 2),
+        applied(server(2, 2, &[1, 1]), &[1, 1], 2),
+    );
+    accepts_and_rejects(
+        "State Machine Safety",
+        &[n1.clone(), behind.clone()],
+        &[n1.clone(), other],
+    );
     let twice = Server {
-        ghosts: raftlab_model::Ghosts { misapplied: entries(&[1]).pop(), ..n1.ghosts.clone() },
+        ghosts: raftlab_model::Ghosts {
+            misapplied: entries(&[1]).pop(),
+            ..n1.ghosts.clone()
+        },
         ..n1.clone()
     };
-    accepts_and_rejects("State Machine Safety", &[n1, behind.clone()], &[twice, behind]);
+    accepts_and_rejects(
+        "State Machine Safety",
+        &[n1, behind.clone()],
+        &[twice, behind],
+    );
 }
 
 #[test]
@@ -395,7 +600,10 @@ fn an_acknowledged_entry_is_on_the_followers_disk() {
         &[n1.clone(), server(2, 1, &[])],
     );
     // In a later term, the follower may have replaced the entry.
-    assert_eq!(property("matchIndex is correct").holds(&[&n1, &server(2, 2, &[])]), Ok(()));
+    assert_eq!(
+        property("matchIndex is correct").holds(&[&n1, &server(2, 2, &[])]),
+        Ok(())
+    );
 }
 
 /// Step properties are checked when the step is taken. Each finds only its own violation in the server.
@@ -403,15 +611,30 @@ fn an_acknowledged_entry_is_on_the_followers_disk() {
 fn a_stored_violation_belongs_to_one_property() {
     let complete = server(1, 1, &[1]);
     for step_property in PROPERTIES.iter().filter(|property| property.is_of_a_step()) {
-        let broken = Some(StepViolation { property: step_property.name, why: "n1 did it".into() });
-        let broken = Server { violation: broken, ..complete.clone() };
+        let broken = Some(StepViolation {
+            property: step_property.name,
+            why: "n1 did it".into(),
+        });
+        let broken = Server {
+            violation: broken,
+            ..complete.clone()
+        };
         accepts_and_rejects(
             step_property.name,
             std::slice::from_ref(&complete),
             std::slice::from_ref(&broken),
         );
-        for other in PROPERTIES.iter().filter(|other| other.name != step_property.name) {
-            assert_eq!(other.holds(&[&broken]), Ok(()), "{} for {}", other.name, step_property.name);
+        for other in PROPERTIES
+            .iter()
+            .filter(|other| other.name != step_property.name)
+        {
+            assert_eq!(
+                other.holds(&[&broken]),
+                Ok(()),
+                "{} for {}",
+                other.name,
+                step_property.name
+            );
         }
     }
 }
@@ -423,30 +646,37 @@ fn a_panic_of_the_core_is_reported_with_its_message() {
     let (after, done) = actor.react(&actor.start(), &Event::Tick(Tick::Propose));
     let why = property(NO_PANIC).holds(&[&after]).unwrap_err();
     wording(&why);
-    assert_eq!(done, raftlab_model::StepOutput::default(), "a step that panics has no output");
+    assert_eq!(
+        done,
+        raftlab_model::StepOutput::default(),
+        "a step that panics has no output"
+    );
     assert_eq!(property(NO_PANIC).holds(&[&actor.start()]), Ok(()));
 }
 
 #[test]
 #[ignore = "the next test runs it, and reads its output"]
 fn the_core_panics_with_and_without_the_model() {
-    let actor =
-        ServerActor::new(NodeId(1), &Bounds::default(), Some(Weakening::Rule(Rule::OnlyLeaderAppends)), None);
-    actor.react(&actor.start(), &Event::Tick(Tick::Propose));
-    drop(
-        actor
-            .start()
-            .raft()
-            .clone()
-            .step(raftlab_core::Time(0), raftlab_core::Input::Propose(raftlab_core::Command::new(b"x"))),
+    let actor = ServerActor::new(
+        NodeId(1),
+        &Bounds::default(),
+        Some(Weakening::Rule(Rule::OnlyLeaderAppends)),
+        None,
     );
+    actor.react(&actor.start(), &Event::Tick(Tick::Propose));
+    drop(actor.start().raft().clone().step(
+        raftlab_core::Time(0),
+        raftlab_core::Input::Propose(raftlab_core::Command::new(b"x")),
+    ));
 }
 
 #[test]
 fn only_a_panic_that_is_reported_otherwise_is_not_printed() {
     let mut test = std::process::Command::new(std::env::current_exe().expect("this program"));
-    let output =
-        test.args(["--ignored", "--nocapture", "with_and_without_the_model"]).output().expect("it runs");
+    let output = test
+        .args(["--ignored", "--nocapture", "with_and_without_the_model"])
+        .output()
+        .expect("it runs");
     let printed = String::from_utf8_lossy(&output.stderr);
     assert_eq!(printed.matches("panicked at").count(), 1, "{printed}");
 }
@@ -454,10 +684,25 @@ fn only_a_panic_that_is_reported_otherwise_is_not_printed() {
 /// Another step would clear the violation.
 #[test]
 fn a_server_takes_no_step_after_a_violation() {
-    let broken = Some(StepViolation { property: NO_PANIC, why: "n1 did it".into() });
-    let n1 = Server { violation: broken, ..server(1, 1, &[1]) };
-    let message = Message { term: Term(1), body: Body::NewerTerm };
-    for event in [Event::Deliver { from: NodeId(2), message }, Event::Tick(Tick::Election)] {
+    let broken = Some(StepViolation {
+        property: NO_PANIC,
+        why: "n1 did it".into(),
+    });
+    let n1 = Server {
+        violation: broken,
+        ..server(1, 1, &[1])
+    };
+    let message = Message {
+        term: Term(1),
+        body: Body::NewerTerm,
+    };
+    for event in [
+        Event::Deliver {
+            from: NodeId(2),
+            message,
+        },
+        Event::Tick(Tick::Election),
+    ] {
         assert_eq!(
             actor(1).react(&n1, &event),
             (n1.clone(), raftlab_model::StepOutput::default()),

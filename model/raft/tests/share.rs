@@ -11,13 +11,19 @@ pub enum Share {
 impl Share {
     /// Returns the cases to run, at least one.
     pub fn of<T>(self, cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
-        cases.into_iter().step_by(if self == Share::All { 1 } else { 10 })
+        cases
+            .into_iter()
+            .step_by(if self == Share::All { 1 } else { 10 })
     }
 
     /// Returns the cases to run of a test with many slow ones: a third of those that [`of`](Share::of) returns.
-    #[allow(dead_code, reason = "not every crate that includes this module has such a test")]
+    #[allow(
+        dead_code,
+        reason = "not every crate that includes this module has such a test"
+    )]
     pub fn of_many<T>(self, cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
-        self.of(cases).step_by(if self == Share::All { 1 } else { 3 })
+        self.of(cases)
+            .step_by(if self == Share::All { 1 } else { 3 })
     }
 }
 

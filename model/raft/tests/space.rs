@@ -15,13 +15,28 @@ const WORLDS: &[(&str, usize)] = &[
     ("3 servers · terms <= 1 · proposals <= 2", 2_138),
     ("3 servers · terms <= 2", 14_355),
     ("3 servers · terms <= 1 · crashes <= 1", 652),
-    ("3 servers · terms <= 1 · crashes <= 1 · buffered disk", 4_329),
+    (
+        "3 servers · terms <= 1 · crashes <= 1 · buffered disk",
+        4_329,
+    ),
     ("3 servers · terms <= 1 · heartbeats <= 1", 698),
-    ("3 servers · terms <= 1 · proposals <= 2 · entries per message <= 2", 3_293),
-    ("3 servers · terms <= 1 · proposals <= 1 · retries <= 1 · bag network", 47_165),
+    (
+        "3 servers · terms <= 1 · proposals <= 2 · entries per message <= 2",
+        3_293,
+    ),
+    (
+        "3 servers · terms <= 1 · proposals <= 1 · retries <= 1 · bag network",
+        47_165,
+    ),
     ("3 servers · terms <= 1 · ordered network", 4_075),
-    ("2 servers · terms <= 2 · proposals <= 1 · ordered network", 414),
-    ("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · window <= 2", 12_505),
+    (
+        "2 servers · terms <= 2 · proposals <= 1 · ordered network",
+        414,
+    ),
+    (
+        "3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · window <= 2",
+        12_505,
+    ),
 ];
 
 fn model(bounds: &str) -> RaftModel {
@@ -42,7 +57,10 @@ fn states_by_dfs(bounds: &str) -> usize {
 
 #[test]
 fn state_counts_have_not_changed() {
-    let counted: Vec<_> = WORLDS.iter().map(|(bounds, _)| (*bounds, states_by_bfs(bounds))).collect();
+    let counted: Vec<_> = WORLDS
+        .iter()
+        .map(|(bounds, _)| (*bounds, states_by_bfs(bounds)))
+        .collect();
     assert_eq!(counted, WORLDS);
 }
 

@@ -14,12 +14,12 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use raftlab_core::{
-    Answer, AppendResult, Body, Change, Driver, Durable, Entry, Index, Input, Lease, Log, LogId, Membership,
-    Message, NodeId, Payload, Raft, ReadMode, Role, Span, Term, Time, Voters,
+    Answer, AppendResult, Body, Change, Driver, Durable, Entry, Index, Input, Lease, Log, LogId,
+    Membership, Message, NodeId, Payload, Raft, ReadMode, Role, Span, Term, Time, Voters,
 };
 use raftlab_model::{
-    Bounds, COMPACTION, Disk, Event, FEATURES, Fault, Label, MEMBERSHIP, PROPERTIES, Reconfiguration,
-    SESSIONS, Sent, Server, ServerActor, Tick,
+    Bounds, COMPACTION, Disk, Event, FEATURES, Fault, Label, MEMBERSHIP, PROPERTIES,
+    Reconfiguration, SESSIONS, Sent, Server, ServerActor, Tick,
 };
 
 /// The commands of a script. Where a command names a link without a kind, it applies to all messages on that link.
@@ -156,7 +156,8 @@ impl FromStr for Name {
 
     fn from_str(name: &str) -> Result<Name, String> {
         let id = name.strip_prefix('n').and_then(|id| id.parse().ok());
-        id.map(|id| Name(NodeId(id))).ok_or_else(|| format!("`{name}` is not a server name"))
+        id.map(|id| Name(NodeId(id)))
+            .ok_or_else(|| format!("`{name}` is not a server name"))
     }
 }
 
@@ -170,7 +171,12 @@ struct InFlight {
 
 impl Display for InFlight {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        Sent { from: self.from, to: self.to, message: &self.message }.fmt(f)
+        Sent {
+            from: self.from,
+            to: self.to,
+            message: &self.message,
+        }
+        .fmt(f)
     }
 }
 
@@ -207,7 +213,10 @@ struct Cluster {
 }
 
 /// Lease settings of the stories: servers promise 3 ticks, and a leader relies on one of them.
-const LEASE: Lease = Lease { promise: Span(3), drift: Span(2) };
+const LEASE: Lease = Lease {
+    promise: Span(3),
+    drift: Span(2),
+};
 
 /// Maximum number of deliveries until a network must be quiet.
 const DELIVERIES_MAX: usize = 1_000;
@@ -215,7 +224,11 @@ const DELIVERIES_MAX: usize = 1_000;
 impl goldenscript::Runner for Cluster {
     type Command = Command;
 
-    fn run(&mut self, command: &Command, _: &goldenscript::Context) -> Result<String, Box<dyn Error>> {
+    fn run(
+        &mut self,
+        command: &Command,
+        _: &goldenscript::Context,
+    ) -> Result<String, Box<dyn Error>> {
         self.execute(command)?;
         self.check_properties()?;
         Ok(std::mem::take(&mut self.output))
@@ -254,7 +267,14 @@ impl Cluster {
             return self.event(id, &Event::Tick(tick), true);
         }
         match command {
-            Command::Cluster { servers, entries, voters, window, kept, features } => {
+            Command::Cluster {
+                servers,
+                entries,
+                voters,
+                window,
+                kept,
+                features,
+            } => {
                 let max_entries = entries.unwrap_or(16);
                 // Allow configuration changes. The story decides how many there are.
                 let max_changes = 1;
@@ -269,19 +289,38 @@ impl Cluster {
                 };
                 self.start(bounds, features)?;
             }
-            Command::Log { id, terms, term, vote } => self.set_disk(*id, terms, *term, *vote)?,
-            Command::Join { at, id: Name(id) } => self.change(*at, Reconfiguration::AddLearner(*id))?,
-            Command::Promote { at, id: Name(id) } => self.change(*at, Reconfiguration::Promote(*id))?,
-            Command::Demote { at, id: Name(id) } => self.change(*at, Reconfiguration::Demote(*id))?,
-            Command::Remove { at, id: Name(id) } => self.change(*at, Reconfiguration::Remove(*id))?,
-            Command::Change { at: Name(at), voters } => {
+            Command::Log {
+                id,
+                terms,
+                term,
+                vote,
+            } => self.set_disk(*id, terms, *term, *vote)?,
+            Command::Join { at, id: Name(id) } => {
+                self.change(*at, Reconfiguration::AddLearner(*id))?
+            }
+            Command::Promote { at, id: Name(id) } => {
+                self.change(*at, Reconfiguration::Promote(*id))?
+            }
+            Command::Demote { at, id: Name(id) } => {
+                self.change(*at, Reconfiguration::Demote(*id))?
+            }
+            Command::Remove { at, id: Name(id) } => {
+                self.change(*at, Reconfiguration::Remove(*id))?
+            }
+            Command::Change {
+                at: Name(at),
+                voters,
+            } => {
                 let to = Membership::of(Voters::new(voters.iter().map(|Name(id)| *id)));
                 self.refuse(*at, &Change::To(to))?;
             }
             Command::Crash(id) => self.crash(*id)?,
             Command::Restart(id) => self.restart(*id)?,
             Command::Slow(Name(id)) => {
-                let bounds = Bounds { disk: Disk::Buffered, ..self.bounds.clone() };
+                let bounds = Bounds {
+                    disk: Disk::Buffered,
+                    ..self.bounds.clone()
+                };
                 self.node(*id)?.actor = ServerActor::new(*id, &bounds, None, None);
             }
             Command::Rejections => self.print_rejections()?,
@@ -317,7 +356,9 @@ impl Cluster {
                 let messages = std::mem::take(&mut self.late);
                 self.deliver(messages, true)?;
             }
-            Command::Partition(names) => self.separated = names.iter().map(|Name(id)| *id).collect(),
+            Command::Partition(names) => {
+                self.separated = names.iter().map(|Name(id)| *id).collect()
+            }
             Command::Heal => self.separated.clear(),
             _ => return Err("unknown command".into()),
         }
@@ -325,7 +366,13 @@ impl Cluster {
     }
 
     fn change(&mut self, Name(at): Name, requested: Reconfiguration) -> Result<(), Box<dyn Error>> {
-        if self.node(at)?.server.raft().check_change(&requested.change()).is_err() {
+        if self
+            .node(at)?
+            .server
+            .raft()
+            .check_change(&requested.change())
+            .is_err()
+        {
             return self.refuse(at, &requested.change());
         }
         self.event(Name(at), &Event::Tick(Tick::Change(requested)), true)
@@ -334,7 +381,9 @@ impl Cluster {
     /// Checks that the core refuses a change and stays as it was.
     fn refuse(&mut self, at: NodeId, change: &Change) -> Result<(), Box<dyn Error>> {
         let mut raft = self.node(at)?.server.raft().clone();
-        let answer = raft.step(Time::default(), Input::Reconfigure(change.clone())).answer;
+        let answer = raft
+            .step(Time::default(), Input::Reconfigure(change.clone()))
+            .answer;
         let reason = match answer {
             Some(Answer::Refused(refusal)) => refusal.to_string(),
             other => format!("{other:?}"),
@@ -363,10 +412,21 @@ impl Cluster {
         }
         let node = |id| {
             let actor = ServerActor::new(id, &bounds, None, None);
-            (id, Node { server: actor.start(), actor, is_down: false })
+            (
+                id,
+                Node {
+                    server: actor.start(),
+                    actor,
+                    is_down: false,
+                },
+            )
         };
         let nodes = bounds.ids().map(node).collect();
-        *self = Cluster { bounds, nodes, ..Cluster::default() };
+        *self = Cluster {
+            bounds,
+            nodes,
+            ..Cluster::default()
+        };
         Ok(())
     }
 
@@ -380,12 +440,20 @@ impl Cluster {
     ) -> Result<(), Box<dyn Error>> {
         let entries: Vec<_> = (1..)
             .zip(terms)
-            .map(|(at, term)| Entry { id: LogId::new(Term(*term), Index(at)), payload: Payload::Noop })
+            .map(|(at, term)| Entry {
+                id: LogId::new(Term(*term), Index(at)),
+                payload: Payload::Noop,
+            })
             .collect();
         let mut log = Log::default();
         log.replace_after(Index(0), &entries);
         let term = Term(term.unwrap_or(log.last().term.0));
-        let disk = Durable { term, voted_for: vote.map(|Name(id)| id), log, ..Durable::default() };
+        let disk = Durable {
+            term,
+            voted_for: vote.map(|Name(id)| id),
+            log,
+            ..Durable::default()
+        };
         let config = self.bounds.config(id, None);
         let server = &mut self.node(id)?.server;
         server.driver = Driver::resume(Raft::recover(config, disk.clone()).0);
@@ -397,17 +465,30 @@ impl Cluster {
     fn crash(&mut self, Name(id): Name) -> Result<(), Box<dyn Error>> {
         self.node(id)?.is_down = true;
         let disk = &self.nodes[&id].server.disk;
-        let vote = disk.voted_for.map_or_else(String::new, |vote| format!(" vote={vote}"));
-        writeln!(self.output, "crash {id}\n  ✗ disk: term {}{vote} {}", disk.term, disk.log)?;
+        let vote = disk
+            .voted_for
+            .map_or_else(String::new, |vote| format!(" vote={vote}"));
+        writeln!(
+            self.output,
+            "crash {id}\n  ✗ disk: term {}{vote} {}",
+            disk.term, disk.log
+        )?;
         Ok(())
     }
 
     fn restart(&mut self, Name(id): Name) -> Result<(), Box<dyn Error>> {
         let node = self.node(id)?;
-        let crash = Event::Fault(Fault::Crash { keep: 0, of: node.server.unsynced().count() });
+        let crash = Event::Fault(Fault::Crash {
+            keep: 0,
+            of: node.server.unsynced().count(),
+        });
         (node.server, _) = node.actor.react(&node.server, &crash);
         node.is_down = false;
-        writeln!(self.output, "restart {id}\n  {}", self.nodes[&id].server.raft())?;
+        writeln!(
+            self.output,
+            "restart {id}\n  {}",
+            self.nodes[&id].server.raft()
+        )?;
         Ok(())
     }
 
@@ -426,7 +507,9 @@ impl Cluster {
 /// Events.
 impl Cluster {
     fn node(&mut self, id: NodeId) -> Result<&mut Node, String> {
-        self.nodes.get_mut(&id).ok_or_else(|| format!("there is no {id}"))
+        self.nodes
+            .get_mut(&id)
+            .ok_or_else(|| format!("there is no {id}"))
     }
 
     /// Removes messages from the network. Fails if a script names a link without such messages.
@@ -441,18 +524,26 @@ impl Cluster {
             .partition(|message| message.matches(from, to, kind));
         self.waiting = left;
         let taken: Vec<_> = taken;
-        if taken.is_empty() && from.is_some() { Err("there is no such message".into()) } else { Ok(taken) }
+        if taken.is_empty() && from.is_some() {
+            Err("there is no such message".into())
+        } else {
+            Ok(taken)
+        }
     }
 
     fn reaches(&self, message: &InFlight) -> bool {
-        let same_side = self.separated.contains(&message.from) == self.separated.contains(&message.to);
+        let same_side =
+            self.separated.contains(&message.from) == self.separated.contains(&message.to);
         same_side && !self.nodes[&message.to].is_down
     }
 
     fn deliver(&mut self, messages: Vec<InFlight>, show_sent: bool) -> Result<(), Box<dyn Error>> {
         for message in messages {
             if self.reaches(&message) {
-                if let Body::AppendReply { answer: AppendResult::Rejected { .. }, .. } = message.message.body
+                if let Body::AppendReply {
+                    answer: AppendResult::Rejected { .. },
+                    ..
+                } = message.message.body
                 {
                     *self.rejections.entry(message.from).or_default() += 1;
                 }
@@ -466,7 +557,12 @@ impl Cluster {
     }
 
     /// Processes one event and prints its effects. Sent messages are omitted if their delivery will be printed.
-    fn event(&mut self, Name(id): Name, event: &Event, show_sent: bool) -> Result<(), Box<dyn Error>> {
+    fn event(
+        &mut self,
+        Name(id): Name,
+        event: &Event,
+        show_sent: bool,
+    ) -> Result<(), Box<dyn Error>> {
         let node = self.node(id)?;
         if node.is_down {
             return Err(format!("{id} is down").into());
@@ -478,10 +574,18 @@ impl Cluster {
         let has_pending_writes = !before.is_synced() || !after.is_synced();
         let mut lines = changes(&before, &after);
         if has_pending_writes {
-            lines.extend(done.written.iter().map(|write| format!("{id} disk: {write}")));
+            lines.extend(
+                done.written
+                    .iter()
+                    .map(|write| format!("{id} disk: {write}")),
+            );
         }
         for (to, message) in done.sent {
-            let sent = InFlight { from: id, to, message };
+            let sent = InFlight {
+                from: id,
+                to,
+                message,
+            };
             if !self.reaches(&sent) {
                 lines.push(sent.lost());
                 continue;
@@ -492,8 +596,16 @@ impl Cluster {
             self.waiting.push(sent);
         }
         let label = Label(id, event).to_string();
-        writeln!(self.output, "{}", label.strip_prefix("deliver ").unwrap_or(&label))?;
-        if lines.is_empty() && before.raft() == after.raft() && before.group == after.group && show_sent {
+        writeln!(
+            self.output,
+            "{}",
+            label.strip_prefix("deliver ").unwrap_or(&label)
+        )?;
+        if lines.is_empty()
+            && before.raft() == after.raft()
+            && before.group == after.group
+            && show_sent
+        {
             lines.push("nothing changes".into());
         }
         for line in lines {
@@ -504,9 +616,16 @@ impl Cluster {
 
     fn check_properties(&self) -> Result<(), String> {
         let servers: Vec<_> = self.nodes.values().map(|node| &node.server).collect();
-        PROPERTIES.iter().chain(MEMBERSHIP).chain(COMPACTION).chain(SESSIONS).try_for_each(|property| {
-            property.holds(&servers).map_err(|why| format!("{} is violated: {why}", property.name))
-        })
+        PROPERTIES
+            .iter()
+            .chain(MEMBERSHIP)
+            .chain(COMPACTION)
+            .chain(SESSIONS)
+            .try_for_each(|property| {
+                property
+                    .holds(&servers)
+                    .map_err(|why| format!("{} is violated: {why}", property.name))
+            })
     }
 
     fn print_rejections(&mut self) -> Result<(), Box<dyn Error>> {
@@ -540,7 +659,10 @@ fn changes(before: &Server, after: &Server) -> Vec<String> {
     if old.membership() != new.membership() {
         let (old, new) = (old.membership(), new.membership());
         let (all, quorum) = (new.voters().len(), new.voters().majority());
-        lines.push(format!("{id} {old} ⇨ {new}: quorum {quorum} of {all}, tolerates {}", new.tolerates()));
+        lines.push(format!(
+            "{id} {old} ⇨ {new}: quorum {quorum} of {all}, tolerates {}",
+            new.tolerates()
+        ));
     }
     for peer in new.peers() {
         if let (Some(old), Some(new)) = (old.progress(peer), new.progress(peer))
@@ -553,11 +675,19 @@ fn changes(before: &Server, after: &Server) -> Vec<String> {
         lines.push(format!("{id} commit {} ⇨ {}", old.commit(), new.commit()));
     }
     if before.raft().snapshot() != after.raft().snapshot() {
-        lines.extend(after.raft().snapshot().map(|snapshot| format!("{id} snapshot {snapshot}")));
+        lines.extend(
+            after
+                .raft()
+                .snapshot()
+                .map(|snapshot| format!("{id} snapshot {snapshot}")),
+        );
     }
     if old.kept() != new.kept() {
         lines.push(
-            new.kept().map_or(format!("{id} keeps no more entries"), |kept| format!("{id} keeps {kept}")),
+            new.kept()
+                .map_or(format!("{id} keeps no more entries"), |kept| {
+                    format!("{id} keeps {kept}")
+                }),
         );
     }
     if new.is_removed() && !old.is_removed() {
@@ -571,17 +701,25 @@ fn changes(before: &Server, after: &Server) -> Vec<String> {
     match after.ghosts.reads_answered - before.ghosts.reads_answered {
         0 => {}
         1 => lines.push(format!("{id} answers a read as of index {}", after.applied)),
-        reads => lines.push(format!("{id} answers {reads} reads from the log up to {}", after.applied)),
+        reads => lines.push(format!(
+            "{id} answers {reads} reads from the log up to {}",
+            after.applied
+        )),
     }
     if before.clock.now != after.clock.now {
-        lines.push(format!("{id} clock {} ⇨ {}", before.clock.now, after.clock.now));
+        lines.push(format!(
+            "{id} clock {} ⇨ {}",
+            before.clock.now, after.clock.now
+        ));
     }
     lines
 }
 
 /// Formats the term and role of a server: `n1@2 F vote=n2 leader=n2`.
 fn role(raft: &Raft) -> String {
-    let vote = raft.voted_for().map_or_else(String::new, |vote| format!(" vote={vote}"));
+    let vote = raft
+        .voted_for()
+        .map_or_else(String::new, |vote| format!(" vote={vote}"));
     let role = match raft.role() {
         Role::Follower { leader, in_contact } => {
             let contact = if *in_contact { "!" } else { "" };
@@ -601,18 +739,26 @@ fn role(raft: &Raft) -> String {
 fn scripts() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stories");
     let files = std::fs::read_dir(folder).expect("the stories are beside this file");
-    let mut paths: Vec<_> = files.map(|file| file.expect("a readable folder").path()).collect();
+    let mut paths: Vec<_> = files
+        .map(|file| file.expect("a readable folder").path())
+        .collect();
     paths.sort();
     paths
 }
 
 fn name(path: &Path) -> String {
-    path.file_stem().unwrap_or_default().to_string_lossy().into_owned()
+    path.file_stem()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .into_owned()
 }
 
 /// Runs all stories of one figure. Fails with the names of those whose output has changed.
 fn run_stories(figure: &str, expected: usize) {
-    let stories: Vec<_> = scripts().into_iter().filter(|path| name(path).starts_with(figure)).collect();
+    let stories: Vec<_> = scripts()
+        .into_iter()
+        .filter(|path| name(path).starts_with(figure))
+        .collect();
     let is_unchanged = |path: &PathBuf| {
         let path = path.clone();
         let outcome = catch_unwind(move || goldenscript::run(&mut Cluster::default(), path));
@@ -621,8 +767,15 @@ fn run_stories(figure: &str, expected: usize) {
             false
         }
     };
-    let changed: Vec<_> = stories.iter().filter(|path| !is_unchanged(path)).map(|path| name(path)).collect();
-    assert!(changed.is_empty(), "the output of these stories has changed: {changed:#?}");
+    let changed: Vec<_> = stories
+        .iter()
+        .filter(|path| !is_unchanged(path))
+        .map(|path| name(path))
+        .collect();
+    assert!(
+        changed.is_empty(),
+        "the output of these stories has changed: {changed:#?}"
+    );
     assert_eq!(stories.len(), expected, "the number of stories of {figure}");
 }
 
@@ -680,8 +833,19 @@ fn dissertation_client_sessions() {
 
 #[test]
 fn every_story_belongs_to_a_figure_or_a_section() {
-    let figures = ["figure-2-", "figure-3-", "figure-7-", "figure-8-", "figure-13-", "dissertation-"];
+    let figures = [
+        "figure-2-",
+        "figure-3-",
+        "figure-7-",
+        "figure-8-",
+        "figure-13-",
+        "dissertation-",
+    ];
     for path in scripts() {
-        assert!(figures.iter().any(|figure| name(&path).starts_with(figure)), "{}", path.display());
+        assert!(
+            figures.iter().any(|figure| name(&path).starts_with(figure)),
+            "{}",
+            path.display()
+        );
     }
 }

@@ -9,13 +9,14 @@ use std::convert::Infallible;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use raftlab_core::{
-    Answer, Body, Command, Config, Driver, Durable, Effects, Index, Input, LogId, Message, Names, NodeId,
-    Raft, Round, Rule, Term, Time, Timer,
+    Answer, Body, Command, Config, Driver, Durable, Effects, Index, Input, LogId, Message, Names,
+    NodeId, Raft, Round, Rule, Term, Time, Timer,
 };
 use raftlab_explorer::Permutation;
 use raftlab_model::{
-    Bounds, Event, HostBug, NO_GROWTH, NO_PANIC, PROPERTIES, Property, RaftModel, Renaming, SESSIONS, Seen,
-    Server, ServerActor, Setup, State, StepOutput, WITNESSES, Weakening, Witness, actor_id, is_dead, node,
+    Bounds, Event, HostBug, NO_GROWTH, NO_PANIC, PROPERTIES, Property, RaftModel, Renaming,
+    SESSIONS, Seen, Server, ServerActor, Setup, State, StepOutput, WITNESSES, Weakening, Witness,
+    actor_id, is_dead, node,
 };
 
 use crate::share::{Share, long_test};
@@ -39,11 +40,17 @@ impl Audit {
     fn new(setup: Setup) -> Audit {
         let actors = actors(&setup);
         // Initial members and servers that join later are not interchangeable with each other.
-        let (ids, initial_voters): (Vec<_>, _) = (setup.bounds.ids().collect(), setup.bounds.voters());
+        let (ids, initial_voters): (Vec<_>, _) =
+            (setup.bounds.ids().collect(), setup.bounds.voters());
         let is_initial = |id| initial_voters.contains(id);
-        let keeps_initial_members =
-            |renaming: &Renaming| ids.iter().all(|id| is_initial(*id) == is_initial(renaming.node(*id)));
-        let renamings = all_renamings(&actors).into_iter().filter(keeps_initial_members).collect();
+        let keeps_initial_members = |renaming: &Renaming| {
+            ids.iter()
+                .all(|id| is_initial(*id) == is_initial(renaming.node(*id)))
+        };
+        let renamings = all_renamings(&actors)
+            .into_iter()
+            .filter(keeps_initial_members)
+            .collect();
         let model = RaftModel::new(setup);
         Audit {
             model,
@@ -66,9 +73,15 @@ impl Audit {
         for server in world.servers() {
             let at = server.raft().id();
             let actor = &self.actors[usize::from(actor_id(at))];
-            let incoming = world.messages().into_iter().filter(|envelope| node(envelope.dst) == at);
+            let incoming = world
+                .messages()
+                .into_iter()
+                .filter(|envelope| node(envelope.dst) == at);
             let mut events: Vec<_> = incoming
-                .map(|envelope| Event::Deliver { from: node(envelope.src), message: envelope.msg.clone() })
+                .map(|envelope| Event::Deliver {
+                    from: node(envelope.src),
+                    message: envelope.msg.clone(),
+                })
                 .collect();
             events.extend(actor.armed(server).into_iter().map(Event::Tick));
             events.extend(actor.faults(server).into_iter().map(Event::Fault));
@@ -77,19 +90,27 @@ impl Audit {
                 continue;
             }
             is_new = true;
-            let steps: Vec<_> = events.iter().map(|event| (event, actor.react(server, event))).collect();
+            let steps: Vec<_> = events
+                .iter()
+                .map(|event| (event, actor.react(server, event)))
+                .collect();
             let mut all = self.renamings.iter();
             all.try_for_each(|renaming| self.check_steps(renaming, server, &steps))?;
         }
         if is_new {
             self.violated.extend(violated(&world.servers()));
             let renamed = |renaming: &Renaming| {
-                let servers = world.servers().into_iter().map(|server| (self.rename)(renaming, server));
+                let servers = world
+                    .servers()
+                    .into_iter()
+                    .map(|server| (self.rename)(renaming, server));
                 renaming.permuted(servers)
             };
             let (servers, weakening) = (world.servers(), self.model.setup().weakening);
             let mut all = self.renamings.iter().map(renamed);
-            all.try_for_each(|all| same_verdicts(&servers, &all.iter().collect::<Vec<_>>(), weakening))?;
+            all.try_for_each(|all| {
+                same_verdicts(&servers, &all.iter().collect::<Vec<_>>(), weakening)
+            })?;
         }
         Ok(())
     }
@@ -101,17 +122,30 @@ impl Audit {
         server: &Server,
         steps: &[(&Event, (Server, StepOutput))],
     ) -> Result<(), String> {
-        let (id, renamed) = (renaming.node(server.raft().id()), (self.rename)(renaming, server));
-        expect(renamed.raft().id() == id, || format!("{} became {}", server.raft(), renamed.raft()))?;
+        let (id, renamed) = (
+            renaming.node(server.raft().id()),
+            (self.rename)(renaming, server),
+        );
+        expect(renamed.raft().id() == id, || {
+            format!("{} became {}", server.raft(), renamed.raft())
+        })?;
         let (actor, other) = (self.actor(server.raft().id()), self.actor(id));
         // The order of armed events has no meaning.
-        let mut armed: Vec<_> = actor.armed(server).into_iter().map(|tick| renaming.tick(tick)).collect();
+        let mut armed: Vec<_> = actor
+            .armed(server)
+            .into_iter()
+            .map(|tick| renaming.tick(tick))
+            .collect();
         let mut other_armed = other.armed(&renamed);
         armed.sort_unstable();
         other_armed.sort_unstable();
         let is_equal = armed == other_armed && actor.faults(server) == other.faults(&renamed);
         expect(is_equal, || {
-            format!("different events can happen to {} and {}", renamed.raft(), server.raft())
+            format!(
+                "different events can happen to {} and {}",
+                renamed.raft(),
+                server.raft()
+            )
         })?;
         for (event, (after, done)) in steps {
             let same = renamed_event(renaming, event);
@@ -122,13 +156,24 @@ impl Audit {
                     "{event:?} makes {after:?} of {server:?}, and {same:?} makes {other_after:?} of {renamed:?}"
                 )
             })?;
-            let sent = done.sent.iter().map(|(to, message)| (renaming.node(*to), renaming.message(message)));
-            let written: Vec<_> = done.written.iter().map(|write| write.renamed(renaming)).collect();
-            let is_equal = by_receiver(sent) == by_receiver(other_done.sent) && written == other_done.written;
-            expect(is_equal, || format!("at {server:?}, {event:?} does {done:?}, and {same:?} does not"))?;
+            let sent = done
+                .sent
+                .iter()
+                .map(|(to, message)| (renaming.node(*to), renaming.message(message)));
+            let written: Vec<_> = done
+                .written
+                .iter()
+                .map(|write| write.renamed(renaming))
+                .collect();
+            let is_equal =
+                by_receiver(sent) == by_receiver(other_done.sent) && written == other_done.written;
+            expect(is_equal, || {
+                format!("at {server:?}, {event:?} does {done:?}, and {same:?} does not")
+            })?;
             let seen = seen_in(server, after) == seen_in(&renamed, &other_after);
             expect(
-                seen && delivers_dead_message(server, event) == delivers_dead_message(&renamed, &same),
+                seen && delivers_dead_message(server, event)
+                    == delivers_dead_message(&renamed, &same),
                 || format!("{event:?} at {server:?} differs from {same:?} at {renamed:?}"),
             )?;
         }
@@ -140,9 +185,15 @@ impl Audit {
         let mut seen = HashSet::from([digest(&self.model.initial())]);
         let mut queue = VecDeque::from([self.model.initial()]);
         for _ in 0..limit {
-            let Some(world) = queue.pop_front() else { break };
+            let Some(world) = queue.pop_front() else {
+                break;
+            };
             self.check(&world)?;
-            let next = self.model.successors(&world).into_iter().map(|(_, next)| next);
+            let next = self
+                .model
+                .successors(&world)
+                .into_iter()
+                .map(|(_, next)| next);
             queue.extend(next.filter(|next| seen.insert(digest(next))));
         }
         Ok(())
@@ -154,7 +205,8 @@ impl Audit {
             let mut random = Random(seed);
             let mut world = self.model.initial();
             for _ in 0..steps_max {
-                self.check(&world).map_err(|why| format!("walk {seed}: {why}"))?;
+                self.check(&world)
+                    .map_err(|why| format!("walk {seed}: {why}"))?;
                 let mut successors = self.model.successors(&world);
                 if successors.is_empty() {
                     break;
@@ -171,8 +223,16 @@ fn setup(bounds: &str) -> Setup {
 }
 
 fn actors(setup: &Setup) -> Vec<ServerActor> {
-    let Setup { bounds, weakening, focus, .. } = setup;
-    bounds.ids().map(|id| ServerActor::new(id, bounds, *weakening, *focus)).collect()
+    let Setup {
+        bounds,
+        weakening,
+        focus,
+        ..
+    } = setup;
+    bounds
+        .ids()
+        .map(|id| ServerActor::new(id, bounds, *weakening, *focus))
+        .collect()
 }
 
 fn expect(holds: bool, why: impl FnOnce() -> String) -> Result<(), String> {
@@ -207,21 +267,36 @@ fn same_verdicts(
     weakening: Option<Weakening>,
 ) -> Result<(), String> {
     expect(violated(servers) == violated(renamed), || {
-        format!("{:?} violated in {servers:?}, but {:?} in {renamed:?}", violated(servers), violated(renamed))
+        format!(
+            "{:?} violated in {servers:?}, but {:?} in {renamed:?}",
+            violated(servers),
+            violated(renamed)
+        )
     })?;
     // Witnesses are not used in weakened worlds. If two leaders share a term there, one witness depends on the order
     // of names (see `older_term_waits`).
-    let differs = WITNESSES.iter().filter(|_| weakening.is_none()).find(|witness| match witness.seen {
-        Seen::All(seen) => seen(servers) != seen(renamed),
-        Seen::One(_) | Seen::Step(_) | Seen::AtOnce(_) => false,
-    });
-    differs.map_or(Ok(()), |witness| Err(format!("{} in one of {servers:?} and {renamed:?}", witness.name)))
+    let differs = WITNESSES
+        .iter()
+        .filter(|_| weakening.is_none())
+        .find(|witness| match witness.seen {
+            Seen::All(seen) => seen(servers) != seen(renamed),
+            Seen::One(_) | Seen::Step(_) | Seen::AtOnce(_) => false,
+        });
+    differs.map_or(Ok(()), |witness| {
+        Err(format!(
+            "{} in one of {servers:?} and {renamed:?}",
+            witness.name
+        ))
+    })
 }
 
 /// Returns the names of the violated properties.
 fn violated(servers: &[&Server]) -> Vec<&'static str> {
     let checked = Property::all().filter(|property| !property.is_liveness());
-    checked.filter(|property| property.holds(servers).is_err()).map(|property| property.name).collect()
+    checked
+        .filter(|property| property.holds(servers).is_err())
+        .map(|property| property.name)
+        .collect()
 }
 
 /// Returns the hash of a value. A set of hashes needs less memory than a set of worlds.
@@ -249,7 +324,10 @@ fn effects_in_all_roles(names: &Renaming, config: Config) -> Vec<Effects> {
     let command = || Input::Propose(names.command(&Command::new(b"a1")));
     let receive = |from, term, body| Input::Receive {
         from: names.node(NodeId(from)),
-        message: names.message(&Message { term: Term(term), body }),
+        message: names.message(&Message {
+            term: Term(term),
+            body,
+        }),
     };
     let heartbeat = Body::AppendEntries {
         prev: LogId::ZERO,
@@ -269,7 +347,9 @@ fn effects_in_all_roles(names: &Renaming, config: Config) -> Vec<Effects> {
     for input in inputs {
         let effects = raft.step(Time::default(), input);
         let Ok(outbox) = effects.clone().persist(|_| Ok::<(), Infallible>(()));
-        let confirmed = outbox.persisted.map(|done| raft.step(Time::default(), Input::Persisted(done)));
+        let confirmed = outbox
+            .persisted
+            .map(|done| raft.step(Time::default(), Input::Persisted(done)));
         all.push(effects);
         all.extend(confirmed);
     }
@@ -281,21 +361,31 @@ fn effects_in_all_roles(names: &Renaming, config: Config) -> Vec<Effects> {
 fn all_parts_of_effects_are_renamed() {
     let Setup { bounds, .. } = setup(WITHOUT_DEAD_MESSAGES[0]);
     let renamings = all_renamings(&actors(&setup(WITHOUT_DEAD_MESSAGES[0])));
-    let effects =
-        |renaming: &Renaming| effects_in_all_roles(renaming, bounds.config(renaming.node(NodeId(1)), None));
+    let effects = |renaming: &Renaming| {
+        effects_in_all_roles(renaming, bounds.config(renaming.node(NodeId(1)), None))
+    };
     let parts = |mut effects: Effects| {
         effects.restart.sort_unstable();
         (by_receiver(effects.take_at_once()), effects)
     };
     let original = effects(&renamings[0]);
-    let refused = Some(Answer::NotLeader { leader: Some(NodeId(2)) });
-    assert!(original.iter().any(|effects| effects.answer == refused), "n1 was never a follower");
+    let refused = Some(Answer::NotLeader {
+        leader: Some(NodeId(2)),
+    });
     assert!(
-        original.iter().any(|effects| effects.clone().take_at_once().len() == 2),
+        original.iter().any(|effects| effects.answer == refused),
+        "n1 was never a follower"
+    );
+    assert!(
+        original
+            .iter()
+            .any(|effects| effects.clone().take_at_once().len() == 2),
         "n1 was never the leader"
     );
     for renaming in &renamings {
-        let renamed = original.iter().map(|effects| parts(effects.renamed(renaming)));
+        let renamed = original
+            .iter()
+            .map(|effects| parts(effects.renamed(renaming)));
         let other: Vec<_> = effects(renaming).into_iter().map(parts).collect();
         assert_eq!(renamed.collect::<Vec<_>>(), other);
     }
@@ -331,11 +421,16 @@ const WITHOUT_DEAD_MESSAGES: [&str; 17] = [
 ];
 
 fn servers_are_interchangeable_in_small_worlds(share: Share) {
-    let with = WITH_DEAD_MESSAGES.map(|bounds| Setup { remove_dead: false, ..setup(bounds) });
+    let with = WITH_DEAD_MESSAGES.map(|bounds| Setup {
+        remove_dead: false,
+        ..setup(bounds)
+    });
     for setup in share.of(with.into_iter().chain(WITHOUT_DEAD_MESSAGES.map(setup))) {
         let bounds = setup.bounds.clone();
         let mut audit = Audit::new(setup);
-        audit.search(usize::MAX).unwrap_or_else(|why| panic!("{bounds}: {why}"));
+        audit
+            .search(usize::MAX)
+            .unwrap_or_else(|why| panic!("{bounds}: {why}"));
     }
 }
 long_test!(servers_are_interchangeable_in_small_worlds);
@@ -350,7 +445,10 @@ const LARGE: [&str; 4] = [
 
 fn servers_are_interchangeable_in_large_worlds(share: Share) {
     for bounds in share.of(LARGE) {
-        let mut audit = Audit::new(Setup { remove_dead: false, ..setup(bounds) });
+        let mut audit = Audit::new(Setup {
+            remove_dead: false,
+            ..setup(bounds)
+        });
         let checked = audit.search(3_000).and_then(|()| audit.walk(60, 100));
         checked.unwrap_or_else(|why| panic!("{bounds}: {why}"));
     }
@@ -373,14 +471,24 @@ const SEARCHED: [(Rule, &str); 5] = [
         Rule::NeededEntriesKept,
         "3 servers · terms <= 1 · timeouts <= 1 · compactions <= 1 · kept entries <= 1",
     ),
-    (Rule::ReadAfterOwnCommit, "2 servers · terms <= 2 · timeouts <= 2 · reads <= 1"),
+    (
+        Rule::ReadAfterOwnCommit,
+        "2 servers · terms <= 2 · timeouts <= 2 · reads <= 1",
+    ),
     (Rule::AcksOfThisTerm, "2 servers · terms <= 3"),
     (Rule::PreVoteFirst, "3 servers · terms <= 1 · pre-vote"),
-    (Rule::LeaderHearsMajority, "3 servers · terms <= 1 · timeouts <= 1 · check-quorum"),
+    (
+        Rule::LeaderHearsMajority,
+        "3 servers · terms <= 1 · timeouts <= 1 · check-quorum",
+    ),
 ];
 
 fn weakenings() -> impl Iterator<Item = Weakening> {
-    Rule::ALL.iter().copied().map(Weakening::Rule).chain(HostBug::ALL.map(Weakening::HostBug))
+    Rule::ALL
+        .iter()
+        .copied()
+        .map(Weakening::Rule)
+        .chain(HostBug::ALL.map(Weakening::HostBug))
 }
 
 /// Audits every weakened world, and returns the properties that were violated. If `focus` is given, other step
@@ -389,7 +497,12 @@ fn audit_weakened(share: Share, focus: Option<&'static Property>) -> BTreeSet<&'
     let mut violated = BTreeSet::new();
     for weakening in share.of_many(weakenings().map(Some)) {
         for bounds in WEAKENED {
-            let mut audit = Audit::new(Setup { weakening, focus, remove_dead: false, ..setup(bounds) });
+            let mut audit = Audit::new(Setup {
+                weakening,
+                focus,
+                remove_dead: false,
+                ..setup(bounds)
+            });
             let checked = audit.search(300).and_then(|()| audit.walk(20, 60));
             checked.unwrap_or_else(|why| panic!("{weakening:?}, {bounds}: {why}"));
             violated.append(&mut audit.violated);
@@ -399,7 +512,10 @@ fn audit_weakened(share: Share, focus: Option<&'static Property>) -> BTreeSet<&'
 }
 
 fn servers_are_interchangeable_in_weakened_worlds(share: Share) {
-    let all = PROPERTIES.iter().chain(SESSIONS).map(|property| property.name);
+    let all = PROPERTIES
+        .iter()
+        .chain(SESSIONS)
+        .map(|property| property.name);
     // No weakening makes a server grow without end.
     let all: BTreeSet<_> = all.filter(|name| *name != NO_GROWTH).collect();
     let is_everything = share == Share::All;
@@ -408,8 +524,14 @@ fn servers_are_interchangeable_in_weakened_worlds(share: Share) {
         let weakening = Some(Weakening::Rule(rule));
         // This rule matters only for acknowledgements that a correct core ignores.
         let remove_dead = rule != Rule::AcksOfThisTerm;
-        let mut audit = Audit::new(Setup { weakening, remove_dead, ..setup(bounds) });
-        audit.search(usize::MAX).unwrap_or_else(|why| panic!("{bounds}: {why}"));
+        let mut audit = Audit::new(Setup {
+            weakening,
+            remove_dead,
+            ..setup(bounds)
+        });
+        audit
+            .search(usize::MAX)
+            .unwrap_or_else(|why| panic!("{bounds}: {why}"));
         violated.append(&mut audit.violated);
     }
     assert!(
@@ -428,7 +550,11 @@ long_test!(servers_are_interchangeable_after_a_violated_step_property);
 
 /// Worlds, with their numbers of states and of orbits.
 const ORBITS: &[(&str, usize, usize)] = &[
-    ("2 servers · terms <= 2 · proposals <= 1 · ordered network", 414, 213),
+    (
+        "2 servers · terms <= 2 · proposals <= 1 · ordered network",
+        414,
+        213,
+    ),
     ("3 servers · terms <= 1", 158, 31),
     ("3 servers · terms <= 1 · proposals <= 1", 623, 111),
     ("3 servers · terms <= 1 · heartbeats <= 1", 698, 124),
@@ -438,9 +564,17 @@ const ORBITS: &[(&str, usize, usize)] = &[
         2_793,
     ),
     ("3 servers · terms <= 1 · crashes <= 1", 652, 121),
-    ("3 servers · terms <= 1 · crashes <= 1 · buffered disk", 4_329, 753),
+    (
+        "3 servers · terms <= 1 · crashes <= 1 · buffered disk",
+        4_329,
+        753,
+    ),
     ("3 servers · terms <= 1 · ordered network", 4_075, 704),
-    ("3 servers · terms <= 2 · timeouts <= 2 · bag network", 13_462, 2_253),
+    (
+        "3 servers · terms <= 2 · timeouts <= 2 · bag network",
+        13_462,
+        2_253,
+    ),
     ("4 servers · terms <= 1", 1_004, 66),
 ];
 
@@ -456,30 +590,55 @@ fn orbits(setup: Setup, limit: usize) -> Result<(usize, usize), String> {
     let mut queue = VecDeque::from([model.initial()]);
     let mut all = Vec::new();
     while let Some(world) = queue.pop_front().filter(|_| all.len() < limit) {
-        let successors: Vec<_> = model.successors(&world).into_iter().map(|(_, next)| next).collect();
+        let successors: Vec<_> = model
+            .successors(&world)
+            .into_iter()
+            .map(|(_, next)| next)
+            .collect();
         let mut orbit = Vec::new();
         for renaming in &renamings {
             let renamed = world.renamed(renaming);
             same_verdicts(&world.servers(), &renamed.servers(), weakening)?;
-            let one: BTreeSet<_> = successors.iter().map(|next| digest(&next.renamed(renaming))).collect();
-            let other: BTreeSet<_> =
-                model.successors(&renamed).iter().map(|(_, next)| digest(next)).collect();
-            expect(one == other, || format!("{world:?} has other successors than {renamed:?}"))?;
+            let one: BTreeSet<_> = successors
+                .iter()
+                .map(|next| digest(&next.renamed(renaming)))
+                .collect();
+            let other: BTreeSet<_> = model
+                .successors(&renamed)
+                .iter()
+                .map(|(_, next)| digest(next))
+                .collect();
+            expect(one == other, || {
+                format!("{world:?} has other successors than {renamed:?}")
+            })?;
             orbit.push(digest(&renamed));
         }
         expect(orbit[0] == digest(&world), || {
             format!("the renaming that changes nothing changed {world:?}")
         })?;
         all.push(orbit);
-        queue.extend(successors.into_iter().filter(|next| seen.insert(digest(next))));
+        queue.extend(
+            successors
+                .into_iter()
+                .filter(|next| seen.insert(digest(next))),
+        );
     }
     let states: HashSet<_> = all.iter().map(|orbit| orbit[0]).collect();
-    let missing = all.iter().flatten().filter(|state| !states.contains(state)).count();
-    expect(missing == 0, || format!("{missing} renamed states were not reached"))?;
+    let missing = all
+        .iter()
+        .flatten()
+        .filter(|state| !states.contains(state))
+        .count();
+    expect(missing == 0, || {
+        format!("{missing} renamed states were not reached")
+    })?;
     // The state with the smallest hash represents its orbit.
     let first = |orbit: &&Vec<u64>| orbit.iter().min() == orbit.first();
-    let sizes: Vec<_> =
-        all.iter().filter(first).map(|orbit| orbit.iter().collect::<HashSet<_>>().len()).collect();
+    let sizes: Vec<_> = all
+        .iter()
+        .filter(first)
+        .map(|orbit| orbit.iter().collect::<HashSet<_>>().len())
+        .collect();
     expect(sizes.iter().sum::<usize>() == states.len(), || {
         "the sizes of the orbits do not add up".to_string()
     })?;
@@ -488,7 +647,8 @@ fn orbits(setup: Setup, limit: usize) -> Result<(usize, usize), String> {
 
 fn orbits_are_complete(share: Share) {
     for (bounds, states, found) in share.of(ORBITS) {
-        let counted = orbits(setup(bounds), usize::MAX).unwrap_or_else(|why| panic!("{bounds}: {why}"));
+        let counted =
+            orbits(setup(bounds), usize::MAX).unwrap_or_else(|why| panic!("{bounds}: {why}"));
         assert_eq!(counted, (*states, *found), "{bounds}");
     }
 }
@@ -498,7 +658,10 @@ long_test!(orbits_are_complete);
 #[test]
 fn orbits_of_an_incomplete_search_are_incomplete() {
     let cut = orbits(setup(ORBITS[1].0), 100);
-    assert!(cut.as_ref().is_err_and(|why| why.contains("not reached")), "{cut:?}");
+    assert!(
+        cut.as_ref().is_err_and(|why| why.contains("not reached")),
+        "{cut:?}"
+    );
 }
 
 /// Renames servers, but not the names in commands.
@@ -516,52 +679,96 @@ impl Names for WithoutCommands<'_> {
 
 /// Wrong renamings, each with a world and a weakening in which the audit detects it.
 const WRONG: &[(&str, &str, Option<Weakening>, Rename)] = &[
-    ("the vote on disk is not renamed", WITHOUT_DEAD_MESSAGES[0], None, |renaming, server| {
-        let mut renamed = renaming.server(server);
-        renamed.disk.voted_for = server.disk.voted_for;
-        renamed
-    }),
-    ("commands are not renamed", WITHOUT_DEAD_MESSAGES[1], None, |renaming, server| {
-        let config = renaming.server(server).raft().config().clone();
-        server.renamed(config.into(), &WithoutCommands(renaming))
-    }),
-    ("pending writes are not renamed", WITH_DEAD_MESSAGES[2], None, |renaming, server| Server {
-        writing: server.writing.clone(),
-        ..renaming.server(server)
-    }),
-    ("the state machine is not renamed", WITHOUT_DEAD_MESSAGES[8], None, |renaming, server| Server {
-        machine: server.machine.clone(),
-        ..renaming.server(server)
-    }),
-    ("ghost variables are not renamed", WITH_DEAD_MESSAGES[0], None, |renaming, server| Server {
-        ghosts: server.ghosts.clone(),
-        ..renaming.server(server)
-    }),
+    (
+        "the vote on disk is not renamed",
+        WITHOUT_DEAD_MESSAGES[0],
+        None,
+        |renaming, server| {
+            let mut renamed = renaming.server(server);
+            renamed.disk.voted_for = server.disk.voted_for;
+            renamed
+        },
+    ),
+    (
+        "commands are not renamed",
+        WITHOUT_DEAD_MESSAGES[1],
+        None,
+        |renaming, server| {
+            let config = renaming.server(server).raft().config().clone();
+            server.renamed(config.into(), &WithoutCommands(renaming))
+        },
+    ),
+    (
+        "pending writes are not renamed",
+        WITH_DEAD_MESSAGES[2],
+        None,
+        |renaming, server| Server {
+            writing: server.writing.clone(),
+            ..renaming.server(server)
+        },
+    ),
+    (
+        "the state machine is not renamed",
+        WITHOUT_DEAD_MESSAGES[8],
+        None,
+        |renaming, server| Server {
+            machine: server.machine.clone(),
+            ..renaming.server(server)
+        },
+    ),
+    (
+        "ghost variables are not renamed",
+        WITH_DEAD_MESSAGES[0],
+        None,
+        |renaming, server| Server {
+            ghosts: server.ghosts.clone(),
+            ..renaming.server(server)
+        },
+    ),
     (
         "a postponed vote request is not renamed",
         WEAKENED[2],
         Some(Weakening::HostBug(HostBug::VoteCheckTornFromGrant)),
-        |renaming, server| Server { postponed: server.postponed.clone(), ..renaming.server(server) },
+        |renaming, server| Server {
+            postponed: server.postponed.clone(),
+            ..renaming.server(server)
+        },
     ),
-    ("memory is replaced by the disk", WITHOUT_DEAD_MESSAGES[0], None, |renaming, server| {
-        let renamed = renaming.server(server);
-        let (raft, _) = Raft::recover(renamed.raft().config().clone(), renamed.disk.clone());
-        Server { driver: Driver::resume(raft), ..renamed }
-    }),
+    (
+        "memory is replaced by the disk",
+        WITHOUT_DEAD_MESSAGES[0],
+        None,
+        |renaming, server| {
+            let renamed = renaming.server(server);
+            let (raft, _) = Raft::recover(renamed.raft().config().clone(), renamed.disk.clone());
+            Server {
+                driver: Driver::resume(raft),
+                ..renamed
+            }
+        },
+    ),
 ];
 
 /// The audit can fail: it detects every renaming that leaves something out.
 #[test]
 fn the_audit_detects_incomplete_renamings() {
     for (name, bounds, weakening, rename) in WRONG {
-        let mut audit = Audit::new(Setup { weakening: *weakening, ..setup(bounds) });
+        let mut audit = Audit::new(Setup {
+            weakening: *weakening,
+            ..setup(bounds)
+        });
         assert_eq!(
             audit.search(3_000).and(audit.walk(20, 80)),
             Ok(()),
             "{name}: the audit rejects the correct renaming"
         );
-        let mut audit =
-            Audit { rename: *rename, ..Audit::new(Setup { weakening: *weakening, ..setup(bounds) }) };
+        let mut audit = Audit {
+            rename: *rename,
+            ..Audit::new(Setup {
+                weakening: *weakening,
+                ..setup(bounds)
+            })
+        };
         assert!(
             audit.search(3_000).and(audit.walk(20, 80)).is_err(),
             "{name}: the audit accepts the wrong renaming"
@@ -573,24 +780,33 @@ fn the_audit_detects_incomplete_renamings() {
 #[test]
 fn the_audit_detects_a_server_that_differs() {
     let sound = setup(WITH_DEAD_MESSAGES[1]);
-    let faulty = Setup { weakening: Some(Weakening::HostBug(HostBug::VoteNotPersisted)), ..sound.clone() };
+    let faulty = Setup {
+        weakening: Some(Weakening::HostBug(HostBug::VoteNotPersisted)),
+        ..sound.clone()
+    };
     let mut audit = Audit::new(sound);
     audit.actors[0] = actors(&faulty).swap_remove(0);
-    assert!(audit.search(usize::MAX).is_err(), "n1 loses its votes, but the audit accepts it");
+    assert!(
+        audit.search(usize::MAX).is_err(),
+        "n1 loses its votes, but the audit accepts it"
+    );
 }
 
 /// Returns all n! renamings of these servers. The first one changes nothing.
 fn all_renamings(servers: &[ServerActor]) -> Vec<Renaming> {
     let all = Permutation::all_of(0..servers.len(), servers.len());
-    all.iter().map(|by| Renaming::of(servers, by.places())).collect()
+    all.iter()
+        .map(|by| Renaming::of(servers, by.places()))
+        .collect()
 }
 
 /// Returns the event that happens to the renamed server when `event` happens to the original.
 fn renamed_event(renaming: &Renaming, event: &Event) -> Event {
     match event {
-        Event::Deliver { from, message } => {
-            Event::Deliver { from: renaming.node(*from), message: renaming.message(message) }
-        }
+        Event::Deliver { from, message } => Event::Deliver {
+            from: renaming.node(*from),
+            message: renaming.message(message),
+        },
         Event::Tick(tick) => Event::Tick(renaming.tick(*tick)),
         Event::Fault(fault) => Event::Fault(*fault),
     }

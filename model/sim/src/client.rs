@@ -172,25 +172,34 @@ impl ClientRequest {
     }
 
     fn is_read(&self) -> bool {
-        matches!(self, ClientRequest::Get(_) | ClientRequest::GetStale(_) | ClientRequest::Export)
+        matches!(
+            self,
+            ClientRequest::Get(_) | ClientRequest::GetStale(_) | ClientRequest::Export
+        )
     }
 
     /// Returns the final response to this request, if `reply` settles it.
     fn final_response(&self, reply: &Reply) -> Option<ClientResponse> {
         Some(match reply {
-            Reply::Done(_, Applied::Done { response, .. }) => ClientResponse::Done(response.clone()),
+            Reply::Done(_, Applied::Done { response, .. }) => {
+                ClientResponse::Done(response.clone())
+            }
             Reply::Done(..) if self.reconfigures() => ClientResponse::Changed,
-            Reply::Transferring(to) if *self == ClientRequest::Transfer(*to) => ClientResponse::Changed,
-            Reply::Value(pair) => ClientResponse::Value(pair.as_ref().map(|pair| pair.value.clone())),
+            Reply::Transferring(to) if *self == ClientRequest::Transfer(*to) => {
+                ClientResponse::Changed
+            }
+            Reply::Value(pair) => {
+                ClientResponse::Value(pair.as_ref().map(|pair| pair.value.clone()))
+            }
             Reply::Store(_) => ClientResponse::Exported,
             Reply::Refused(refusal) => ClientResponse::NotDone(refusal.to_string()),
             Reply::Silent(learner) => {
                 ClientResponse::NotDone(format!("{learner} does not answer the leader in time"))
             }
             Reply::NoPeer(server) => ClientResponse::NotDone(format!("there is no voter {server}")),
-            Reply::WasRemoved(server) => {
-                ClientResponse::NotDone(format!("{server} was removed, and a name is never used twice"))
-            }
+            Reply::WasRemoved(server) => ClientResponse::NotDone(format!(
+                "{server} was removed, and a name is never used twice"
+            )),
             _ => return None,
         })
     }
@@ -199,13 +208,24 @@ impl ClientRequest {
 impl Clients {
     /// Creates an empty set of clients, for servers that keep `sessions_max` sessions.
     pub fn new(sessions_max: NonZeroUsize) -> Clients {
-        Clients { all: BTreeMap::new(), servers: Vec::new(), attempts: 0, sessions_max }
+        Clients {
+            all: BTreeMap::new(),
+            servers: Vec::new(),
+            attempts: 0,
+            sessions_max,
+        }
     }
 
     /// Adds a client.
     pub fn add(&mut self, options: ClientOptions) -> ClientId {
         let id = ClientId(self.all.len() as u64 + 1);
-        self.all.insert(id, Client { options, ..Client::default() });
+        self.all.insert(
+            id,
+            Client {
+                options,
+                ..Client::default()
+            },
+        );
         id
     }
 
@@ -219,7 +239,9 @@ impl Clients {
 
     /// Returns whether the client is waiting for a response.
     pub fn is_busy(&self, client: ClientId) -> bool {
-        self.all.get(&client).is_some_and(|client| client.in_progress.is_some())
+        self.all
+            .get(&client)
+            .is_some_and(|client| client.in_progress.is_some())
     }
 
     /// Starts a request that times out after `timeout`, including all retries. A request that the client was still
@@ -232,7 +254,9 @@ impl Clients {
         timeout: Span,
     ) -> NextStep {
         let attempt = self.next_attempt();
-        let Some(state) = self.all.get_mut(&client) else { return NextStep::Nothing };
+        let Some(state) = self.all.get_mut(&client) else {
+            return NextStep::Nothing;
+        };
         state.retry.begin(now.after(timeout));
         let last_failure = "no server was tried";
         state.in_progress = Some(InProgress {
@@ -252,19 +276,37 @@ impl Clients {
     /// # Errors
     ///
     /// Returns a sentence that says why the protocol cannot give this reply.
-    pub fn check(&self, client: ClientId, attempt: u64, result: &AttemptResult) -> Result<(), String> {
-        let AttemptResult::Reply(Reply::Done(entry, applied)) = result else { return Ok(()) };
-        let Some(client) = self.all.get(&client) else { return Ok(()) };
+    pub fn check(
+        &self,
+        client: ClientId,
+        attempt: u64,
+        result: &AttemptResult,
+    ) -> Result<(), String> {
+        let AttemptResult::Reply(Reply::Done(entry, applied)) = result else {
+            return Ok(());
+        };
+        let Some(client) = self.all.get(&client) else {
+            return Ok(());
+        };
         let in_progress = client.in_progress.as_ref();
-        let Some(request) = in_progress.filter(|request| request.attempt == attempt) else { return Ok(()) };
-        let opens_sent = || self.all.values().map(|client| client.opens_sent).sum::<usize>();
+        let Some(request) = in_progress.filter(|request| request.attempt == attempt) else {
+            return Ok(());
+        };
+        let opens_sent = || {
+            self.all
+                .values()
+                .map(|client| client.opens_sent)
+                .sum::<usize>()
+        };
 
         let contradiction = match applied {
             Applied::Discarded => "counts as answered, but its client still waits",
-            Applied::Done { is_repeated: true, .. } if request.times_sent <= 1 => {
-                "counts as repeated, but its client sent it only once"
-            }
-            Applied::Expired if !client.has_changed_cluster && opens_sent() <= self.sessions_max.get() => {
+            Applied::Done {
+                is_repeated: true, ..
+            } if request.times_sent <= 1 => "counts as repeated, but its client sent it only once",
+            Applied::Expired
+                if !client.has_changed_cluster && opens_sent() <= self.sessions_max.get() =>
+            {
                 "found its session expired, but the table of sessions was never full"
             }
             _ => return Ok(()),
@@ -282,8 +324,14 @@ impl Clients {
         rng: &mut ChaCha8Rng,
     ) -> NextStep {
         let next_attempt = self.next_attempt();
-        let Some(state) = self.all.get_mut(&client) else { return NextStep::Nothing };
-        let Some(request) = state.in_progress.as_mut().filter(|request| request.attempt == attempt) else {
+        let Some(state) = self.all.get_mut(&client) else {
+            return NextStep::Nothing;
+        };
+        let Some(request) = state
+            .in_progress
+            .as_mut()
+            .filter(|request| request.attempt == attempt)
+        else {
             return NextStep::Nothing;
         };
         request.attempt = next_attempt;
@@ -292,7 +340,9 @@ impl Clients {
 
     /// Continues after a backoff.
     pub fn resume(&mut self, client: ClientId, attempt: u64, now: Time) -> NextStep {
-        let Some(state) = self.all.get_mut(&client) else { return NextStep::Nothing };
+        let Some(state) = self.all.get_mut(&client) else {
+            return NextStep::Nothing;
+        };
         match &state.in_progress {
             Some(request) if request.attempt == attempt => {
                 state.take_step(client, state.retry.resume(now), &self.servers, now)
@@ -309,9 +359,14 @@ impl Clients {
 
 impl Client {
     fn ask(&mut self, servers: &[NodeId], now: Time) -> NextStep {
-        let server =
-            self.options.only.or_else(|| servers.get(self.retry.server() % servers.len().max(1)).copied());
-        let (Some(server), Some(request)) = (server, &mut self.in_progress) else { return NextStep::Nothing };
+        let server = self.options.only.or_else(|| {
+            servers
+                .get(self.retry.server() % servers.len().max(1))
+                .copied()
+        });
+        let (Some(server), Some(request)) = (server, &mut self.in_progress) else {
+            return NextStep::Nothing;
+        };
         let ask = match &request.request {
             ClientRequest::Get(key) => node::Request::Get(key.clone()),
             ClientRequest::GetStale(key) => node::Request::GetStale(key.clone()),
@@ -321,9 +376,10 @@ impl Client {
             }
             ClientRequest::Change(change) => node::Request::Change(change.clone()),
             ClientRequest::Transfer(to) => node::Request::Transfer(*to),
-            ClientRequest::ExecuteOnce(operation) => {
-                node::Request::Execute(Command::Execute { request: None, operation: operation.clone() })
-            }
+            ClientRequest::ExecuteOnce(operation) => node::Request::Execute(Command::Execute {
+                request: None,
+                operation: operation.clone(),
+            }),
             ClientRequest::Execute(operation) => match &mut self.session {
                 None => {
                     self.opens_sent += 1;
@@ -340,8 +396,15 @@ impl Client {
                         (true, 1) => (Sequence(sequence + 1), Sequence(sequence)),
                         (true, _) => (Sequence(sequence - 1), Sequence(sequence - 1)),
                     };
-                    let request = Some(Request { session: *session, sequence, unanswered });
-                    node::Request::Execute(Command::Execute { request, operation: operation.clone() })
+                    let request = Some(Request {
+                        session: *session,
+                        sequence,
+                        unanswered,
+                    });
+                    node::Request::Execute(Command::Execute {
+                        request,
+                        operation: operation.clone(),
+                    })
                 }
             },
         };
@@ -354,7 +417,12 @@ impl Client {
         } else {
             deadline.min(now.after(ATTEMPT_TIMEOUT))
         };
-        NextStep::Request { server, attempt: request.attempt, ask, timeout_at }
+        NextStep::Request {
+            server,
+            attempt: request.attempt,
+            ask,
+            timeout_at,
+        }
     }
 
     fn end_attempt(
@@ -365,8 +433,11 @@ impl Client {
         now: Time,
         rng: &mut ChaCha8Rng,
     ) -> NextStep {
-        let Some(request) = &mut self.in_progress else { return NextStep::Nothing };
-        let is_opening = matches!(request.request, ClientRequest::Execute(_)) && request.sequence.is_none();
+        let Some(request) = &mut self.in_progress else {
+            return NextStep::Nothing;
+        };
+        let is_opening =
+            matches!(request.request, ClientRequest::Execute(_)) && request.sequence.is_none();
         let is_change = !request.request.is_read();
         // The reason for a failed attempt, whether it may have taken effect, and the leader, if the reply names one.
         let (last_failure, may_be_done, leader) = match result {
@@ -381,7 +452,9 @@ impl Client {
             AttemptResult::Reply(reply) => match (request.request.final_response(reply), reply) {
                 (Some(response), _) => return self.done(id, response, now),
                 (_, Reply::NotLeader(leader)) => ("the server is not the leader", false, *leader),
-                (_, Reply::Transferring(to)) => ("the server is transferring leadership", false, Some(*to)),
+                (_, Reply::Transferring(to)) => {
+                    ("the server is transferring leadership", false, Some(*to))
+                }
                 (_, Reply::Replaced) => ("another leader replaced the entry", false, None),
                 (_, Reply::Busy) => ("the server has too many uncommitted entries", false, None),
                 (_, Reply::Unknown) => ("the outcome is lost", true, None),
@@ -398,13 +471,27 @@ impl Client {
         // Without a session, a request that may have taken effect is not retried.
         let is_final = self.options.never_retries
             || may_be_done && !matches!(request.request, ClientRequest::Execute(_));
-        let next = match leader.and_then(|leader| servers.iter().position(|known| *known == leader)) {
+        let next = match leader.and_then(|leader| servers.iter().position(|known| *known == leader))
+        {
             Some(position) => NextServer::Leader(position),
             None if matches!(result, AttemptResult::Busy) => NextServer::Overloaded,
             None => NextServer::Following,
         };
-        let known = if self.options.only.is_some() { 1 } else { servers.len() };
-        let step = self.retry.fail(FailedAttempt { may_be_done, is_final, next }, known, now, rng);
+        let known = if self.options.only.is_some() {
+            1
+        } else {
+            servers.len()
+        };
+        let step = self.retry.fail(
+            FailedAttempt {
+                may_be_done,
+                is_final,
+                next,
+            },
+            known,
+            now,
+            rng,
+        );
         self.take_step(id, step, servers, now)
     }
 
@@ -417,11 +504,17 @@ impl Client {
         now: Time,
         rng: &mut ChaCha8Rng,
     ) -> NextStep {
-        let Some(request) = &mut self.in_progress else { return NextStep::Nothing };
+        let Some(request) = &mut self.in_progress else {
+            return NextStep::Nothing;
+        };
         self.session = None;
         request.last_failure = "the session has expired";
 
-        let failure = FailedAttempt { may_be_done: false, is_final: true, next: NextServer::Same };
+        let failure = FailedAttempt {
+            may_be_done: false,
+            is_final: true,
+            next: NextServer::Same,
+        };
         let step = self.retry.fail(failure, servers.len(), now, rng);
         if step != Step::NotDone || request.has_changed_session {
             return self.take_step(id, step, servers, now);
@@ -435,12 +528,22 @@ impl Client {
     }
 
     fn take_step(&mut self, id: ClientId, step: Step, servers: &[NodeId], now: Time) -> NextStep {
-        let Some(InProgress { attempt, last_failure, .. }) = &self.in_progress else {
+        let Some(InProgress {
+            attempt,
+            last_failure,
+            ..
+        }) = &self.in_progress
+        else {
             return NextStep::Nothing;
         };
         let response = match step {
             Step::Send => return self.ask(servers, now),
-            Step::Backoff(until) => return NextStep::Backoff { attempt: *attempt, until },
+            Step::Backoff(until) => {
+                return NextStep::Backoff {
+                    attempt: *attempt,
+                    until,
+                };
+            }
             Step::NotDone => ClientResponse::NotDone((*last_failure).into()),
             Step::Unknown => ClientResponse::Unknown((*last_failure).into()),
         };
@@ -448,7 +551,14 @@ impl Client {
     }
 
     fn done(&mut self, client: ClientId, response: ClientResponse, now: Time) -> NextStep {
-        let Some(request) = self.in_progress.take() else { return NextStep::Nothing };
-        NextStep::Done(FinishedRequest { client, asked_at: request.asked_at, at: now, response })
+        let Some(request) = self.in_progress.take() else {
+            return NextStep::Nothing;
+        };
+        NextStep::Done(FinishedRequest {
+            client,
+            asked_at: request.asked_at,
+            at: now,
+            response,
+        })
     }
 }

@@ -124,7 +124,14 @@ impl Host {
         now: Time,
         observer: impl FnOnce() -> Option<Box<dyn Observer>>,
     ) -> Result<Host, StartError> {
-        let HostSettings { node: settings, limits, sessions_max, listed, token, founding_id } = settings;
+        let HostSettings {
+            node: settings,
+            limits,
+            sessions_max,
+            listed,
+            token,
+            founding_id,
+        } = settings;
         let mut opened = Wal::open(disk.clone(), identity, segment_bytes)?;
         if token.is_some_and(|token| backup::is_missing(&token, &config, &opened.durable)) {
             return Err(StartError::NoBackup(identity.server));
@@ -137,8 +144,8 @@ impl Host {
         };
         let log_bytes = opened.durable.log.entries().iter().map(Entry::size).sum();
         let first_files = disk.names().map_or(0, |names| names.len() as u64);
-        let mut node =
-            Node::recover(config, opened.durable, store, settings, now, observer()).with_limits(limits);
+        let mut node = Node::recover(config, opened.durable, store, settings, now, observer())
+            .with_limits(limits);
         if let Some(candidate) = founding_id {
             node = node.with_founding_id(amnesia.new_founding_id(candidate.0));
         }
@@ -196,7 +203,9 @@ impl Host {
     /// If the disk fails. The process must then end.
     pub fn finish(&mut self, now: Time) -> Result<(), WriteError> {
         self.count_log_bytes();
-        let Some(batch) = self.writing.take() else { return Ok(()) };
+        let Some(batch) = self.writing.take() else {
+            return Ok(());
+        };
         let confirmation = batch.write(|writes| self.write_with_ids(writes))?;
         self.node.step(now, NodeInput::Core(confirmation));
         Ok(())
@@ -204,7 +213,11 @@ impl Host {
 
     /// Returns whether the writes in progress remove entries, by a snapshot or by a truncation.
     pub fn removes_entries(&self) -> bool {
-        self.replaces().is_some() || self.writing().iter().any(|write| matches!(write, Write::Snapshot(_)))
+        self.replaces().is_some()
+            || self
+                .writing()
+                .iter()
+                .any(|write| matches!(write, Write::Snapshot(_)))
     }
 
     /// Finishes the writes in progress, and asserts that the server would have survived a power cut before their disk
@@ -221,17 +234,30 @@ impl Host {
             next.apply(write);
             possible.push(next);
         }
-        let (finished, copy) = self.disk.clone().copy_during(operation, || self.finish(now));
+        let (finished, copy) = self
+            .disk
+            .clone()
+            .copy_during(operation, || self.finish(now));
         finished?;
-        let first = if copy.is_some() { 0 } else { possible.len() - 1 };
-        self.assert_recovers(&copy.as_ref().unwrap_or(&self.disk).crash(survives), &possible[first..]);
+        let first = if copy.is_some() {
+            0
+        } else {
+            possible.len() - 1
+        };
+        self.assert_recovers(
+            &copy.as_ref().unwrap_or(&self.disk).crash(survives),
+            &possible[first..],
+        );
         self.assert_few_files();
         Ok(())
     }
 
     /// Asserts that the server would survive a power cut now.
     pub(crate) fn assert_recoverable(&self, survives: impl FnMut() -> bool) {
-        self.assert_recovers(&self.disk.crash(survives), std::slice::from_ref(self.wal.durable()));
+        self.assert_recovers(
+            &self.disk.crash(survives),
+            std::slice::from_ref(self.wal.durable()),
+        );
     }
 
     /// Returns whether the last segment has no room for another record: a case that recovery must get right.
@@ -243,7 +269,10 @@ impl Host {
     /// the same. A start rewrites files, so its mistakes may show only at the next one.
     fn assert_recovers(&self, disk: &MemoryDisk, possible: &[Durable]) {
         // The server is right to refuse a disk that still has the damaged file.
-        if self.damaged_snapshot.as_ref().is_some_and(|name| disk.names().unwrap_or_default().contains(name))
+        if self
+            .damaged_snapshot
+            .as_ref()
+            .is_some_and(|name| disk.names().unwrap_or_default().contains(name))
         {
             return;
         }
@@ -255,11 +284,18 @@ impl Host {
             Ok(durable)
         };
         let recovered = |disk| {
-            recover(&disk).unwrap_or_else(|error| panic!("{id} could not start after a power cut: {error}"))
+            recover(&disk)
+                .unwrap_or_else(|error| panic!("{id} could not start after a power cut: {error}"))
         };
         let found = recovered(disk.clone());
-        assert!(possible.contains(&found), "{id} would not recover its confirmed writes after a power cut");
-        assert!(recovered(disk.crash(|| false)) == found, "{id} would lose writes in a second power cut");
+        assert!(
+            possible.contains(&found),
+            "{id} would not recover its confirmed writes after a power cut"
+        );
+        assert!(
+            recovered(disk.crash(|| false)) == found,
+            "{id} would lose writes in a second power cut"
+        );
     }
 
     /// Asserts that old snapshots and segments do not pile up. The server may keep the segments of its longest log, to
@@ -278,9 +314,18 @@ impl Host {
     fn count_log_bytes(&mut self) {
         for write in self.writing.iter().flat_map(Batch::writes) {
             match write {
-                Write::Log { entries, .. } => self.log_bytes += entries.iter().map(Entry::size).sum::<u64>(),
+                Write::Log { entries, .. } => {
+                    self.log_bytes += entries.iter().map(Entry::size).sum::<u64>()
+                }
                 Write::Snapshot(_) => {
-                    self.log_bytes = self.node.raft().log().entries().iter().map(Entry::size).sum();
+                    self.log_bytes = self
+                        .node
+                        .raft()
+                        .log()
+                        .entries()
+                        .iter()
+                        .map(Entry::size)
+                        .sum();
                 }
                 Write::Vote { .. } | Write::Promise(_) => self.log_bytes += RECORD_BYTES_MIN,
             }
@@ -318,7 +363,11 @@ impl Host {
     ///
     /// If the disk fails.
     pub fn save_if_due(&mut self, now: Time) -> Result<(), WriteError> {
-        if self.amnesia.is_save_due(now) { self.write_with_ids(&[]) } else { Ok(()) }
+        if self.amnesia.is_save_due(now) {
+            self.write_with_ids(&[])
+        } else {
+            Ok(())
+        }
     }
 
     /// Saves the proof that this server has lost data, before the process ends. If that fails, the process still ends.
@@ -355,7 +404,10 @@ impl Host {
         if (log.base().index..log.last().index).contains(&kept) {
             self.writing = None;
             // If the disk fails, the log stays as it was.
-            let _ = self.wal.write(&[Write::Log { after: kept, entries: Vec::new() }]);
+            let _ = self.wal.write(&[Write::Log {
+                after: kept,
+                entries: Vec::new(),
+            }]);
         }
     }
 
@@ -372,7 +424,10 @@ impl Host {
     /// Writes a batch with the ids that the guard needs, subject to the bugs of the host.
     fn write_with_ids(&mut self, writes: &[Write]) -> Result<(), WriteError> {
         let known = self.amnesia.begin_write(!writes.is_empty());
-        let written = self.wal.write_with(self.bugs.writes_kept(writes).as_deref().unwrap_or(writes), &known);
+        let written = self.wal.write_with(
+            self.bugs.writes_kept(writes).as_deref().unwrap_or(writes),
+            &known,
+        );
         if !self.bugs.ignores_write_errors() {
             written?;
         }

@@ -110,7 +110,12 @@ pub trait HostBugs: fmt::Debug + Send + Sync {
     ///
     /// The arguments are the core before and after the last message, and that message. (A server that becomes leader
     /// by its own vote alone has received no message, and there is no other server that could have sent one.)
-    fn inject_messages(&self, _: &Raft, _: &Raft, _heard: (NodeId, &Message)) -> Vec<(NodeId, Message)> {
+    fn inject_messages(
+        &self,
+        _: &Raft,
+        _: &Raft,
+        _heard: (NodeId, &Message),
+    ) -> Vec<(NodeId, Message)> {
         Vec::new()
     }
 

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raftlab_core::{
-    Body, ChunkToSend, Compaction, Entry, Index, Input as CoreInput, LogId, Message, NodeId, Raft, Snapshot,
-    Span, Time, Write,
+    Body, ChunkToSend, Compaction, Entry, Index, Input as CoreInput, LogId, Message, NodeId, Raft,
+    Snapshot, Span, Time, Write,
 };
 use raftlab_node::amnesia::Amnesia;
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters};
@@ -201,7 +201,10 @@ impl Incarnation {
             ("requests without a reply", self.tickets.waiting() as u64),
             ("inputs in the inbox", self.inbox.len() as u64),
             ("writes in progress", self.host.writing().len() as u64),
-            ("snapshots that are being taken", u64::from(self.taking.is_some())),
+            (
+                "snapshots that are being taken",
+                u64::from(self.taking.is_some()),
+            ),
         ]);
         work
     }
@@ -234,7 +237,10 @@ impl Incarnation {
 
         // A peer that has moved before it learned the founding id gets that at its new address.
         let announced = &announcement.address.peer;
-        let has_moved = self.routes.get(received.from).is_some_and(|route| route.peer != *announced);
+        let has_moved = self
+            .routes
+            .get(received.from)
+            .is_some_and(|route| route.peer != *announced);
         if has_moved && self.is_from_outside(received) {
             return Some((received.from, announced.clone()));
         }
@@ -269,12 +275,20 @@ impl Incarnation {
             && !is_outside
             && guard.is_from_intact_log(&received)
         {
-            self.routes.note_announced(from, announcement.address.clone());
+            self.routes
+                .note_announced(from, announcement.address.clone());
         }
 
-        let checked = if is_trusted { Ok(true) } else { guard.receive(&received, local) };
+        let checked = if is_trusted {
+            Ok(true)
+        } else {
+            guard.receive(&received, local)
+        };
         match checked {
-            Ok(is_intact) => Some(Input::Node(receive(from, received.message.filter(|_| is_intact)?))),
+            Ok(is_intact) => Some(Input::Node(receive(
+                from,
+                received.message.filter(|_| is_intact)?,
+            ))),
             Err(proof) => Some(Input::Amnesia(proof)),
         }
     }
@@ -288,7 +302,9 @@ impl Incarnation {
 
     /// Clears the stall of the write in progress. Returns whether there was one.
     pub fn end_stall(&mut self) -> bool {
-        self.writing.as_mut().is_some_and(|writing| mem::take(&mut writing.stalls))
+        self.writing
+            .as_mut()
+            .is_some_and(|writing| mem::take(&mut writing.stalls))
     }
 
     /// Processes the inbox, fires timers, and starts the next write. `now` is the true time, `local` the reading of
@@ -300,20 +316,37 @@ impl Incarnation {
         disk: &DiskCondition<'_>,
         rng: &mut ChaCha8Rng,
     ) -> Outgoing {
-        let mut buggify = |event| disk.physics.buggify.draw(event, now, rng).map(|span| now.after(span));
+        let mut buggify = |event| {
+            disk.physics
+                .buggify
+                .draw(event, now, rng)
+                .map(|span| now.after(span))
+        };
         self.paused_until = self.paused_until.or_else(|| buggify(LATE_TURN));
-        self.applies_from = buggify(SLOW_APPLY).unwrap_or_default().max(self.applies_from);
+        self.applies_from = buggify(SLOW_APPLY)
+            .unwrap_or_default()
+            .max(self.applies_from);
         if self.paused_until.is_some() {
             return Outgoing::default();
         }
         let sampled = mem::replace(&mut self.sampled, local);
-        let taken = if self.bugs.reads_clock_too_early() { sampled } else { local };
+        let taken = if self.bugs.reads_clock_too_early() {
+            sampled
+        } else {
+            local
+        };
         if let Err(error) = self.process((now, taken), disk, rng) {
-            return Outgoing { ended: Some(error), ..mem::take(&mut self.out) };
+            return Outgoing {
+                ended: Some(error),
+                ..mem::take(&mut self.out)
+            };
         }
         let store = self.host.node.store();
         self.routes.note_logged(store.peers());
-        if let Some(founding_id) = store.founding_id().filter(|_| !self.bugs.hides_founding_id()) {
+        if let Some(founding_id) = store
+            .founding_id()
+            .filter(|_| !self.bugs.hides_founding_id())
+        {
             self.host.amnesia.set_founding_id(founding_id);
         }
         if self.takes_input() && !self.bugs.trusts_disks() && !self.host.node.raft().is_removed() {
@@ -350,11 +383,16 @@ impl Incarnation {
     ) -> Result<(), EndError> {
         if let Some(Writing { since, .. }) = self.writing.take_if(|writing| writing.is_done) {
             disk.syncs.note(Duration::from_micros(now.0 - since.0));
-            let test = if self.host.removes_entries() { TEST_CUT_IN_REMOVAL } else { TEST_CUT_IN_APPEND };
+            let test = if self.host.removes_entries() {
+                TEST_CUT_IN_REMOVAL
+            } else {
+                TEST_CUT_IN_APPEND
+            };
             if disk.physics.buggify.draw(test, now, rng).is_some() {
                 // An append has two operations, and a checkpoint up to a dozen.
                 let operation = 1 + u64::from((rng.next_u32() % 16) >> (rng.next_u32() % 4));
-                self.host.finish_with_test_cut(local, operation, || rng.next_u32() & 1 == 0)?;
+                self.host
+                    .finish_with_test_cut(local, operation, || rng.next_u32() & 1 == 0)?;
             } else {
                 self.host.finish(local)?;
             }
@@ -365,10 +403,14 @@ impl Incarnation {
             self.host.prepare()?;
         }
         while self.takes_input() {
-            let Some(input) = self.inbox.pop_front() else { break };
+            let Some(input) = self.inbox.pop_front() else {
+                break;
+            };
             if let Input::Job(job) = input {
                 self.run_job(job, now, disk.physics, rng)?;
-            } else if let Some(event) = self.event_for(input, now, local, || disk.write_time(rng))? {
+            } else if let Some(event) =
+                self.event_for(input, now, local, || disk.write_time(rng))?
+            {
                 self.step(local, event);
             }
         }
@@ -378,12 +420,17 @@ impl Incarnation {
             self.host.node.wake(local);
             self.tickets.note_promotion(last, self.host.node.raft());
             if self.announces {
-                self.host.node.record_addresses(local, self.routes.announced());
+                self.host
+                    .node
+                    .record_addresses(local, self.routes.announced());
             }
         }
         loop {
-            let applied_max =
-                if now < self.applies_from { 0 } else { self.host.node.limits().applied_at_once };
+            let applied_max = if now < self.applies_from {
+                0
+            } else {
+                self.host.node.limits().applied_at_once
+            };
             let mut output = self.host.output(applied_max);
             self.answer_clients(&mut output, local);
             self.carry_out(output, now, disk.physics, rng)?;
@@ -395,14 +442,24 @@ impl Incarnation {
                 self.host.finish_unsynced(local)?;
                 continue;
             }
-            let transfer = disk.physics.disk_bandwidth.time_for(writes.iter().map(size_of_write).sum());
-            self.out.disk = disk.start_write(rng).map(|sync| Span(sync.0.saturating_add(transfer.0)));
-            self.writing = Some(Writing { since: now, is_done: false, stalls: self.out.disk.is_none() });
+            let transfer = disk
+                .physics
+                .disk_bandwidth
+                .time_for(writes.iter().map(size_of_write).sum());
+            self.out.disk = disk
+                .start_write(rng)
+                .map(|sync| Span(sync.0.saturating_add(transfer.0)));
+            self.writing = Some(Writing {
+                since: now,
+                is_done: false,
+                stalls: self.out.disk.is_none(),
+            });
             break;
         }
         if has_woken && self.tickets.is_any_overdue(&self.host.node, local) {
             let id = self.host.node.raft().id();
-            let message = format!("{id} lets a client wait for longer than its limit, without a reply");
+            let message =
+                format!("{id} lets a client wait for longer than its limit, without a reply");
             self.out.violations.push(Violation::Reply(message));
         }
         self.assert_nothing_is_forgotten();
@@ -416,14 +473,22 @@ impl Incarnation {
     /// Asserts that the node still knows of every client without a reply, and takes a snapshot when one is due.
     fn assert_nothing_is_forgotten(&self) {
         let (node, raft) = (&self.host.node, self.host.node.raft());
-        let (id, applied, base) = (raft.id(), node.store().applied().index, raft.log().base().index);
+        let (id, applied, base) = (
+            raft.id(),
+            node.store().applied().index,
+            raft.log().base().index,
+        );
         assert!(
             self.tickets.waiting() <= node.proposals() + node.promotions() + node.reads(),
             "{id} will never answer a request"
         );
         let is_idle = self.taking.is_none() && node.next_due() != Some(Time(0));
-        let may_wait = raft.all_progress().any(|(_, progress)| progress.match_index < base);
-        if let Some(count) = self.snapshot_count.filter(|_| is_idle && !may_wait && raft.can_compact(applied))
+        let may_wait = raft
+            .all_progress()
+            .any(|(_, progress)| progress.match_index < base);
+        if let Some(count) = self
+            .snapshot_count
+            .filter(|_| is_idle && !may_wait && raft.can_compact(applied))
         {
             let entries = applied.0.saturating_sub(self.taken.max(base).0);
             assert!(
@@ -452,18 +517,21 @@ impl Incarnation {
             Input::Node(NodeInput::Core(CoreInput::Receive { from, mut message })) => {
                 self.bugs.corrupt_message(raft, &mut message);
                 if self.bugs.postpones(raft, from, &message) {
-                    self.out.deferred.push((write_time(), Input::Deferred(from, message)));
+                    self.out
+                        .deferred
+                        .push((write_time(), Input::Deferred(from, message)));
                     return Ok(None);
                 }
                 if self.bugs.replaces_entries_in_two_writes() {
-                    self.replaces =
-                        replaced_after(raft, &message).map(|behind| (now.after(write_time()), behind));
+                    self.replaces = replaced_after(raft, &message)
+                        .map(|behind| (now.after(write_time()), behind));
                 }
                 Some(receive(from, message))
             }
             Input::Node(event) => {
                 if let NodeInput::Snapshot(
-                    SnapshotInput::Finished(CoreInput::Compact { .. }, _) | SnapshotInput::DiskFull(None),
+                    SnapshotInput::Finished(CoreInput::Compact { .. }, _)
+                    | SnapshotInput::DiskFull(None),
                 ) = event
                 {
                     self.taking = None;
@@ -478,7 +546,9 @@ impl Incarnation {
             Input::Request(client, attempt, mut ask) => {
                 self.bugs.corrupt_request(&mut ask);
                 self.out.operations.push(operation_name(&ask, raft));
-                let id = self.tickets.open(client, attempt, ask.clone(), &self.host.node, local);
+                let id = self
+                    .tickets
+                    .open(client, attempt, ask.clone(), &self.host.node, local);
                 Some(NodeInput::Request(id, ask))
             }
         })
@@ -487,20 +557,31 @@ impl Incarnation {
     /// Passes an event to the core, and then the messages that a host bug injects.
     fn step(&mut self, local: Time, event: NodeInput) {
         let heard = match &event {
-            NodeInput::Core(CoreInput::Receive { from, message }) if self.bugs.injects_messages() => {
+            NodeInput::Core(CoreInput::Receive { from, message })
+                if self.bugs.injects_messages() =>
+            {
                 Some((self.host.node.raft().clone(), *from, message.clone()))
             }
             _ => None,
         };
-        let request = if let NodeInput::Request(id, _) = event { Some(id) } else { None };
+        let request = if let NodeInput::Request(id, _) = event {
+            Some(id)
+        } else {
+            None
+        };
         self.host.node.step(local, event);
         if let Some(id) = request {
             self.tickets.note_entry(id, self.host.node.raft());
         }
         self.tickets.note_commits(self.host.node.raft());
 
-        let Some((before, from, message)) = heard else { return };
-        for (from, message) in self.bugs.inject_messages(&before, self.host.node.raft(), (from, &message)) {
+        let Some((before, from, message)) = heard else {
+            return;
+        };
+        for (from, message) in
+            self.bugs
+                .inject_messages(&before, self.host.node.raft(), (from, &message))
+        {
             self.host.node.step(local, receive(from, message));
         }
     }
@@ -516,8 +597,15 @@ impl Incarnation {
                 self.out.violations.push(Violation::Reply(message));
                 continue;
             };
-            self.out.violations.extend(ticket.check(&reply, node, local).err().map(Violation::Reply));
-            self.out.replies.push((ticket.client, ticket.attempt, reply));
+            self.out.violations.extend(
+                ticket
+                    .check(&reply, node, local)
+                    .err()
+                    .map(Violation::Reply),
+            );
+            self.out
+                .replies
+                .push((ticket.client, ticket.attempt, reply));
         }
     }
 
@@ -533,7 +621,8 @@ impl Incarnation {
         for (to, message) in messages {
             self.send(to, message);
         }
-        jobs.into_iter().try_for_each(|job| self.run_job(job, now, physics, rng))
+        jobs.into_iter()
+            .try_for_each(|job| self.run_job(job, now, physics, rng))
     }
 
     fn send(&mut self, to: NodeId, mut message: Message) {
@@ -550,19 +639,31 @@ impl Incarnation {
         rng: &mut ChaCha8Rng,
     ) -> Result<(), EndError> {
         let (chunk_bytes, slow, no_room) = match &job {
-            Job::Receive(chunk, _) => (Some(chunk.data.len() as u64), SLOW_CHUNK, NO_ROOM_FOR_CHUNK),
+            Job::Receive(chunk, _) => {
+                (Some(chunk.data.len() as u64), SLOW_CHUNK, NO_ROOM_FOR_CHUNK)
+            }
             _ => (None, SLOW_SNAPSHOT, NO_ROOM_FOR_SNAPSHOT),
         };
         if let Job::Take(store) = &job {
             (self.taken, self.taking) = (store.applied().index, Some(store.clone()));
         }
-        let chunk_to_send = if let Job::Send(chunk) = &job { Some(chunk.clone()) } else { None };
-        self.host.disk().set_full(physics.buggify.draw(no_room, now, rng).is_some());
+        let chunk_to_send = if let Job::Send(chunk) = &job {
+            Some(chunk.clone())
+        } else {
+            None
+        };
+        self.host
+            .disk()
+            .set_full(physics.buggify.draw(no_room, now, rng).is_some());
         let result = self.host.snapshots.step(job);
         self.host.disk().set_full(false);
         let (mut took, input) = match result? {
             ControlFlow::Break(Done::Nothing) => {
-                if physics.buggify.draw(TEST_CUT_IN_REMOVAL, now, rng).is_some() {
+                if physics
+                    .buggify
+                    .draw(TEST_CUT_IN_REMOVAL, now, rng)
+                    .is_some()
+                {
                     self.host.assert_recoverable(|| rng.next_u32() & 1 == 0);
                 }
                 return Ok(());
@@ -573,7 +674,13 @@ impl Incarnation {
                 return Ok(());
             }
             ControlFlow::Break(Done::Input(input)) => {
-                if let SnapshotInput::Finished(CoreInput::Compact { length, reference, .. }, _) = &input {
+                if let SnapshotInput::Finished(
+                    CoreInput::Compact {
+                        length, reference, ..
+                    },
+                    _,
+                ) = &input
+                {
                     self.assert_restorable(*length, reference);
                 }
                 if let SnapshotInput::Damaged(chunk) = &input {
@@ -582,7 +689,11 @@ impl Incarnation {
                 (Span(0), Input::Node(NodeInput::Snapshot(input)))
             }
             ControlFlow::Continue(rest) => {
-                let length = if let Job::Publish(_, summary) = &rest { summary.length } else { 0 };
+                let length = if let Job::Publish(_, summary) = &rest {
+                    summary.length
+                } else {
+                    0
+                };
                 (
                     Span(physics.snapshot.draw(rng).0 + physics.disk_bandwidth.time_for(length).0),
                     Input::Job(rest),
@@ -591,8 +702,11 @@ impl Incarnation {
         };
         took.0 += physics.buggify.draw(slow, now, rng).unwrap_or_default().0;
         if let Some(bytes) = chunk_bytes {
-            self.chunks_stored_at =
-                self.chunks_stored_at.max(now).after(took).after(physics.disk_bandwidth.time_for(bytes));
+            self.chunks_stored_at = self
+                .chunks_stored_at
+                .max(now)
+                .after(took)
+                .after(physics.disk_bandwidth.time_for(bytes));
             took = Span(self.chunks_stored_at.0 - now.0);
         }
         self.out.deferred.push((took, input));
@@ -601,8 +715,16 @@ impl Incarnation {
 
     /// Checks that the server completes no transfer of a snapshot that was already damaged when the transfer began.
     fn check_sent_chunk(&mut self, chunk: &ChunkToSend) {
-        let ChunkToSend { to, snapshot, offset, length, .. } = chunk;
-        let Some(damaged) = &self.host.damaged_snapshot else { return };
+        let ChunkToSend {
+            to,
+            snapshot,
+            offset,
+            length,
+            ..
+        } = chunk;
+        let Some(damaged) = &self.host.damaged_snapshot else {
+            return;
+        };
         if *damaged != snapshot_name(snapshot.last) || *length == 0 {
             return;
         }
@@ -610,8 +732,10 @@ impl Incarnation {
         self.has_begun_damaged_transfer |= *offset == 0;
         if self.has_begun_damaged_transfer && offset + length == snapshot.length {
             let id = self.host.node.raft().id();
-            let message =
-                format!("{id} sent its damaged snapshot up to {} to {to}, without noticing", snapshot.last);
+            let message = format!(
+                "{id} sent its damaged snapshot up to {} to {to}, without noticing",
+                snapshot.last
+            );
             self.out.violations.push(Violation::Snapshot(message));
         }
     }
@@ -620,8 +744,12 @@ impl Incarnation {
     fn assert_restorable(&self, length: u64, reference: &Arc<[u8]>) {
         let Some(store) = &self.taking else { return };
         let (id, last) = (self.host.node.raft().id(), store.applied());
-        let snapshot =
-            Snapshot { last, membership: Arc::default(), length, reference: Arc::clone(reference) };
+        let snapshot = Snapshot {
+            last,
+            membership: Arc::default(),
+            length,
+            reference: Arc::clone(reference),
+        };
         let restored = snapshots::load(self.host.disk(), Some(&snapshot));
         assert!(
             restored.is_ok_and(|restored| restored == *store),
@@ -637,21 +765,37 @@ impl Incarnation {
     pub fn next_wake(&self, clock: &Clock, now: Time) -> Option<Time> {
         let node = self.takes_input().then_some(&self.host.node)?;
         let applies = (node.next_due() == Some(Time(0))).then_some(self.applies_from.max(now));
-        let timer = node.driver().next_due().and_then(|due| clock.until(due, now));
-        timer.map(|span| now.after(span)).into_iter().chain(applies).min()
+        let timer = node
+            .driver()
+            .next_due()
+            .and_then(|due| clock.until(due, now));
+        timer
+            .map(|span| now.after(span))
+            .into_iter()
+            .chain(applies)
+            .min()
     }
 
     /// Ends the process, and returns the disk and the waiting clients. `killed_after` is the number of disk operations
     /// of a write in progress that take effect. Without it, the process stops in an orderly way, and finishes the write.
-    pub fn end(mut self, now: Time, killed_after: Option<u64>) -> (MemoryDisk, Vec<(ClientId, u64)>) {
+    pub fn end(
+        mut self,
+        now: Time,
+        killed_after: Option<u64>,
+    ) -> (MemoryDisk, Vec<(ClientId, u64)>) {
         if killed_after.is_some() && self.bugs.replaces_entries_in_two_writes() {
-            let again = self.replaces.filter(|(until, _)| now <= *until && self.writing.is_none());
+            let again = self
+                .replaces
+                .filter(|(until, _)| now <= *until && self.writing.is_none());
             if let Some(kept) = self.host.replaces().or(again.map(|(_, behind)| behind)) {
                 self.host.tear(kept);
             }
         }
-        let disk =
-            if let Some(operations) = killed_after { self.host.kill(operations) } else { self.host.stop() };
+        let disk = if let Some(operations) = killed_after {
+            self.host.kill(operations)
+        } else {
+            self.host.stop()
+        };
         let asked = self.inbox.into_iter().filter_map(|input| match input {
             Input::Request(client, attempt, _) => Some((client, attempt)),
             Input::Node(_) | Input::Job(_) | Input::Deferred(..) | Input::Amnesia(_) => None,
@@ -677,7 +821,9 @@ impl DiskCondition<'_> {
     /// Returns the duration of a write, ignoring stalls.
     fn write_time(&self, rng: &mut ChaCha8Rng) -> Span {
         let took = self.physics.sync.draw(rng);
-        let slow = self.fault.delay(f64::from(rng.next_u32()) / f64::from(u32::MAX));
+        let slow = self
+            .fault
+            .delay(f64::from(rng.next_u32()) / f64::from(u32::MAX));
         Span(took.0.saturating_add(micros(slow)))
     }
 }

@@ -50,13 +50,20 @@ impl Bandwidth {
 impl Latency {
     /// Returns a uniform distribution between two bounds in microseconds.
     pub const fn micros(least: u64, most: u64) -> Latency {
-        Latency { min: Span(least), max: Span(most), slow_one_in: 0 }
+        Latency {
+            min: Span(least),
+            max: Span(most),
+            slow_one_in: 0,
+        }
     }
 
     /// Adds outliers: one in `slow_one_in` durations takes longer.
     #[must_use]
     pub const fn slow_one_in(self, slow_one_in: u32) -> Latency {
-        Latency { slow_one_in, ..self }
+        Latency {
+            slow_one_in,
+            ..self
+        }
     }
 
     /// Returns a random duration from this distribution.

@@ -17,8 +17,16 @@ impl Routes {
     /// Creates the routes of a process with these `listed` addresses in its flags.
     pub fn new(id: NodeId, address: Address, listed: Peers, prefers_log: bool) -> Routes {
         let announced = Peers::from_iter([(id, address)]);
-        let book = AddressBook { listed, announced, ..AddressBook::default() };
-        Routes { in_use: book.current(), book, prefers_log }
+        let book = AddressBook {
+            listed,
+            announced,
+            ..AddressBook::default()
+        };
+        Routes {
+            in_use: book.current(),
+            book,
+            prefers_log,
+        }
     }
 
     /// Returns the address for a server, if one is known.

@@ -5,7 +5,8 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Compaction, Config, ConfigError, DiskIo, Features, Index, Limits, NodeId, Time, Timing, Voters, Write,
+    Compaction, Config, ConfigError, DiskIo, Features, Index, Limits, NodeId, Time, Timing, Voters,
+    Write,
 };
 use raftlab_node::amnesia::GuardError;
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters, Links};
@@ -164,11 +165,19 @@ pub fn address_of(id: NodeId) -> Address {
 /// Returns the address of a server in a network: 10.2.0.4:7001 for n4 in network 2.
 pub(crate) fn address_at(id: NodeId, network: u8) -> Address {
     let [.., high, low] = id.0.to_be_bytes();
-    Address { peer: SocketAddr::from(([10, network, high, low], 7001)).into(), http: None }
+    Address {
+        peer: SocketAddr::from(([10, network, high, low], 7001)).into(),
+        http: None,
+    }
 }
 
 impl Server {
-    pub(crate) fn new(id: NodeId, join_mode: JoinMode, seed: u64, bugs: Arc<dyn HostBugs>) -> Server {
+    pub(crate) fn new(
+        id: NodeId,
+        join_mode: JoinMode,
+        seed: u64,
+        bugs: Arc<dyn HostBugs>,
+    ) -> Server {
         Server {
             id,
             join_mode,
@@ -207,12 +216,16 @@ impl Server {
 
     /// Returns the node, if the process is running.
     pub fn node(&self) -> Option<&Node> {
-        self.incarnation.as_ref().map(|incarnation| &incarnation.host.node)
+        self.incarnation
+            .as_ref()
+            .map(|incarnation| &incarnation.host.node)
     }
 
     /// Returns whether the server would answer a request now. A paused server would not.
     pub fn answers(&self) -> bool {
-        self.incarnation.as_ref().is_some_and(|incarnation| incarnation.paused_until.is_none())
+        self.incarnation
+            .as_ref()
+            .is_some_and(|incarnation| incarnation.paused_until.is_none())
     }
 
     /// Returns the address that the process has for another server, if any.
@@ -225,7 +238,8 @@ impl Server {
         let node = self.node().filter(|_| self.has_operator)?;
         let raft = node.raft();
         let followed = raft.leader().filter(|leader| *leader != self.id);
-        let leader = followed.and_then(|leader| Some((leader, self.route_to(leader)?.peer.socket_addr()?)));
+        let leader =
+            followed.and_then(|leader| Some((leader, self.route_to(leader)?.peer.socket_addr()?)));
         Some(Announcement {
             address: self.address.clone(),
             last: raft.log().last(),
@@ -237,7 +251,10 @@ impl Server {
 
     /// Returns the owner of the server's log.
     pub(crate) fn identity(&self) -> Identity {
-        Identity { cluster: self.cluster.token.as_deref().map_or(CLUSTER, cluster_id), server: self.id }
+        Identity {
+            cluster: self.cluster.token.as_deref().map_or(CLUSTER, cluster_id),
+            server: self.id,
+        }
     }
 
     /// Returns the metrics of the server, or `None` if it is down or paused.
@@ -248,7 +265,10 @@ impl Server {
             cluster: self.identity().cluster,
             pid: None,
             now_us: now.0,
-            started_us: self.incarnation.as_ref().map_or(0, |incarnation| incarnation.began.0),
+            started_us: self
+                .incarnation
+                .as_ref()
+                .map_or(0, |incarnation| incarnation.began.0),
             timers_us: self.clock.now(now).0,
             waiting: self.waiting() as u64,
             refused: self.refused,
@@ -299,7 +319,10 @@ impl Server {
         };
         let mut peers = self.peers.clone();
         if let JoinMode::InitialVoters(voters) = &self.join_mode {
-            for voter in voters.iter().filter(|voter| self.peers.get(**voter).is_none()) {
+            for voter in voters
+                .iter()
+                .filter(|voter| self.peers.get(**voter).is_none())
+            {
                 peers.insert(*voter, address_of(*voter));
             }
         }
@@ -309,19 +332,40 @@ impl Server {
             limits: spec.node_limits,
             sessions_max: spec.sessions_max,
             listed: peers.names().collect(),
-            token: self.cluster.token.clone().filter(|_| !self.bugs.starts_without_backup()),
+            token: self
+                .cluster
+                .token
+                .clone()
+                .filter(|_| !self.bugs.starts_without_backup()),
             founding_id: self.cluster.founding_id.or(candidate),
         };
         let (log, local) = ((self.identity(), spec.segment_bytes), self.clock.now(now));
         if self.bugs.erases_rejected_log() && Wal::open(self.disk.clone(), log.0, log.1).is_err() {
             self.disk = MemoryDisk::default();
         }
-        let host =
-            Host::start(self.disk.clone(), log, self.incarnations + 1, config, settings, local, observer)?;
+        let host = Host::start(
+            self.disk.clone(),
+            log,
+            self.incarnations + 1,
+            config,
+            settings,
+            local,
+            observer,
+        )?;
 
-        let routes = Routes::new(self.id, self.address.clone(), peers, self.bugs.prefers_logged_addresses());
-        let mut incarnation =
-            Incarnation::begin(host, routes, spec.compaction, (now, local), Arc::clone(&self.bugs));
+        let routes = Routes::new(
+            self.id,
+            self.address.clone(),
+            peers,
+            self.bugs.prefers_logged_addresses(),
+        );
+        let mut incarnation = Incarnation::begin(
+            host,
+            routes,
+            spec.compaction,
+            (now, local),
+            Arc::clone(&self.bugs),
+        );
         incarnation.announces = self.has_operator;
         self.incarnation = Some(incarnation);
         self.store_complete_until = Time(0);
@@ -332,11 +376,18 @@ impl Server {
     /// Begins a recovery, and kills the process or cuts the power in the middle of it.
     pub(crate) fn interrupt_start(&mut self, segment_bytes: u64, rng: &mut ChaCha8Rng) {
         let disk = self.disk.process_exit();
-        disk.inject_fault(1 + u64::from(rng.next_u32() % RECOVERY_OPERATIONS_MAX), disk::Fault::Killed);
+        disk.inject_fault(
+            1 + u64::from(rng.next_u32() % RECOVERY_OPERATIONS_MAX),
+            disk::Fault::Killed,
+        );
         // The next start reports what is wrong with the log.
         let _ = Wal::open(disk.clone(), self.identity(), segment_bytes);
         let has_power = rng.next_u32() & 1 == 0;
-        self.disk = if has_power { disk.process_exit() } else { disk.crash(|| rng.next_u32() & 1 == 0) };
+        self.disk = if has_power {
+            disk.process_exit()
+        } else {
+            disk.crash(|| rng.next_u32() & 1 == 0)
+        };
     }
 
     /// Records the result of a start, and whether an injected fault explains its error.
@@ -355,7 +406,8 @@ impl Server {
                 self.refusal = Some(Refusal::NoBackup);
             }
             Some(error) => {
-                self.failure.get_or_insert_with(|| format!("{} did not start: {error}", self.id));
+                self.failure
+                    .get_or_insert_with(|| format!("{} did not start: {error}", self.id));
             }
         }
     }
@@ -369,8 +421,14 @@ impl Server {
             EndError::Snapshot(JobError::Damaged(_)) if self.excuses.log_is_damaged => {
                 self.refusal = Some(Refusal::DamagedLog);
             }
-            EndError::Amnesia(_) if self.excuses.disk_is_replaced => self.refusal = Some(Refusal::Amnesia),
-            _ => _ = self.failure.get_or_insert_with(|| format!("{} ended: {error}", self.id)),
+            EndError::Amnesia(_) if self.excuses.disk_is_replaced => {
+                self.refusal = Some(Refusal::Amnesia)
+            }
+            _ => {
+                _ = self
+                    .failure
+                    .get_or_insert_with(|| format!("{} ended: {error}", self.id))
+            }
         }
     }
 
@@ -384,7 +442,10 @@ impl Server {
         self.is_wiped = disk.names().is_ok_and(|names| names.is_empty());
         self.disk = disk;
         self.log_complete_until = Time(0);
-        self.excuses = Excuses { disk_is_replaced: true, log_is_damaged };
+        self.excuses = Excuses {
+            disk_is_replaced: true,
+            log_is_damaged,
+        };
     }
 
     /// Gives a stopped server an empty disk for a new cluster. What happened to the old one excuses nothing any more.
@@ -410,7 +471,9 @@ impl Server {
         }
         self.disk = self.disk.crash(|| true);
         self.log_complete_until = Time(0);
-        let place = damage.inject(&self.disk, usize::try_from(rng.next_u32()).unwrap_or(0)).ok()??;
+        let place = damage
+            .inject(&self.disk, usize::try_from(rng.next_u32()).unwrap_or(0))
+            .ok()??;
         self.excuses.log_is_damaged = true;
         Some(place)
     }
@@ -434,11 +497,19 @@ impl Server {
     /// for an interrupted write. Returns the index of the first lost entry with an explanation, or `None` if no entry
     /// is lost.
     fn truncate(&mut self, segment_bytes: u64, rng: &mut ChaCha8Rng) -> Option<(String, usize)> {
-        let mut wal = Wal::open(self.disk.clone(), self.identity(), segment_bytes).ok()?.wal;
+        let mut wal = Wal::open(self.disk.clone(), self.identity(), segment_bytes)
+            .ok()?
+            .wal;
         let log = &wal.durable().log;
         let (base, last) = (log.base().index.0, log.last().index.0);
-        let after = last.saturating_sub(1 + u64::from(rng.next_u32() % CUT_MAX)).max(base);
-        wal.write(&[Write::Log { after: Index(after), entries: Vec::new() }]).ok()?;
+        let after = last
+            .saturating_sub(1 + u64::from(rng.next_u32() % CUT_MAX))
+            .max(base);
+        wal.write(&[Write::Log {
+            after: Index(after),
+            entries: Vec::new(),
+        }])
+        .ok()?;
         let first = usize::try_from(after + 1).unwrap_or(usize::MAX);
         (after < last).then(|| ("the log, by entries".to_string(), first))
     }
@@ -468,7 +539,9 @@ impl Server {
 
     /// Adds an input to the inbox. Returns false if the inbox is full or the server is down.
     pub(crate) fn enqueue(&mut self, input: Input) -> bool {
-        let Some(incarnation) = &mut self.incarnation else { return false };
+        let Some(incarnation) = &mut self.incarnation else {
+            return false;
+        };
         match incarnation.enqueue(input) {
             Ok(()) => return true,
             Err(Input::Node(_) | Input::Job(_) | Input::Deferred(..) | Input::Amnesia(_)) => {
@@ -480,16 +553,31 @@ impl Server {
     }
 
     /// Lets the process handle its inbox, fire due timers and start a disk write. Returns its output.
-    pub(crate) fn turn(&mut self, now: Time, physics: &Durations, rng: &mut ChaCha8Rng) -> Outgoing {
+    pub(crate) fn turn(
+        &mut self,
+        now: Time,
+        physics: &Durations,
+        rng: &mut ChaCha8Rng,
+    ) -> Outgoing {
         let local = self.clock.now(now);
-        let Some(incarnation) = &mut self.incarnation else { return Outgoing::default() };
-        let disk = DiskCondition { fault: self.disk_fault, fired: &self.fired, syncs: &self.syncs, physics };
+        let Some(incarnation) = &mut self.incarnation else {
+            return Outgoing::default();
+        };
+        let disk = DiskCondition {
+            fault: self.disk_fault,
+            fired: &self.fired,
+            syncs: &self.syncs,
+            physics,
+        };
         let out = incarnation.turn(now, local, &disk, rng);
         if self.clock.rate_ppm() != TRUE_RATE_PPM {
             self.fired.increment(Fault::ClockRate);
         }
-        self.leader_changes +=
-            out.events.iter().filter(|kind| matches!(kind, EventKind::Leader { .. })).count() as u64;
+        self.leader_changes += out
+            .events
+            .iter()
+            .filter(|kind| matches!(kind, EventKind::Leader { .. }))
+            .count() as u64;
         out
     }
 

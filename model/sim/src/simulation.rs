@@ -84,18 +84,36 @@ enum Scheduled {
     /// The disk finishes a write.
     DiskFinished { server: NodeId, incarnation: u64 },
     /// A job on snapshot files ends, or a server acts on a message that a host bug has postponed.
-    Input { server: NodeId, incarnation: u64, input: Box<Input> },
+    Input {
+        server: NodeId,
+        incarnation: u64,
+        input: Box<Input>,
+    },
     /// A client's request arrives at a server.
-    Request { server: NodeId, client: ClientId, attempt: u64, ask: Request },
+    Request {
+        server: NodeId,
+        client: ClientId,
+        attempt: u64,
+        ask: Request,
+    },
     /// The result of an attempt arrives at a client.
-    Result { client: ClientId, attempt: u64, result: AttemptResult },
+    Result {
+        client: ClientId,
+        attempt: u64,
+        result: AttemptResult,
+    },
     /// A client's backoff ends.
     BackoffEnds { client: ClientId, attempt: u64 },
 }
 
 impl Simulation {
     /// Creates a simulation without servers.
-    pub fn new(seed: u64, spec: Spec, physics: Durations, watch: Box<dyn SimulationObserver>) -> Simulation {
+    pub fn new(
+        seed: u64,
+        spec: Spec,
+        physics: Durations,
+        watch: Box<dyn SimulationObserver>,
+    ) -> Simulation {
         Simulation {
             spec,
             physics,
@@ -237,7 +255,11 @@ impl Simulation {
 
     /// Returns the status of a server, or `None` if it is unknown, down or paused.
     pub fn status(&self, id: NodeId) -> Option<Status> {
-        self.servers.get(&id).filter(|server| server.answers())?.node().map(Status::of)
+        self.servers
+            .get(&id)
+            .filter(|server| server.answers())?
+            .node()
+            .map(Status::of)
     }
 
     /// Changes how a server becomes a member, from its next start on.
@@ -253,18 +275,29 @@ impl Simulation {
     ///
     /// If the server is already running, or cannot start.
     pub fn start(&mut self, id: NodeId) -> Result<(), StartError> {
-        let Some(server) = self.servers.get_mut(&id) else { return Ok(()) };
+        let Some(server) = self.servers.get_mut(&id) else {
+            return Ok(());
+        };
         if server.is_up() {
             return Err(StartError::Runs(id));
         }
         let config = (self.shape)(self.spec.config(id, &server.join_mode)?);
-        if self.physics.buggify.draw(INTERRUPTED_START, self.now, &mut self.rng).is_some() {
+        if self
+            .physics
+            .buggify
+            .draw(INTERRUPTED_START, self.now, &mut self.rng)
+            .is_some()
+        {
             server.interrupt_start(self.spec.segment_bytes, &mut self.rng);
         }
         let incarnation = server.incarnations + 1;
         let (watch, real) = (&mut self.watch, &self.real);
         let is_observed = server.cluster.number == self.operator.cluster.number;
-        let observer = || is_observed.then(|| watch.server_started(id, incarnation, real)).flatten();
+        let observer = || {
+            is_observed
+                .then(|| watch.server_started(id, incarnation, real))
+                .flatten()
+        };
         let started = server.start(config, &self.spec, self.now, &mut self.rng, observer);
         server.note_start(started.as_ref().err());
         started?;
@@ -275,7 +308,10 @@ impl Simulation {
 
     /// Adds a client. If `only` is given, it sends its requests to that server and no other.
     pub fn client(&mut self, only: Option<NodeId>) -> ClientId {
-        self.clients.add(ClientOptions { only, ..ClientOptions::default() })
+        self.clients.add(ClientOptions {
+            only,
+            ..ClientOptions::default()
+        })
     }
 
     /// Adds a client that differs from the real client library.
@@ -294,8 +330,15 @@ impl Simulation {
     }
 
     /// Sends a client's request. The client retries until it gets a response, or until `timeout` has passed.
-    pub fn request_with_timeout(&mut self, client: ClientId, request: ClientRequest, timeout: Span) {
-        let next = self.clients.start_request(client, request, self.now, timeout);
+    pub fn request_with_timeout(
+        &mut self,
+        client: ClientId,
+        request: ClientRequest,
+        timeout: Span,
+    ) {
+        let next = self
+            .clients
+            .start_request(client, request, self.now, timeout);
         // A new request cannot have a response yet.
         let _ = self.take_step(client, next);
     }
@@ -325,7 +368,10 @@ impl Simulation {
         match event {
             Scheduled::Datagram { to, received } => self.arrive(to, &received),
             Scheduled::DelayedDatagram { to, received } => self.deliver(to, *received),
-            Scheduled::Wakeup { server, incarnation } => {
+            Scheduled::Wakeup {
+                server,
+                incarnation,
+            } => {
                 let now = self.now;
                 let running = self.incarnation(server, incarnation)?;
                 if running.wake_at.is_some_and(|at| at <= now) {
@@ -333,19 +379,33 @@ impl Simulation {
                 }
                 if running.paused_until.is_some_and(|until| until <= now) {
                     running.paused_until = None;
-                    self.servers.entry(server).and_modify(|server| server.end_pause(now));
+                    self.servers
+                        .entry(server)
+                        .and_modify(|server| server.end_pause(now));
                 }
                 self.turn(server);
             }
-            Scheduled::DiskFinished { server, incarnation } => {
+            Scheduled::DiskFinished {
+                server,
+                incarnation,
+            } => {
                 self.incarnation(server, incarnation)?.finish_write();
                 self.turn(server);
             }
-            Scheduled::Input { server, incarnation, input } => {
+            Scheduled::Input {
+                server,
+                incarnation,
+                input,
+            } => {
                 self.incarnation(server, incarnation)?;
                 self.enqueue(server, *input);
             }
-            Scheduled::Request { server, client, attempt, ask } => {
+            Scheduled::Request {
+                server,
+                client,
+                attempt,
+                ask,
+            } => {
                 let up = self
                     .servers
                     .get(&server)
@@ -356,10 +416,20 @@ impl Simulation {
                     self.answer(client, attempt, AttemptResult::Busy);
                 }
             }
-            Scheduled::Result { client, attempt, result } => {
-                self.violations
-                    .extend(self.clients.check(client, attempt, &result).err().map(Violation::Reply));
-                let next = self.clients.end_attempt(client, attempt, &result, self.now, &mut self.rng);
+            Scheduled::Result {
+                client,
+                attempt,
+                result,
+            } => {
+                self.violations.extend(
+                    self.clients
+                        .check(client, attempt, &result)
+                        .err()
+                        .map(Violation::Reply),
+                );
+                let next =
+                    self.clients
+                        .end_attempt(client, attempt, &result, self.now, &mut self.rng);
                 return self.take_step(client, next);
             }
             Scheduled::BackoffEnds { client, attempt } => {
@@ -372,20 +442,43 @@ impl Simulation {
 
     fn incarnation(&mut self, server: NodeId, incarnation: u64) -> Option<&mut Incarnation> {
         let server = self.servers.get_mut(&server)?;
-        server.incarnation.as_mut().filter(|_| server.incarnations == incarnation)
+        server
+            .incarnation
+            .as_mut()
+            .filter(|_| server.incarnations == incarnation)
     }
 
     /// Carries out the next step of a client.
     fn take_step(&mut self, client: ClientId, next: NextStep) -> Option<FinishedRequest> {
         match next {
-            NextStep::Request { server, attempt, ask, timeout_at } => {
+            NextStep::Request {
+                server,
+                attempt,
+                ask,
+                timeout_at,
+            } => {
                 let took = self.physics.link.draw(&mut self.rng);
-                self.queue.push(self.now.after(took), Scheduled::Request { server, client, attempt, ask });
-                self.queue
-                    .push(timeout_at, Scheduled::Result { client, attempt, result: AttemptResult::Silent });
+                self.queue.push(
+                    self.now.after(took),
+                    Scheduled::Request {
+                        server,
+                        client,
+                        attempt,
+                        ask,
+                    },
+                );
+                self.queue.push(
+                    timeout_at,
+                    Scheduled::Result {
+                        client,
+                        attempt,
+                        result: AttemptResult::Silent,
+                    },
+                );
             }
             NextStep::Backoff { attempt, until } => {
-                self.queue.push(until, Scheduled::BackoffEnds { client, attempt });
+                self.queue
+                    .push(until, Scheduled::BackoffEnds { client, attempt });
             }
             NextStep::Done(answered) => {
                 (answered.client, answered.at).hash(&mut self.fingerprint);
@@ -398,11 +491,21 @@ impl Simulation {
 
     fn answer(&mut self, client: ClientId, attempt: u64, result: AttemptResult) {
         let took = self.physics.link.draw(&mut self.rng);
-        self.queue.push(self.now.after(took), Scheduled::Result { client, attempt, result });
+        self.queue.push(
+            self.now.after(took),
+            Scheduled::Result {
+                client,
+                attempt,
+                result,
+            },
+        );
     }
 
     fn enqueue(&mut self, server: NodeId, input: Input) -> bool {
-        let is_taken = self.servers.get_mut(&server).is_some_and(|server| server.enqueue(input));
+        let is_taken = self
+            .servers
+            .get_mut(&server)
+            .is_some_and(|server| server.enqueue(input));
         if is_taken {
             self.turn(server);
         }
@@ -410,11 +513,14 @@ impl Simulation {
     }
 
     fn turn(&mut self, id: NodeId) {
-        let Some(server) = self.servers.get_mut(&id) else { return };
+        let Some(server) = self.servers.get_mut(&id) else {
+            return;
+        };
         let out = server.turn(self.now, &self.physics, &mut self.rng);
         if let Some(node) = server.node() {
             let raft = node.raft();
-            (self.now, id, raft.term(), raft.commit(), raft.log().last()).hash(&mut self.fingerprint);
+            (self.now, id, raft.term(), raft.commit(), raft.log().last())
+                .hash(&mut self.fingerprint);
         }
         self.note_progress(id);
         self.carry_out(id, out);
@@ -423,14 +529,24 @@ impl Simulation {
 
     /// Schedules the next check of a server's timers.
     fn schedule_wakeup(&mut self, id: NodeId) {
-        let Some(server) = self.servers.get_mut(&id) else { return };
-        let Some(due) = server.next_wake(self.now) else { return };
+        let Some(server) = self.servers.get_mut(&id) else {
+            return;
+        };
+        let Some(due) = server.next_wake(self.now) else {
+            return;
+        };
         let incarnation = server.incarnations;
         if let Some(running) = &mut server.incarnation
             && running.wake_at.is_none_or(|at| due < at)
         {
             running.wake_at = Some(due);
-            self.queue.push(due, Scheduled::Wakeup { server: id, incarnation });
+            self.queue.push(
+                due,
+                Scheduled::Wakeup {
+                    server: id,
+                    incarnation,
+                },
+            );
         }
     }
 
@@ -455,7 +571,9 @@ impl Simulation {
             self.check_rejected_snapshot(id, last);
         }
 
-        let Some(incarnation) = self.servers.get(&id).map(|server| server.incarnations) else { return };
+        let Some(incarnation) = self.servers.get(&id).map(|server| server.incarnations) else {
+            return;
+        };
         for (to, message) in messages {
             self.send(id, to, &message);
         }
@@ -468,18 +586,35 @@ impl Simulation {
         for (took, input) in deferred {
             self.queue.push(
                 self.now.after(took),
-                Scheduled::Input { server: id, incarnation, input: input.into() },
+                Scheduled::Input {
+                    server: id,
+                    incarnation,
+                    input: input.into(),
+                },
             );
         }
         if let Some(took) = disk {
-            self.queue.push(self.now.after(took), Scheduled::DiskFinished { server: id, incarnation });
+            self.queue.push(
+                self.now.after(took),
+                Scheduled::DiskFinished {
+                    server: id,
+                    incarnation,
+                },
+            );
         }
         for kind in events {
             self.note(id, kind);
         }
         if let Some(error) = ended {
-            self.note(id, EventKind::Ended { error: error.to_string() });
-            self.servers.entry(id).and_modify(|server| server.note_end(&error));
+            self.note(
+                id,
+                EventKind::Ended {
+                    error: error.to_string(),
+                },
+            );
+            self.servers
+                .entry(id)
+                .and_modify(|server| server.note_end(&error));
             self.kill(id);
         }
     }
@@ -487,26 +622,45 @@ impl Simulation {
     /// Checks that a fault explains why a server has received a damaged snapshot.
     fn check_rejected_snapshot(&mut self, server: NodeId, last: LogId) {
         if !self.damaged_snapshots.contains(&snapshot_name(last)) {
-            let message =
-                format!("{server} received a damaged snapshot up to {last}, but no fault has damaged it");
+            let message = format!(
+                "{server} received a damaged snapshot up to {last}, but no fault has damaged it"
+            );
             self.violations.push(Violation::Snapshot(message));
         }
     }
 
     fn note(&mut self, server: NodeId, kind: EventKind) {
         // The terms and leaders of an earlier cluster would only confuse those of the present one.
-        let Some(machine) = self.servers.get(&server).filter(|machine| self.is_in_cluster(machine)) else {
+        let Some(machine) = self
+            .servers
+            .get(&server)
+            .filter(|machine| self.is_in_cluster(machine))
+        else {
             return;
         };
         let node = machine.node();
         let term = node.map(|node| node.raft().term()).unwrap_or_default();
-        self.notes.push(Event { unix_us: self.now.0, server: server.to_string(), term: term.0, kind });
+        self.notes.push(Event {
+            unix_us: self.now.0,
+            server: server.to_string(),
+            term: term.0,
+            kind,
+        });
     }
 }
 
 impl fmt::Debug for Simulation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let up = self.servers.values().filter(|server| server.is_up()).count();
-        write!(f, "a simulation at {} us: {up} of {} servers up", self.now.0, self.servers.len())
+        let up = self
+            .servers
+            .values()
+            .filter(|server| server.is_up())
+            .count();
+        write!(
+            f,
+            "a simulation at {} us: {up} of {} servers up",
+            self.now.0,
+            self.servers.len()
+        )
     }
 }

@@ -93,16 +93,29 @@ impl Tickets {
         self.last_id += 1;
         let id = RequestId(self.last_id);
         let arrival = Arrival::new(&request, node, now);
-        self.open
-            .insert(id, Ticket { client, attempt, request, arrival, entry: None, is_entry_shared: false });
+        self.open.insert(
+            id,
+            Ticket {
+                client,
+                attempt,
+                request,
+                arrival,
+                entry: None,
+                is_entry_shared: false,
+            },
+        );
         id
     }
 
     /// Notes which entry the core has appended for a request that it has just handled.
     pub fn note_entry(&mut self, id: RequestId, raft: &Raft) {
-        let Some(ticket) = self.open.get_mut(&id) else { return };
-        let is_proposal =
-            matches!(ticket.request, Request::Execute(_) | Request::Change(_) | Request::Add(..));
+        let Some(ticket) = self.open.get_mut(&id) else {
+            return;
+        };
+        let is_proposal = matches!(
+            ticket.request,
+            Request::Execute(_) | Request::Change(_) | Request::Add(..)
+        );
         let last = raft.log().last();
 
         // A promotion begins with a probe. Its own entry comes later.
@@ -114,12 +127,20 @@ impl Tickets {
     /// Notes the entry of a promotion that has waited for its learner, if the core has appended one after `before`.
     pub fn note_promotion(&mut self, before: LogId, raft: &Raft) {
         let latest_change = raft.log().changes().next_back();
-        let Some((index, members)) = latest_change.filter(|(index, _)| *index > before.index) else { return };
+        let Some((index, members)) = latest_change.filter(|(index, _)| *index > before.index)
+        else {
+            return;
+        };
         let entry = LogId::new(raft.term(), index);
 
         let is_promoted = |learner| members.standing(learner) == Standing::Voter;
-        let waiting = self.open.values_mut().filter(|ticket| ticket.entry.is_none());
-        let waiting: Vec<_> = waiting.filter(|ticket| ticket.learner().is_some_and(is_promoted)).collect();
+        let waiting = self
+            .open
+            .values_mut()
+            .filter(|ticket| ticket.entry.is_none());
+        let waiting: Vec<_> = waiting
+            .filter(|ticket| ticket.learner().is_some_and(is_promoted))
+            .collect();
         let is_entry_shared = waiting.len() > 1;
         for ticket in waiting {
             ticket.entry = Some((entry, Fate::of(entry, raft)));
@@ -134,7 +155,11 @@ impl Tickets {
         }
         self.commit = raft.commit();
 
-        for (entry, fate) in self.open.values_mut().filter_map(|ticket| ticket.entry.as_mut()) {
+        for (entry, fate) in self
+            .open
+            .values_mut()
+            .filter_map(|ticket| ticket.entry.as_mut())
+        {
             if *fate == Fate::Undecided {
                 *fate = Fate::of(*entry, raft);
             }
@@ -148,7 +173,9 @@ impl Tickets {
 
     /// Returns whether a request has waited for as long as `node` may let it wait.
     pub fn is_any_overdue(&self, node: &Node, now: Time) -> bool {
-        let Some(oldest) = self.open.values().next() else { return false };
+        let Some(oldest) = self.open.values().next() else {
+            return false;
+        };
         let mut deadline = oldest.arrival.at.after(node.limits().wait);
         if oldest.learner().is_some() {
             deadline = deadline.after(node.timing().election());
@@ -158,7 +185,9 @@ impl Tickets {
 
     /// Returns the waiting clients, each with its attempt.
     pub fn into_clients(self) -> impl Iterator<Item = (ClientId, u64)> {
-        self.open.into_values().map(|ticket| (ticket.client, ticket.attempt))
+        self.open
+            .into_values()
+            .map(|ticket| (ticket.client, ticket.attempt))
     }
 }
 
@@ -193,7 +222,9 @@ impl Arrival {
 /// Returns whether a server has a reason to refuse a request as busy.
 fn is_busy(request: &Request, node: &Node) -> bool {
     let raft = node.raft();
-    let Some(reads) = raft.reads() else { return false };
+    let Some(reads) = raft.reads() else {
+        return false;
+    };
 
     match request {
         Request::Execute(_) | Request::Get(_) => {
@@ -202,9 +233,10 @@ fn is_busy(request: &Request, node: &Node) -> bool {
             let backlog = (uncommitted.len() - inherited).max(reads.waiting.len());
             backlog as u64 >= node.limits().uncommitted
         }
-        Request::Change(_) | Request::Add(..) => {
-            raft.log().changes().any(|(index, _)| index > node.store().applied().index)
-        }
+        Request::Change(_) | Request::Add(..) => raft
+            .log()
+            .changes()
+            .any(|(index, _)| index > node.store().applied().index),
         Request::GetStale(_) | Request::Export | Request::Transfer(_) => false,
     }
 }
@@ -214,8 +246,14 @@ impl Fate {
         let log = raft.log();
         if entry.index > raft.commit() {
             // No log has an entry of an earlier term after one of a later term.
-            let is_overtaken = log.term_at(raft.commit()).is_some_and(|term| term > entry.term);
-            return if is_overtaken { Fate::Lost } else { Fate::Undecided };
+            let is_overtaken = log
+                .term_at(raft.commit())
+                .is_some_and(|term| term > entry.term);
+            return if is_overtaken {
+                Fate::Lost
+            } else {
+                Fate::Undecided
+            };
         }
 
         match log.term_at(entry.index) {
@@ -236,18 +274,30 @@ impl Ticket {
         self.check_reply(reply, node, now).map_err(|why| {
             let server = node.raft().id();
             let operation = operation_name(&self.request, node.raft());
-            let entry = self.entry.map_or(String::new(), |(entry, _)| format!(" (entry {entry})"));
-            format!("{server} answered `{operation}`{entry} with \"{}\", but {why}", describe(reply))
+            let entry = self
+                .entry
+                .map_or(String::new(), |(entry, _)| format!(" (entry {entry})"));
+            format!(
+                "{server} answered `{operation}`{entry} with \"{}\", but {why}",
+                describe(reply)
+            )
         })
     }
 
     fn check_reply(&self, reply: &Reply, node: &Node, now: Time) -> Possible {
         if let Some(expected) = &self.arrival.local_reply {
             require(reply == expected, "its store held something else")?;
-            return if let Reply::Store(store) = reply { check_backup(store) } else { Ok(()) };
+            return if let Reply::Store(store) = reply {
+                check_backup(store)
+            } else {
+                Ok(())
+            };
         }
         if self.arrival.is_busy && matches!(self.request, Request::Execute(_) | Request::Get(_)) {
-            return require(*reply == Reply::Busy, "it was at its limit of waiting requests");
+            return require(
+                *reply == Reply::Busy,
+                "it was at its limit of waiting requests",
+            );
         }
 
         match reply {
@@ -257,18 +307,29 @@ impl Ticket {
                 require(is_lost, "the entry may be committed")
             }
             Reply::Unknown => {
-                let was_restored = node.counters().snapshots_installed > self.arrival.snapshots_installed;
-                let has_reason = self.has_timed_out(node, now) || (was_restored && self.entry.is_some());
-                require(has_reason, "the request has not timed out, and no snapshot covers it")
+                let was_restored =
+                    node.counters().snapshots_installed > self.arrival.snapshots_installed;
+                let has_reason =
+                    self.has_timed_out(node, now) || (was_restored && self.entry.is_some());
+                require(
+                    has_reason,
+                    "the request has not timed out, and no snapshot covers it",
+                )
             }
             Reply::Value(_) => {
-                require(matches!(self.request, Request::Get(_)), "only a read returns a value")?;
+                require(
+                    matches!(self.request, Request::Get(_)),
+                    "only a read returns a value",
+                )?;
                 require(self.arrival.is_leader, "it was not the leader")
             }
             Reply::Store(_) => Err("the client did not ask for the store"),
             refusal => {
                 let has_entry = self.entry.is_some() && !self.is_entry_shared;
-                require(!has_entry, "it has appended the entry, which may take effect")?;
+                require(
+                    !has_entry,
+                    "it has appended the entry, which may take effect",
+                )?;
                 self.check_refusal(refusal, node)
             }
         }
@@ -276,25 +337,43 @@ impl Ticket {
 
     /// Checks a reply that says that the request has not appended an entry.
     fn check_refusal(&self, reply: &Reply, node: &Node) -> Possible {
-        let Arrival { is_leader, leader, successor, is_busy, names_voter, term, .. } = self.arrival;
+        let Arrival {
+            is_leader,
+            leader,
+            successor,
+            is_busy,
+            names_voter,
+            term,
+            ..
+        } = self.arrival;
         let raft = node.raft();
 
         match (reply, &self.request) {
             (Reply::Busy, _) => require(is_busy, "it was below its limit of waiting requests"),
-            (Reply::NotLeader(named), _) if !is_leader => require(*named == leader, "it knew another leader"),
+            (Reply::NotLeader(named), _) if !is_leader => {
+                require(*named == leader, "it knew another leader")
+            }
             (Reply::NotLeader(named), Request::Get(_) | Request::Change(Change::Promote(_))) => {
                 let has_stepped_down = !raft.is_leader() || raft.term() > term;
                 let names_successor = successor.is_some() && *named == successor;
-                require(has_stepped_down || names_successor, "it still is the leader")
+                require(
+                    has_stepped_down || names_successor,
+                    "it still is the leader",
+                )
             }
             (Reply::NotLeader(_), _) => Err("it was the leader"),
             _ if !is_leader => Err("it was not the leader"),
             (Reply::Transferring(to), Request::Transfer(wanted)) => {
                 require(to == wanted, "the client asked for another server")?;
-                require(names_voter || *to == raft.id(), "that server is not a voter")
+                require(
+                    names_voter || *to == raft.id(),
+                    "that server is not a voter",
+                )
             }
             // The transfer may have begun while the promotion waited.
-            (Reply::Transferring(to), Request::Change(Change::Promote(_))) if successor.is_none() => {
+            (Reply::Transferring(to), Request::Change(Change::Promote(_)))
+                if successor.is_none() =>
+            {
                 let is_in_progress =
                     matches!(raft.role(), Role::Leader { transfer, .. } if *transfer == Some(*to));
                 require(is_in_progress, "no such transfer is in progress")
@@ -302,16 +381,21 @@ impl Ticket {
             (Reply::Silent(server), Request::Change(Change::Promote(learner))) => {
                 require(server == learner, "the client named another server")
             }
-            (Reply::Transferring(to), Request::Execute(_) | Request::Change(_) | Request::Add(..)) => {
-                require(successor == Some(*to), "no such transfer was in progress")
-            }
-            (Reply::NoPeer(server), Request::Transfer(wanted)) => {
-                require(server == wanted && !names_voter, "the client named a voter, or another server")
-            }
+            (
+                Reply::Transferring(to),
+                Request::Execute(_) | Request::Change(_) | Request::Add(..),
+            ) => require(successor == Some(*to), "no such transfer was in progress"),
+            (Reply::NoPeer(server), Request::Transfer(wanted)) => require(
+                server == wanted && !names_voter,
+                "the client named a voter, or another server",
+            ),
             (
                 Reply::WasRemoved(server),
                 Request::Add(wanted, _) | Request::Change(Change::AddLearner(wanted)),
-            ) => require(server == wanted && node.store().is_removed(*server), "that server was not removed"),
+            ) => require(
+                server == wanted && node.store().is_removed(*server),
+                "that server was not removed",
+            ),
             // The judge checks the core's reason when it replays the journal.
             (Reply::Refused(_), Request::Change(_) | Request::Add(..)) => Ok(()),
             _ => Err("that is no reply to this kind of request"),
@@ -319,11 +403,22 @@ impl Ticket {
     }
 
     fn check_done(&self, id: LogId, applied: &Applied, store: &Store) -> Possible {
-        let Some((entry, fate)) = self.entry else { return Err("it appended no entry for the request") };
+        let Some((entry, fate)) = self.entry else {
+            return Err("it appended no entry for the request");
+        };
         require(id == entry, "that is another request's entry")?;
-        require(fate != Fate::Lost, "another leader's entry was committed instead")?;
-        require(fate == Fate::Committed, "it does not know that the entry is committed")?;
-        require(store.applied().index >= entry.index, "it has not applied the entry")?;
+        require(
+            fate != Fate::Lost,
+            "another leader's entry was committed instead",
+        )?;
+        require(
+            fate == Fate::Committed,
+            "it does not know that the entry is committed",
+        )?;
+        require(
+            store.applied().index >= entry.index,
+            "it has not applied the entry",
+        )?;
 
         match (&self.request, applied) {
             (Request::Change(_) | Request::Add(..) | Request::Execute(Command::Prepare(_)), Applied::Nothing)
@@ -346,7 +441,11 @@ impl Ticket {
 
     /// Returns the learner, if this request is for a promotion.
     fn learner(&self) -> Option<NodeId> {
-        if let Request::Change(Change::Promote(learner)) = self.request { Some(learner) } else { None }
+        if let Request::Change(Change::Promote(learner)) = self.request {
+            Some(learner)
+        } else {
+            None
+        }
     }
 
     fn has_timed_out(&self, node: &Node, now: Time) -> bool {
@@ -355,18 +454,33 @@ impl Ticket {
 }
 
 /// Checks the response to the operation in the entry at `index`.
-fn check_response(operation: &Operation, response: &Response, index: Index, is_repeated: bool) -> Possible {
+fn check_response(
+    operation: &Operation,
+    response: &Response,
+    index: Index,
+    is_repeated: bool,
+) -> Possible {
     match (response, operation) {
         (Response::Done { revision, existed }, _) => {
-            let is_own_revision = if is_repeated { *revision < index } else { *revision == index };
+            let is_own_revision = if is_repeated {
+                *revision < index
+            } else {
+                *revision == index
+            };
             require(is_own_revision, "its revision is that of another entry")?;
 
-            let Operation::CompareAndSwap { expected, .. } = operation else { return Ok(()) };
-            require(*existed == expected.is_some(), "the key did not have the expected value")
+            let Operation::CompareAndSwap { expected, .. } = operation else {
+                return Ok(());
+            };
+            require(
+                *existed == expected.is_some(),
+                "the key did not have the expected value",
+            )
         }
-        (Response::Mismatch { value }, Operation::CompareAndSwap { expected, .. }) => {
-            require(value != expected, "the value that it found is the expected one")
-        }
+        (Response::Mismatch { value }, Operation::CompareAndSwap { expected, .. }) => require(
+            value != expected,
+            "the value that it found is the expected one",
+        ),
         (Response::MismatchValueOmitted, Operation::CompareAndSwap { .. }) => {
             require(is_repeated, "only a repeated response may omit the value")
         }
@@ -377,7 +491,10 @@ fn check_response(operation: &Operation, response: &Response, index: Index, is_r
 /// Checks that the bytes which a real server sends for this store restore it.
 fn check_backup(store: &Store) -> Possible {
     let restored = Store::restore(&store.snapshot()[..], &Store::default());
-    require(restored.is_ok_and(|(restored, _)| restored == *store), "its bytes do not restore that store")
+    require(
+        restored.is_ok_and(|(restored, _)| restored == *store),
+        "its bytes do not restore that store",
+    )
 }
 
 fn require(holds: bool, otherwise: &'static str) -> Possible {

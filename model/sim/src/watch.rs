@@ -27,7 +27,12 @@ pub trait SimulationObserver: fmt::Debug + Send {
 pub struct NoObserver;
 
 impl SimulationObserver for NoObserver {
-    fn server_started(&mut self, _: NodeId, _: u64, _: &Arc<AtomicU64>) -> Option<Box<dyn Observer>> {
+    fn server_started(
+        &mut self,
+        _: NodeId,
+        _: u64,
+        _: &Arc<AtomicU64>,
+    ) -> Option<Box<dyn Observer>> {
         None
     }
 

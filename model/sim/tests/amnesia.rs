@@ -8,8 +8,8 @@ use raftlab_node::kv::Operation;
 use raftlab_node::role::Role;
 use raftlab_node::wal::Damage;
 use raftlab_sim::{
-    ClientRequest, ClientResponse, Durations, HostBugs, JoinMode, NoBugs, NoObserver, Refusal, Simulation,
-    Spec,
+    ClientRequest, ClientResponse, Durations, HostBugs, JoinMode, NoBugs, NoObserver, Refusal,
+    Simulation, Spec,
 };
 
 use crate::clients::{request, run_for};
@@ -30,8 +30,13 @@ fn ask(simulation: &mut Simulation, client_request: ClientRequest) -> ClientResp
 }
 
 fn put(simulation: &mut Simulation, value: &str) {
-    let response =
-        ask(simulation, ClientRequest::Execute(Operation::Put { key: "x".into(), value: value.into() }));
+    let response = ask(
+        simulation,
+        ClientRequest::Execute(Operation::Put {
+            key: "x".into(),
+            value: value.into(),
+        }),
+    );
     assert!(matches!(response, ClientResponse::Done(_)), "{response:?}");
 }
 
@@ -48,7 +53,10 @@ fn cluster(seed: u64, bugs: Arc<dyn HostBugs>) -> (Simulation, [NodeId; 3]) {
     let mut simulation = start_cluster(
         seed,
         3,
-        Spec { compaction: Some(raftlab_core::Compaction::Entries(5)), ..spec() },
+        Spec {
+            compaction: Some(raftlab_core::Compaction::Entries(5)),
+            ..spec()
+        },
         bugs,
     );
     let leader = elect_leader(&mut simulation);
@@ -58,7 +66,12 @@ fn cluster(seed: u64, bugs: Arc<dyn HostBugs>) -> (Simulation, [NodeId; 3]) {
 }
 
 fn refusal(simulation: &Simulation, id: NodeId) -> Option<Refusal> {
-    assert_eq!(simulation.servers().find_map(|server| server.failure.as_ref()), None);
+    assert_eq!(
+        simulation
+            .servers()
+            .find_map(|server| server.failure.as_ref()),
+        None
+    );
     simulation.server(id).unwrap().refusal
 }
 
@@ -86,9 +99,17 @@ fn lose_after_commit(
 
 #[test]
 fn an_empty_or_old_disk_costs_no_acknowledged_write() {
-    for (seed, lose) in (0..10).zip([Simulation::wipe_disk, Simulation::restore_disk].into_iter().cycle()) {
+    for (seed, lose) in (0..10).zip(
+        [Simulation::wipe_disk, Simulation::restore_disk]
+            .into_iter()
+            .cycle(),
+    ) {
         let (mut simulation, _) = lose_after_commit(seed, Arc::new(TrustsDisks), lose);
-        assert_eq!(get(&mut simulation), value("2"), "without the guard, the write is lost");
+        assert_eq!(
+            get(&mut simulation),
+            value("2"),
+            "without the guard, the write is lost"
+        );
 
         let (mut simulation, [leader, victim, _]) = lose_after_commit(seed, Arc::new(NoBugs), lose);
         assert_eq!(refusal(&simulation, victim), Some(Refusal::Amnesia));
@@ -105,13 +126,26 @@ fn a_server_that_cannot_be_told_gets_no_vote_counted() {
     let (mut simulation, [leader, victim, behind]) = cluster(1, Arc::new(NoBugs));
     simulation.stop(leader);
     simulation.stop(victim);
-    simulation.set_link(behind, victim, LinkFault { cut: true, ..LinkFault::default() });
+    simulation.set_link(
+        behind,
+        victim,
+        LinkFault {
+            cut: true,
+            ..LinkFault::default()
+        },
+    );
     simulation.wipe_disk(victim);
-    simulation.set_spec(Spec { features: raftlab_core::Features::default(), ..spec() });
+    simulation.set_spec(Spec {
+        features: raftlab_core::Features::default(),
+        ..spec()
+    });
     simulation.start(victim).unwrap();
     let term = simulation.status(behind).unwrap().term;
     run_for(&mut simulation, 20 * SECOND);
-    assert!(simulation.status(victim).unwrap().term > term, "it has asked for votes in newer terms");
+    assert!(
+        simulation.status(victim).unwrap().term > term,
+        "it has asked for votes in newer terms"
+    );
     assert_eq!(simulation.status(behind).unwrap().term, term);
 }
 
@@ -125,9 +159,19 @@ fn an_old_copy_is_refused_however_much_it_has_written_since() {
     simulation.stop(victim);
     simulation.restore_disk(victim);
     for peer in [leader, other] {
-        simulation.set_link(peer, victim, LinkFault { cut: true, ..LinkFault::default() });
+        simulation.set_link(
+            peer,
+            victim,
+            LinkFault {
+                cut: true,
+                ..LinkFault::default()
+            },
+        );
     }
-    simulation.set_spec(Spec { features: raftlab_core::Features::default(), ..spec() });
+    simulation.set_spec(Spec {
+        features: raftlab_core::Features::default(),
+        ..spec()
+    });
     for _ in 0..3 {
         simulation.start(victim).unwrap();
         run_for(&mut simulation, 20 * SECOND);
@@ -153,7 +197,10 @@ fn a_server_returns_once_its_disk_is_mounted_again() {
     simulation.start(victim).unwrap();
     put(&mut simulation, "2");
     run_for(&mut simulation, SECOND);
-    assert_eq!(simulation.status(victim).unwrap().applied, simulation.status(leader).unwrap().applied);
+    assert_eq!(
+        simulation.status(victim).unwrap().applied,
+        simulation.status(leader).unwrap().applied
+    );
 }
 
 /// The mount is missing while only a server runs that has never heard of the real disk.
@@ -210,7 +257,15 @@ fn a_peer_that_missed_many_restarts_accepts_the_server() {
 #[test]
 fn a_damaged_log_is_refused_without_any_peer() {
     for damage in [Damage::Zeros, Damage::LastSegment] {
-        let mut simulation = start_cluster(5, 1, Spec { segment_bytes: 1024, ..spec() }, Arc::new(NoBugs));
+        let mut simulation = start_cluster(
+            5,
+            1,
+            Spec {
+                segment_bytes: 1024,
+                ..spec()
+            },
+            Arc::new(NoBugs),
+        );
         let sole = elect_leader(&mut simulation);
         (0..30).for_each(|_| put(&mut simulation, "1"));
         simulation.stop(sole);
@@ -225,7 +280,9 @@ fn a_damaged_log_is_refused_without_any_peer() {
 fn a_refusal_to_start_without_an_injected_fault_is_a_failure() {
     let (mut simulation, [_, server, _]) = cluster(7, Arc::new(NoBugs));
     simulation.stop(server);
-    Damage::Zeros.inject(simulation.server(server).unwrap().disk(), 0).unwrap();
+    Damage::Zeros
+        .inject(simulation.server(server).unwrap().disk(), 0)
+        .unwrap();
     simulation.start(server).unwrap_err();
     let server = simulation.server(server).unwrap();
     assert_eq!((server.refusal, server.failure.is_some()), (None, true));
@@ -236,7 +293,13 @@ fn a_refusal_to_start_without_an_injected_fault_is_a_failure() {
 fn no_leader_adds_a_removed_server_again() {
     let (mut simulation, [_, removed, _]) = cluster(6, Arc::new(NoBugs));
     let new = NodeId(4);
-    assert_eq!(ask(&mut simulation, ClientRequest::Change(Change::Remove(removed))), ClientResponse::Changed);
+    assert_eq!(
+        ask(
+            &mut simulation,
+            ClientRequest::Change(Change::Remove(removed))
+        ),
+        ClientResponse::Changed
+    );
     simulation.remove(removed);
     (0..10).for_each(|_| put(&mut simulation, "2"));
     simulation.add(new, JoinMode::Joining);
@@ -249,7 +312,10 @@ fn no_leader_adds_a_removed_server_again() {
     for step in steps {
         assert_eq!(ask(&mut simulation, step), ClientResponse::Changed);
         run_for(&mut simulation, SECOND);
-        let again = ask(&mut simulation, ClientRequest::Change(Change::AddLearner(removed)));
+        let again = ask(
+            &mut simulation,
+            ClientRequest::Change(Change::AddLearner(removed)),
+        );
         assert!(matches!(again, ClientResponse::NotDone(_)), "{again:?}");
     }
     assert_eq!(elect_leader(&mut simulation), new);

@@ -1,6 +1,8 @@
 //! A host that a test controls step by step: writes that survive a crash.
 
-use raftlab_core::{Config, DiskIo, Durable, Input, NodeId, Span, Term, Time, Timer, Timing, Voters, Write};
+use raftlab_core::{
+    Config, DiskIo, Durable, Input, NodeId, Span, Term, Time, Timer, Timing, Voters, Write,
+};
 use raftlab_node::disk::MemoryDisk;
 use raftlab_node::kv::SESSIONS_MAX;
 use raftlab_node::node::NodeLimits;
@@ -15,13 +17,21 @@ const SEGMENT_BYTES: u64 = 4096;
 const ALL: u64 = 100;
 
 fn identity() -> Identity {
-    Identity { cluster: 1, server: N1 }
+    Identity {
+        cluster: 1,
+        server: N1,
+    }
 }
 
 fn start(disk: MemoryDisk) -> Host {
     let config = Config::new(N1, Voters::new([1, 2, 3].map(NodeId))).unwrap();
     let timing = Timing::new(Span(1), Span(10)).unwrap();
-    let node = Settings { timing, seed: 1, disk_io: DiskIo::Parallel, compaction: None };
+    let node = Settings {
+        timing,
+        seed: 1,
+        disk_io: DiskIo::Parallel,
+        compaction: None,
+    };
     let settings = HostSettings {
         node,
         limits: NodeLimits::default(),
@@ -30,13 +40,23 @@ fn start(disk: MemoryDisk) -> Host {
         token: None,
         founding_id: None,
     };
-    Host::start(disk, (identity(), SEGMENT_BYTES), 1, config, settings, Time(0), || None).unwrap()
+    Host::start(
+        disk,
+        (identity(), SEGMENT_BYTES),
+        1,
+        config,
+        settings,
+        Time(0),
+        || None,
+    )
+    .unwrap()
 }
 
 /// Returns a server that has just started an election.
 fn candidate() -> Host {
     let mut host = start(MemoryDisk::default());
-    host.node.step(Time(0), NodeInput::Core(Input::Timeout(Timer::Election)));
+    host.node
+        .step(Time(0), NodeInput::Core(Input::Timeout(Timer::Election)));
     host
 }
 
@@ -47,8 +67,18 @@ fn recover(disk: MemoryDisk) -> Durable {
 #[test]
 fn messages_wait_for_the_disk() {
     let mut host = candidate();
-    assert_eq!(host.output(usize::MAX).messages, [], "the vote must be durable before RequestVote is sent");
-    assert_eq!(host.writing(), [Write::Vote { term: Term(1), voted_for: Some(N1) }]);
+    assert_eq!(
+        host.output(usize::MAX).messages,
+        [],
+        "the vote must be durable before RequestVote is sent"
+    );
+    assert_eq!(
+        host.writing(),
+        [Write::Vote {
+            term: Term(1),
+            voted_for: Some(N1)
+        }]
+    );
     host.finish(Time(0)).unwrap();
     assert_eq!(host.output(usize::MAX).messages.len(), 2);
     assert_eq!(host.writing(), [], "the disk is idle");
@@ -64,9 +94,29 @@ fn a_crash_keeps_the_finished_disk_operations() {
         }
         recover(host.kill(operations).crash(|| survives)).term
     };
-    assert_eq!(term_after_crash(false, ALL, true), Term(0), "no write had started");
-    assert_eq!(term_after_crash(true, 0, true), Term(0), "no disk operation had finished");
-    assert_eq!(term_after_crash(true, 1, false), Term(0), "an unsynced write may be lost");
-    assert_eq!(term_after_crash(true, 1, true), Term(1), "an unsynced write may survive");
-    assert_eq!(term_after_crash(true, ALL, false), Term(1), "a synced write survives");
+    assert_eq!(
+        term_after_crash(false, ALL, true),
+        Term(0),
+        "no write had started"
+    );
+    assert_eq!(
+        term_after_crash(true, 0, true),
+        Term(0),
+        "no disk operation had finished"
+    );
+    assert_eq!(
+        term_after_crash(true, 1, false),
+        Term(0),
+        "an unsynced write may be lost"
+    );
+    assert_eq!(
+        term_after_crash(true, 1, true),
+        Term(1),
+        "an unsynced write may survive"
+    );
+    assert_eq!(
+        term_after_crash(true, ALL, false),
+        Term(1),
+        "a synced write survives"
+    );
 }

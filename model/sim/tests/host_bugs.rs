@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_core::{
-    AppendResult, Body, Entry, Features, Lease, Message, NodeId, Payload, Raft, ReadMode, Round, Span, Time,
-    Write,
+    AppendResult, Body, Entry, Features, Lease, Message, NodeId, Payload, Raft, ReadMode, Round,
+    Span, Time, Write,
 };
 use raftlab_node::chaos::LinkFault;
 use raftlab_node::kv::{Command, Operation};
@@ -19,7 +19,10 @@ use crate::support::{MS, SECOND, elect_leader, servers, spec, start_cluster};
 const N1: NodeId = NodeId(1);
 
 fn put(value: &str) -> ClientRequest {
-    ClientRequest::Execute(Operation::Put { key: "a".into(), value: value.into() })
+    ClientRequest::Execute(Operation::Put {
+        key: "a".into(),
+        value: value.into(),
+    })
 }
 
 /// Writes "1" on a cluster of one server, lets `fault` happen, and returns what a client reads afterwards.
@@ -31,7 +34,10 @@ fn read_after(
     let mut simulation = start_cluster(seed, 1, spec(), Arc::new(bugs));
     elect_leader(&mut simulation);
     let client = simulation.client(None);
-    assert!(matches!(request(&mut simulation, client, put("1")), ClientResponse::Done(_)));
+    assert!(matches!(
+        request(&mut simulation, client, put("1")),
+        ClientResponse::Done(_)
+    ));
     fault(&mut simulation);
     elect_leader(&mut simulation);
     request(&mut simulation, client, ClientRequest::Get("a".into()))
@@ -57,8 +63,13 @@ impl HostBugs for NeverSyncs {
 
 #[test]
 fn a_disk_that_never_syncs_loses_acknowledged_writes() {
-    let lost = (0..20).filter(|seed| read_after(NeverSyncs, *seed, crash) != written()).count();
-    assert!((1..20).contains(&lost), "some but not all unsynced writes must be lost: {lost} of 20");
+    let lost = (0..20)
+        .filter(|seed| read_after(NeverSyncs, *seed, crash) != written())
+        .count();
+    assert!(
+        (1..20).contains(&lost),
+        "some but not all unsynced writes must be lost: {lost} of 20"
+    );
     assert!((0..20).all(|seed| read_after(NoBugs, seed, crash) == written()));
 }
 
@@ -81,14 +92,25 @@ impl HostBugs for SkipsFirstSync {
 fn a_later_sync_makes_earlier_writes_durable() {
     let lost = |is_followed: bool| {
         let lost = (0..20).filter(|seed| {
-            let mut simulation = start_cluster(*seed, 1, spec(), Arc::new(SkipsFirstSync::default()));
+            let mut simulation =
+                start_cluster(*seed, 1, spec(), Arc::new(SkipsFirstSync::default()));
             elect_leader(&mut simulation);
             let client = simulation.client(None);
-            let once =
-                |key: &str| ClientRequest::ExecuteOnce(Operation::Put { key: key.into(), value: "1".into() });
-            assert!(matches!(request(&mut simulation, client, once("a")), ClientResponse::Done(_)));
+            let once = |key: &str| {
+                ClientRequest::ExecuteOnce(Operation::Put {
+                    key: key.into(),
+                    value: "1".into(),
+                })
+            };
+            assert!(matches!(
+                request(&mut simulation, client, once("a")),
+                ClientResponse::Done(_)
+            ));
             if is_followed {
-                assert!(matches!(request(&mut simulation, client, once("b")), ClientResponse::Done(_)));
+                assert!(matches!(
+                    request(&mut simulation, client, once("b")),
+                    ClientResponse::Done(_)
+                ));
             }
             crash(&mut simulation);
             elect_leader(&mut simulation);
@@ -105,18 +127,30 @@ struct DropsEntries;
 
 impl HostBugs for DropsEntries {
     fn writes_kept(&self, writes: &[Write]) -> Option<Vec<Write>> {
-        Some(writes.iter().filter(|write| matches!(write, Write::Vote { .. })).cloned().collect())
+        Some(
+            writes
+                .iter()
+                .filter(|write| matches!(write, Write::Vote { .. }))
+                .cloned()
+                .collect(),
+        )
     }
 }
 
 #[test]
 fn dropped_writes_are_lost_even_after_an_orderly_stop() {
-    assert_eq!(read_after(DropsEntries, 1, crash), ClientResponse::Value(None));
+    assert_eq!(
+        read_after(DropsEntries, 1, crash),
+        ClientResponse::Value(None)
+    );
     let stop = |simulation: &mut Simulation| {
         assert!(simulation.stop(N1));
         simulation.start(N1).unwrap();
     };
-    assert_eq!(read_after(DropsEntries, 1, stop), ClientResponse::Value(None));
+    assert_eq!(
+        read_after(DropsEntries, 1, stop),
+        ClientResponse::Value(None)
+    );
     assert_eq!(read_after(NoBugs, 1, stop), written());
     let stop_while_it_writes = |bugs: Arc<dyn HostBugs>| {
         let mut simulation = start_cluster(1, 1, spec(), bugs);
@@ -124,7 +158,10 @@ fn dropped_writes_are_lost_even_after_an_orderly_stop() {
         let client = simulation.client(None);
         simulation.request(
             client,
-            ClientRequest::ExecuteOnce(Operation::Put { key: "a".into(), value: "1".into() }),
+            ClientRequest::ExecuteOnce(Operation::Put {
+                key: "a".into(),
+                value: "1".into(),
+            }),
         );
         let writes = |simulation: &Simulation| {
             let node = simulation.server(N1).and_then(|server| server.node());
@@ -138,7 +175,10 @@ fn dropped_writes_are_lost_even_after_an_orderly_stop() {
         elect_leader(&mut simulation);
         request(&mut simulation, client, ClientRequest::Get("a".into()))
     };
-    assert_eq!(stop_while_it_writes(Arc::new(DropsEntries)), ClientResponse::Value(None));
+    assert_eq!(
+        stop_while_it_writes(Arc::new(DropsEntries)),
+        ClientResponse::Value(None)
+    );
     assert_eq!(stop_while_it_writes(Arc::new(NoBugs)), written());
 }
 
@@ -157,14 +197,24 @@ fn a_failed_write_ends_the_server_unless_it_is_ignored() {
         let mut simulation = start_cluster(seed, 1, spec(), bugs);
         elect_leader(&mut simulation);
         let client = simulation.client(None);
-        assert!(matches!(request(&mut simulation, client, put("1")), ClientResponse::Done(_)));
+        assert!(matches!(
+            request(&mut simulation, client, put("1")),
+            ClientResponse::Done(_)
+        ));
         simulation.fail_write(N1);
         (request(&mut simulation, client, put("2")), simulation)
     };
     let (response, simulation) = fail(Arc::new(NoBugs), 1);
     let server = simulation.server(N1).unwrap();
-    assert!(matches!(response, ClientResponse::Unknown(_)), "{response:?}");
-    assert_eq!((server.is_up(), server.ends), (false, 1), "the process must end");
+    assert!(
+        matches!(response, ClientResponse::Unknown(_)),
+        "{response:?}"
+    );
+    assert_eq!(
+        (server.is_up(), server.ends),
+        (false, 1),
+        "the process must end"
+    );
     // A failed write is lost. If only its sync failed, it may be lost.
     let lost = (0..20).filter(|seed| {
         let (response, mut simulation) = fail(Arc::new(IgnoresErrors), *seed);
@@ -175,7 +225,10 @@ fn a_failed_write_ends_the_server_unless_it_is_ignored() {
         let client = simulation.client(None);
         request(&mut simulation, client, ClientRequest::Get("a".into())) == written()
     });
-    assert!(lost.count() > 0, "the failed write of 2 must be lost in some runs");
+    assert!(
+        lost.count() > 0,
+        "the failed write of 2 must be lost in some runs"
+    );
 }
 
 #[test]
@@ -184,7 +237,10 @@ fn healing_cancels_an_injected_write_failure() {
         simulation.fail_write(N1);
         simulation.heal();
         let client = simulation.client(None);
-        assert!(matches!(request(simulation, client, put("1")), ClientResponse::Done(_)));
+        assert!(matches!(
+            request(simulation, client, put("1")),
+            ClientResponse::Done(_)
+        ));
         assert_eq!(simulation.server(N1).unwrap().ends, 0);
     });
     assert_eq!(response, written());
@@ -212,18 +268,33 @@ fn a_corrupt_log_is_rejected_truncated_or_erased() {
         elect_leader(&mut simulation);
         let client = simulation.client(None);
         for value in ["1", "2", "3", "4", "5"] {
-            assert!(matches!(request(&mut simulation, client, put(value)), ClientResponse::Done(_)));
+            assert!(matches!(
+                request(&mut simulation, client, put(value)),
+                ClientResponse::Done(_)
+            ));
         }
         let last = simulation.status(N1).unwrap().last;
         assert!(simulation.stop(N1));
-        simulation.damage_log(N1, Damage::Bit).expect("the server has a log");
-        let last_after =
-            simulation.start(N1).ok().and_then(|()| simulation.status(N1)).map(|status| status.last);
+        simulation
+            .damage_log(N1, Damage::Bit)
+            .expect("the server has a log");
+        let last_after = simulation
+            .start(N1)
+            .ok()
+            .and_then(|()| simulation.status(N1))
+            .map(|status| status.last);
         (last, last_after)
     };
-    assert_eq!(corrupt_log(Arc::new(NoBugs)).1, None, "a corrupt log is rejected");
+    assert_eq!(
+        corrupt_log(Arc::new(NoBugs)).1,
+        None,
+        "a corrupt log is rejected"
+    );
     let (last, cut) = corrupt_log(Arc::new(MishandlesCorruption { truncates: true }));
-    assert!(cut.is_some_and(|cut| cut < last && cut.0 > 0), "{cut:?} of {last}");
+    assert!(
+        cut.is_some_and(|cut| cut < last && cut.0 > 0),
+        "{cut:?} of {last}"
+    );
     let (_, forgotten) = corrupt_log(Arc::new(MishandlesCorruption { truncates: false }));
     assert_eq!(forgotten.map(|last| last.0), Some(0));
 }
@@ -250,9 +321,16 @@ fn a_clock_may_stop_during_a_pause() {
         let leader = elect_leader(&mut simulation);
         simulation.pause(leader, Span(2 * SECOND));
         run_for(&mut simulation, 3 * SECOND);
-        simulation.server(leader).unwrap().clock.now(simulation.now())
+        simulation
+            .server(leader)
+            .unwrap()
+            .clock
+            .now(simulation.now())
     };
-    let (correct, stops) = (shown(Arc::new(NoBugs)), shown(Arc::new(ClockBug { stops: true })));
+    let (correct, stops) = (
+        shown(Arc::new(NoBugs)),
+        shown(Arc::new(ClockBug { stops: true })),
+    );
     assert_eq!(correct.0 - stops.0, 2 * SECOND);
 }
 
@@ -265,7 +343,14 @@ fn a_stopped_clock_runs_again_after_a_restart() {
     run_for(&mut simulation, SECOND);
     assert!(simulation.kill(leader));
     simulation.start(leader).unwrap();
-    let shown = |simulation: &Simulation| simulation.server(leader).unwrap().clock.now(simulation.now()).0;
+    let shown = |simulation: &Simulation| {
+        simulation
+            .server(leader)
+            .unwrap()
+            .clock
+            .now(simulation.now())
+            .0
+    };
     let before = shown(&simulation);
     run_for(&mut simulation, SECOND);
     assert_eq!(shown(&simulation), before + SECOND);
@@ -275,34 +360,69 @@ fn a_stopped_clock_runs_again_after_a_restart() {
 /// leader when it wakes up, before any message from the other servers.
 fn read_after_pause(bugs: Arc<dyn HostBugs>) -> ClientResponse {
     let election = Span(1000 * MS);
-    let reads = ReadMode::Lease(Lease { promise: election, drift: Span(100 * MS) });
-    let features = Features { reads, ..spec().features };
+    let reads = ReadMode::Lease(Lease {
+        promise: election,
+        drift: Span(100 * MS),
+    });
+    let features = Features {
+        reads,
+        ..spec().features
+    };
     let mut simulation = start_cluster(1, 3, Spec { features, ..spec() }, bugs);
     let leader = elect_leader(&mut simulation);
     let (writer, reader) = (simulation.client(None), simulation.client(Some(leader)));
-    assert!(matches!(request(&mut simulation, writer, put("1")), ClientResponse::Done(_)));
-    assert_eq!(request(&mut simulation, reader, ClientRequest::Get("a".into())), written());
+    assert!(matches!(
+        request(&mut simulation, writer, put("1")),
+        ClientResponse::Done(_)
+    ));
+    assert_eq!(
+        request(&mut simulation, reader, ClientRequest::Get("a".into())),
+        written()
+    );
     for other in servers(3).into_iter().filter(|other| *other != leader) {
-        simulation.set_link(other, leader, LinkFault { cut: true, ..LinkFault::default() });
+        simulation.set_link(
+            other,
+            leader,
+            LinkFault {
+                cut: true,
+                ..LinkFault::default()
+            },
+        );
     }
     let start = simulation.now().0;
     simulation.pause(leader, Span(8 * SECOND));
-    assert!(matches!(request(&mut simulation, writer, put("2")), ClientResponse::Done(_)));
+    assert!(matches!(
+        request(&mut simulation, writer, put("2")),
+        ClientResponse::Done(_)
+    ));
     let end_of_pause = start + 8 * SECOND;
-    assert!(simulation.now().0 < end_of_pause - 300 * MS, "another server must lead before the pause ends");
+    assert!(
+        simulation.now().0 < end_of_pause - 300 * MS,
+        "another server must lead before the pause ends"
+    );
     let remaining = end_of_pause - 300 * MS - simulation.now().0;
     run_for(&mut simulation, remaining);
     simulation.request_with_timeout(reader, ClientRequest::Get("a".into()), Span(600 * MS));
-    simulation.run(Time(end_of_pause + SECOND)).expect("every request ends").response
+    simulation
+        .run(Time(end_of_pause + SECOND))
+        .expect("every request ends")
+        .response
 }
 
 #[test]
 fn a_wrong_clock_extends_a_lease_and_causes_a_stale_read() {
     for bugs in [ClockBug { stops: false }, ClockBug { stops: true }] {
-        assert_eq!(read_after_pause(Arc::new(bugs.clone())), written(), "{bugs:?}");
+        assert_eq!(
+            read_after_pause(Arc::new(bugs.clone())),
+            written(),
+            "{bugs:?}"
+        );
     }
     let response = read_after_pause(Arc::new(NoBugs));
-    assert!(matches!(response, ClientResponse::NotDone(_)), "{response:?}");
+    assert!(
+        matches!(response, ClientResponse::NotDone(_)),
+        "{response:?}"
+    );
 }
 
 /// Applies several bugs, and counts how often each is used.
@@ -315,7 +435,11 @@ struct CountedBugs {
 
 impl HostBugs for CountedBugs {
     fn corrupt_request(&self, request: &mut Request) {
-        if let Request::Execute(Command::Execute { operation: Operation::Put { value, .. }, .. }) = request {
+        if let Request::Execute(Command::Execute {
+            operation: Operation::Put { value, .. },
+            ..
+        }) = request
+        {
             *value = "corrupted".into();
         }
     }
@@ -329,7 +453,11 @@ impl HostBugs for CountedBugs {
     }
 
     fn forge_message(&self, _: &Raft, message: &mut Message) {
-        if let Body::AppendReply { answer: AppendResult::Accepted { .. }, .. } = &message.body {
+        if let Body::AppendReply {
+            answer: AppendResult::Accepted { .. },
+            ..
+        } = &message.body
+        {
             self.forged.fetch_add(1, Ordering::Relaxed);
         }
     }
@@ -338,14 +466,28 @@ impl HostBugs for CountedBugs {
         true
     }
 
-    fn inject_messages(&self, before: &Raft, after: &Raft, _: (NodeId, &Message)) -> Vec<(NodeId, Message)> {
+    fn inject_messages(
+        &self,
+        before: &Raft,
+        after: &Raft,
+        _: (NodeId, &Message),
+    ) -> Vec<(NodeId, Message)> {
         if before.is_leader() || !after.is_leader() {
             return Vec::new();
         }
         self.injected.fetch_add(1, Ordering::Relaxed);
-        let answer = AppendResult::Accepted { matched: after.log().last().index };
-        let body = Body::AppendReply { answer, round: Round::default(), promise: Span(0) };
-        let message = Message { term: after.term(), body };
+        let answer = AppendResult::Accepted {
+            matched: after.log().last().index,
+        };
+        let body = Body::AppendReply {
+            answer,
+            round: Round::default(),
+            promise: Span(0),
+        };
+        let message = Message {
+            term: after.term(),
+            body,
+        };
         after.peers().map(|peer| (peer, message.clone())).collect()
     }
 }
@@ -356,13 +498,22 @@ fn a_host_can_change_everything_its_core_sends_and_receives() {
     let mut simulation = start_cluster(1, 3, spec(), Arc::new(bugs.clone()));
     let leader = elect_leader(&mut simulation);
     assert_eq!(bugs.injected.load(Ordering::Relaxed), 1);
-    assert!(bugs.postponed.load(Ordering::Relaxed) > 0, "votes are postponed");
+    assert!(
+        bugs.postponed.load(Ordering::Relaxed) > 0,
+        "votes are postponed"
+    );
     let client = simulation.client(None);
-    assert!(matches!(request(&mut simulation, client, put("1")), ClientResponse::Done(_)));
+    assert!(matches!(
+        request(&mut simulation, client, put("1")),
+        ClientResponse::Done(_)
+    ));
     let read = request(&mut simulation, client, ClientRequest::Get("a".into()));
     assert_eq!(read, ClientResponse::Value(Some("corrupted".into())));
     run_for(&mut simulation, 200 * MS);
-    assert!(bugs.forged.load(Ordering::Relaxed) >= 2, "both followers reply to {leader}");
+    assert!(
+        bugs.forged.load(Ordering::Relaxed) >= 2,
+        "both followers reply to {leader}"
+    );
 }
 
 #[derive(Clone, Debug)]
@@ -387,18 +538,30 @@ fn replacing_entries_in_two_writes_may_lose_them() {
             simulation.set_link(
                 leader,
                 follower,
-                LinkFault { duplicate: 1.0, delay_ms: 500.0, ..LinkFault::default() },
+                LinkFault {
+                    duplicate: 1.0,
+                    delay_ms: 500.0,
+                    ..LinkFault::default()
+                },
             );
             let client = simulation.client(None);
-            assert!(matches!(request(&mut simulation, client, put("1")), ClientResponse::Done(_)));
+            assert!(matches!(
+                request(&mut simulation, client, put("1")),
+                ClientResponse::Done(_)
+            ));
             let written = simulation.status(leader).unwrap().last;
             while simulation.status(follower).unwrap().last < written {
                 simulation.deliver_early(leader, follower, 0);
                 run_for(&mut simulation, 10 * MS);
             }
-            assert!(simulation.deliver_early(leader, follower, 0), "the second copy");
+            assert!(
+                simulation.deliver_early(leader, follower, 0),
+                "the second copy"
+            );
             run_for(&mut simulation, 1 + seed * 10);
-            let Some(held) = simulation.status(follower).map(|status| status.last) else { continue };
+            let Some(held) = simulation.status(follower).map(|status| status.last) else {
+                continue;
+            };
             simulation.kill(follower);
             simulation.start(follower).unwrap();
             let found = simulation.status(follower).unwrap().last;
@@ -416,10 +579,23 @@ fn replacing_entries_in_two_writes_may_lose_old_and_new() {
     let found = |bugs: Arc<dyn HostBugs>| {
         let mut simulation = start_cluster(1, 3, spec(), bugs);
         let old = elect_leader(&mut simulation);
-        let last =
-            |simulation: &Simulation| simulation.server(old).unwrap().node().unwrap().raft().log().last();
-        let (client_of_old_leader, cut) =
-            (simulation.client(Some(old)), LinkFault { cut: true, ..LinkFault::default() });
+        let last = |simulation: &Simulation| {
+            simulation
+                .server(old)
+                .unwrap()
+                .node()
+                .unwrap()
+                .raft()
+                .log()
+                .last()
+        };
+        let (client_of_old_leader, cut) = (
+            simulation.client(Some(old)),
+            LinkFault {
+                cut: true,
+                ..LinkFault::default()
+            },
+        );
         for other in servers(3).into_iter().filter(|other| *other != old) {
             simulation.set_link(old, other, cut);
             simulation.set_link(other, old, cut);
@@ -429,11 +605,19 @@ fn replacing_entries_in_two_writes_may_lose_old_and_new() {
             ClientRequest::ExecuteOnce(Operation::Delete { key: "b".into() }),
             Span(50 * MS),
         );
-        assert!(simulation.run(Time(simulation.now().0 + 5 * SECOND)).is_some(), "the request ends");
+        assert!(
+            simulation
+                .run(Time(simulation.now().0 + 5 * SECOND))
+                .is_some(),
+            "the request ends"
+        );
         let before = last(&simulation);
         run_for(&mut simulation, 5 * SECOND);
         let client = simulation.client(None);
-        assert!(matches!(request(&mut simulation, client, put("1")), ClientResponse::Done(_)));
+        assert!(matches!(
+            request(&mut simulation, client, put("1")),
+            ClientResponse::Done(_)
+        ));
         simulation.heal();
         while last(&simulation).term == before.term {
             run_for(&mut simulation, 10);
@@ -443,7 +627,10 @@ fn replacing_entries_in_two_writes_may_lose_old_and_new() {
         (before.index, last(&simulation).index)
     };
     let (before, correct) = found(Arc::new(NoBugs));
-    assert!(correct >= before, "without the bug, the old or new entries remain: {correct} >= {before}");
+    assert!(
+        correct >= before,
+        "without the bug, the old or new entries remain: {correct} >= {before}"
+    );
     let (before, with_bug) = found(Arc::new(ReplacesInTwoWrites));
     assert!(with_bug < before, "both are lost: {with_bug} < {before}");
 }

@@ -28,5 +28,9 @@ fn one_in_n_durations_is_an_outlier() {
     let drawn = drawn(Latency::micros(100, 100).slow_one_in(50));
     let slow = drawn.iter().filter(|took| **took > 100).count();
     assert!((130..280).contains(&slow), "{slow}");
-    assert!(drawn[9_999] <= 1000 && drawn[9_999] >= 800, "{}", drawn[9_999]);
+    assert!(
+        drawn[9_999] <= 1000 && drawn[9_999] >= 800,
+        "{}",
+        drawn[9_999]
+    );
 }

@@ -20,12 +20,17 @@ fn simulation(seed: u64, count: u64, spec: Spec) -> Simulation {
 }
 
 fn put(key: &str, value: &str) -> ClientRequest {
-    ClientRequest::Execute(Operation::Put { key: key.into(), value: value.into() })
+    ClientRequest::Execute(Operation::Put {
+        key: key.into(),
+        value: value.into(),
+    })
 }
 
 fn value(simulation: &Simulation, id: NodeId, key: &str) -> Option<Bytes> {
     let node = simulation.server(id).and_then(|server| server.node())?;
-    node.store().get(key.as_bytes()).map(|pair| pair.value.clone())
+    node.store()
+        .get(key.as_bytes())
+        .map(|pair| pair.value.clone())
 }
 
 #[test]
@@ -53,7 +58,10 @@ fn acknowledged_writes_survive_a_power_failure_of_all_servers() {
         let mut simulation = simulation(seed, 3, spec());
         elect_leader(&mut simulation);
         let client = simulation.client(None);
-        assert!(matches!(request(&mut simulation, client, put("a", "1")), ClientResponse::Done(_)));
+        assert!(matches!(
+            request(&mut simulation, client, put("a", "1")),
+            ClientResponse::Done(_)
+        ));
         for id in servers(3) {
             assert!(simulation.cut_power(id));
         }
@@ -83,7 +91,10 @@ fn entries_acknowledged_after_a_restart_survive_a_power_failure() {
         // Without a session, no later write makes the lost one durable.
         simulation.request(
             client,
-            ClientRequest::ExecuteOnce(Operation::Put { key: "a".into(), value: "1".into() }),
+            ClientRequest::ExecuteOnce(Operation::Put {
+                key: "a".into(),
+                value: "1".into(),
+            }),
         );
         while simulation.status(follower).unwrap().last == before {
             run_for(&mut simulation, 10);
@@ -120,7 +131,10 @@ fn a_power_failure_may_lose_unsynced_writes() {
         run_for(&mut simulation, 450);
         simulation.cut_power(NodeId(1));
         assert!(matches!(
-            simulation.run(Time(simulation.now().0 + 10 * SECOND)).unwrap().response,
+            simulation
+                .run(Time(simulation.now().0 + 10 * SECOND))
+                .unwrap()
+                .response,
             ClientResponse::Unknown(_) | ClientResponse::NotDone(_)
         ));
         simulation.start(NodeId(1)).unwrap();
@@ -155,7 +169,11 @@ fn the_same_seed_gives_the_same_run() {
         simulation.start(first).unwrap();
         request(&mut simulation, client, put("b", "2"));
         run_for(&mut simulation, SECOND);
-        (simulation.fingerprint(), simulation.events(), simulation.now())
+        (
+            simulation.fingerprint(),
+            simulation.events(),
+            simulation.now(),
+        )
     };
     assert_eq!(run(7), run(7));
     assert_ne!(run(7).0, run(8).0);
@@ -165,7 +183,10 @@ fn the_same_seed_gives_the_same_run() {
 fn a_partitioned_leader_is_replaced_and_steps_down() {
     let mut simulation = simulation(3, 3, spec());
     let first = elect_leader(&mut simulation);
-    let cut = LinkFault { cut: true, ..LinkFault::default() };
+    let cut = LinkFault {
+        cut: true,
+        ..LinkFault::default()
+    };
     for other in servers(3).into_iter().filter(|other| *other != first) {
         simulation.set_link(first, other, cut);
         simulation.set_link(other, first, cut);
@@ -174,7 +195,14 @@ fn a_partitioned_leader_is_replaced_and_steps_down() {
     let second = leader(&simulation).unwrap();
     assert_ne!(second, first);
     assert_eq!(simulation.status(first).unwrap().role, Role::PreCandidate);
-    assert!(simulation.server(first).unwrap().fired.count(Fault::LinkCut) > 0);
+    assert!(
+        simulation
+            .server(first)
+            .unwrap()
+            .fired
+            .count(Fault::LinkCut)
+            > 0
+    );
     simulation.heal();
     run_for(&mut simulation, 2 * SECOND);
     assert_eq!(simulation.status(first).unwrap().leader, Some(second));
@@ -185,12 +213,28 @@ fn a_stalled_write_finishes_when_the_disk_is_healed() {
     let mut simulation = simulation(4, 1, spec());
     elect_leader(&mut simulation);
     let client = simulation.client(None);
-    simulation.set_disk(NodeId(1), DiskFault { stall: true, ..DiskFault::default() });
+    simulation.set_disk(
+        NodeId(1),
+        DiskFault {
+            stall: true,
+            ..DiskFault::default()
+        },
+    );
     simulation.request_with_timeout(client, put("a", "1"), Span(60 * SECOND));
     run_for(&mut simulation, 30 * SECOND);
-    assert_eq!(simulation.server(NodeId(1)).unwrap().fired.count(Fault::DiskStall), 1);
+    assert_eq!(
+        simulation
+            .server(NodeId(1))
+            .unwrap()
+            .fired
+            .count(Fault::DiskStall),
+        1
+    );
     simulation.heal();
-    assert!(matches!(simulation.run(Time(100 * SECOND)).unwrap().response, ClientResponse::Done(_)));
+    assert!(matches!(
+        simulation.run(Time(100 * SECOND)).unwrap().response,
+        ClientResponse::Done(_)
+    ));
 }
 
 #[test]
@@ -211,16 +255,35 @@ fn timers_fire_early_on_a_fast_clock() {
     let first = elect_leader(&mut simulation);
     let other = servers(3).into_iter().find(|id| *id != first).unwrap();
     let pre_votes = |simulation: &Simulation, of: NodeId| {
-        let sent =
-            simulation.server(of).unwrap().traffic.sent_by_kind().find(|(kind, _)| *kind == "pre_vote");
+        let sent = simulation
+            .server(of)
+            .unwrap()
+            .traffic
+            .sent_by_kind()
+            .find(|(kind, _)| *kind == "pre_vote");
         sent.unwrap().1
     };
     let before = (pre_votes(&simulation, other), pre_votes(&simulation, first));
     simulation.set_clock(other, 50_000_000);
     run_for(&mut simulation, SECOND);
-    assert!(simulation.server(other).unwrap().fired.count(Fault::ClockRate) > 0);
-    assert!(pre_votes(&simulation, other) > before.0 + 10, "{}", pre_votes(&simulation, other));
-    assert_eq!(pre_votes(&simulation, first), before.1, "no other server starts a pre-vote");
+    assert!(
+        simulation
+            .server(other)
+            .unwrap()
+            .fired
+            .count(Fault::ClockRate)
+            > 0
+    );
+    assert!(
+        pre_votes(&simulation, other) > before.0 + 10,
+        "{}",
+        pre_votes(&simulation, other)
+    );
+    assert_eq!(
+        pre_votes(&simulation, first),
+        before.1,
+        "no other server starts a pre-vote"
+    );
 }
 
 #[test]
@@ -231,7 +294,11 @@ fn a_flipped_bit_is_detected_or_harmless() {
         elect_leader(&mut simulation);
         let client = simulation.client(None);
         request(&mut simulation, client, put("a", "1"));
-        assert_eq!(simulation.damage_log(NodeId(1), Damage::Bit), None, "the server is running");
+        assert_eq!(
+            simulation.damage_log(NodeId(1), Damage::Bit),
+            None,
+            "the server is running"
+        );
         simulation.stop(NodeId(1));
         assert!(simulation.damage_log(NodeId(1), Damage::Bit).is_some());
         match simulation.start(NodeId(1)) {
@@ -239,7 +306,11 @@ fn a_flipped_bit_is_detected_or_harmless() {
             Err(other) => panic!("{other}"),
             Ok(()) => {
                 elect_leader(&mut simulation);
-                assert_eq!(value(&simulation, NodeId(1), "a"), Some("1".into()), "seed {seed}");
+                assert_eq!(
+                    value(&simulation, NodeId(1), "a"),
+                    Some("1".into()),
+                    "seed {seed}"
+                );
             }
         }
     }
@@ -254,21 +325,47 @@ fn a_server_joins_and_becomes_a_voter() {
     request(&mut simulation, client, put("a", "1"));
     simulation.add(n4, JoinMode::Joining);
     simulation.start(n4).unwrap();
-    let changes = [raftlab_core::Change::AddLearner(n4), raftlab_core::Change::Promote(n4)];
+    let changes = [
+        raftlab_core::Change::AddLearner(n4),
+        raftlab_core::Change::Promote(n4),
+    ];
     for change in changes {
-        assert_eq!(request(&mut simulation, client, ClientRequest::Change(change)), ClientResponse::Changed);
+        assert_eq!(
+            request(&mut simulation, client, ClientRequest::Change(change)),
+            ClientResponse::Changed
+        );
         run_for(&mut simulation, 500 * MS);
     }
     let status = simulation.status(n4).unwrap();
-    assert_eq!((status.membership.voters().len(), value(&simulation, n4, "a")), (4, Some("1".into())));
+    assert_eq!(
+        (
+            status.membership.voters().len(),
+            value(&simulation, n4, "a")
+        ),
+        (4, Some("1".into()))
+    );
 }
 
 /// Returns settings with this election timeout, for lease reads or `ReadIndex`.
 fn settings(election: Span, has_lease: bool) -> Spec {
-    let lease = Lease { promise: election, drift: Span(election.0 / 10) };
-    let reads = if has_lease { ReadMode::Lease(lease) } else { ReadMode::Index };
+    let lease = Lease {
+        promise: election,
+        drift: Span(election.0 / 10),
+    };
+    let reads = if has_lease {
+        ReadMode::Lease(lease)
+    } else {
+        ReadMode::Index
+    };
     let timing = Timing::new(Span(50 * MS), election).unwrap();
-    Spec { features: Features { reads, ..spec().features }, timing, ..spec() }
+    Spec {
+        features: Features {
+            reads,
+            ..spec().features
+        },
+        timing,
+        ..spec()
+    }
 }
 
 /// Both followers restart, one after the other, with a shorter election timeout. Some time later the leader is
@@ -285,7 +382,10 @@ fn a_rolling_restart_with_new_settings_causes_no_stale_read() {
         let mut simulation = simulation(seed, 3, settings(Span(3 * SECOND), true));
         let old = elect_leader(&mut simulation);
         let (writer, reader) = (simulation.client(None), simulation.client(Some(old)));
-        assert!(matches!(request(&mut simulation, writer, put("a", "1")), ClientResponse::Done(_)));
+        assert!(matches!(
+            request(&mut simulation, writer, put("a", "1")),
+            ClientResponse::Done(_)
+        ));
         simulation.set_spec(settings(Span(300 * MS), has_lease));
         let followers: Vec<_> = servers(3).into_iter().filter(|id| *id != old).collect();
         for follower in &followers {
@@ -295,17 +395,30 @@ fn a_rolling_restart_with_new_settings_causes_no_stale_read() {
         }
         run_for(&mut simulation, later);
         assert_eq!(leader(&simulation), Some(old), "seed {seed}");
-        let cut = LinkFault { cut: true, ..LinkFault::default() };
+        let cut = LinkFault {
+            cut: true,
+            ..LinkFault::default()
+        };
         for follower in &followers {
             simulation.set_link(old, *follower, cut);
             simulation.set_link(*follower, old, cut);
         }
         simulation.request_with_timeout(writer, put("a", "2"), Span(8 * SECOND));
-        let written = simulation.run(Time(simulation.now().0 + 10 * SECOND)).unwrap().response;
-        assert!(matches!(written, ClientResponse::Done(_)), "seed {seed}: {written:?}");
+        let written = simulation
+            .run(Time(simulation.now().0 + 10 * SECOND))
+            .unwrap()
+            .response;
+        assert!(
+            matches!(written, ClientResponse::Done(_)),
+            "seed {seed}: {written:?}"
+        );
         simulation.request_with_timeout(reader, ClientRequest::Get("a".into()), Span(100 * MS));
-        let read = simulation.run(Time(simulation.now().0 + SECOND)).unwrap().response;
-        let message = format!("{old} answered {read:?} (seed {seed}, lease {has_lease}, {later} us later)");
+        let read = simulation
+            .run(Time(simulation.now().0 + SECOND))
+            .unwrap()
+            .response;
+        let message =
+            format!("{old} answered {read:?} (seed {seed}, lease {has_lease}, {later} us later)");
         assert!(matches!(read, ClientResponse::NotDone(_)), "{message}");
     }
 }
@@ -314,17 +427,29 @@ fn a_rolling_restart_with_new_settings_causes_no_stale_read() {
 /// so a follower received no snapshot as long as clients were active.
 #[test]
 fn a_snapshot_is_sent_while_clients_are_active() {
-    let mut simulation =
-        simulation(9, 3, Spec { compaction: Some(raftlab_core::Compaction::Entries(50)), ..spec() });
+    let mut simulation = simulation(
+        9,
+        3,
+        Spec {
+            compaction: Some(raftlab_core::Compaction::Entries(50)),
+            ..spec()
+        },
+    );
     let first = elect_leader(&mut simulation);
     let others: Vec<_> = servers(3).into_iter().filter(|id| *id != first).collect();
     let (next, away) = (others[0], others[1]);
     // The next leader receives nothing from `away`, but `away` receives its messages.
-    let cut = LinkFault { cut: true, ..LinkFault::default() };
+    let cut = LinkFault {
+        cut: true,
+        ..LinkFault::default()
+    };
     simulation.set_link(away, first, cut);
     simulation.set_link(away, next, cut);
     let client = simulation.client(None);
-    assert_eq!(request(&mut simulation, client, ClientRequest::Transfer(next)), ClientResponse::Changed);
+    assert_eq!(
+        request(&mut simulation, client, ClientRequest::Transfer(next)),
+        ClientResponse::Changed
+    );
     let write = |simulation: &mut Simulation, count: u32| {
         for at in 0..count {
             // Commands arrive more often than heartbeats.
@@ -342,5 +467,9 @@ fn a_snapshot_is_sent_while_clients_are_active() {
     };
     simulation.heal();
     write(&mut simulation, 50);
-    assert!(behind(&simulation) < 3, "{} entries behind", behind(&simulation));
+    assert!(
+        behind(&simulation) < 3,
+        "{} entries behind",
+        behind(&simulation)
+    );
 }

@@ -1,6 +1,8 @@
 //! The replies that a request can get.
 
-use raftlab_core::{Config, DiskIo, Durable, Index, Input, LogId, NodeId, Span, Time, Timer, Timing, Voters};
+use raftlab_core::{
+    Config, DiskIo, Durable, Index, Input, LogId, NodeId, Span, Time, Timer, Timing, Voters,
+};
 use raftlab_node::kv::{Applied, Command, Operation, Store};
 use raftlab_node::node::{Node, NodeInput, Reply, Request, Settings};
 use raftlab_sim::ClientId;
@@ -15,16 +17,33 @@ fn settle(node: &mut Node) -> Vec<Reply> {
     loop {
         let output = node.output();
         replies.extend(output.replies.into_iter().map(|(_, reply)| reply));
-        let Some(batch) = output.batch else { return replies };
-        node.step(NOW, NodeInput::Core(batch.write(|_| Ok::<(), ()>(())).unwrap()));
+        let Some(batch) = output.batch else {
+            return replies;
+        };
+        node.step(
+            NOW,
+            NodeInput::Core(batch.write(|_| Ok::<(), ()>(())).unwrap()),
+        );
     }
 }
 
 fn sole_leader() -> Node {
     let config = Config::new(N1, Voters::new([N1])).unwrap();
     let timing = Timing::new(Span(100), Span(1000)).unwrap();
-    let settings = Settings { timing, seed: 1, disk_io: DiskIo::Parallel, compaction: None };
-    let mut node = Node::recover(config, Durable::default(), Store::default(), settings, NOW, None);
+    let settings = Settings {
+        timing,
+        seed: 1,
+        disk_io: DiskIo::Parallel,
+        compaction: None,
+    };
+    let mut node = Node::recover(
+        config,
+        Durable::default(),
+        Store::default(),
+        settings,
+        NOW,
+        None,
+    );
     node.step(NOW, NodeInput::Core(Input::Timeout(Timer::Election)));
     settle(&mut node);
     node
@@ -34,8 +53,14 @@ fn sole_leader() -> Node {
 fn a_committed_write_has_exactly_one_possible_reply() {
     let mut node = sole_leader();
     let mut tickets = Tickets::default();
-    let operation = Operation::Put { key: "x".into(), value: "1".into() };
-    let request = Request::Execute(Command::Execute { request: None, operation });
+    let operation = Operation::Put {
+        key: "x".into(),
+        value: "1".into(),
+    };
+    let request = Request::Execute(Command::Execute {
+        request: None,
+        operation,
+    });
     let id = tickets.open(ClientId(1), 1, request.clone(), &node, NOW);
     node.step(NOW, NodeInput::Request(id, request));
     tickets.note_entry(id, node.raft());
@@ -45,7 +70,9 @@ fn a_committed_write_has_exactly_one_possible_reply() {
     let ticket = tickets.close(id).unwrap();
     assert_eq!(ticket.check(&reply, &node, NOW), Ok(()));
 
-    let Reply::Done(entry, outcome) = reply else { panic!("the write has failed") };
+    let Reply::Done(entry, outcome) = reply else {
+        panic!("the write has failed")
+    };
     let impossible = [
         Reply::Done(LogId::new(entry.term, Index(1)), outcome),
         Reply::Done(entry, Applied::Nothing),

@@ -18,7 +18,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Config, Entry, Features, Input, Lease, Limits, NodeId, ReadId, ReadMode, Role, Rule, Span, Voters,
+    Config, Entry, Features, Input, Lease, Limits, NodeId, ReadId, ReadMode, Role, Rule, Span,
+    Voters,
 };
 use raftlab_explorer::{Explorer, Plain, explore_model};
 use stateright::{Model, Property};
@@ -37,8 +38,16 @@ const CHUNK_BYTES: u64 = 1_133;
 /// Distance between numbers that look equal if they are cut to 32 bits or fewer, or are used to select a bit.
 const FAR: u64 = 1 << 32;
 /// Lease with which a server starts, and a shorter one with which it can restart.
-const LEASES: [Lease; 2] =
-    [Lease { promise: Span(4), drift: Span(1) }, Lease { promise: Span(2), drift: Span(1) }];
+const LEASES: [Lease; 2] = [
+    Lease {
+        promise: Span(4),
+        drift: Span(1),
+    },
+    Lease {
+        promise: Span(2),
+        drift: Span(1),
+    },
+];
 
 /// Bounds of one search.
 #[derive(Clone, Copy, Debug)]
@@ -86,67 +95,278 @@ pub enum Extra {
 }
 
 use Extra::{
-    AnyRequest, Changes, DefaultLimits, FastChunks, Join, LargeNumbers, Leases, LogReads, LongQueue, PreVote,
-    Queue, Reads, Snapshots,
+    AnyRequest, Changes, DefaultLimits, FastChunks, Join, LargeNumbers, Leases, LogReads,
+    LongQueue, PreVote, Queue, Reads, Snapshots,
 };
 
 /// The settings with which `raftlab-server` starts if it gets no options.
 pub const SHIPPED: &[Extra] = &[PreVote, Queue, Reads, DefaultLimits];
 
 /// The server's default settings, with snapshots.
-const SHIPPED_WITH_SNAPSHOTS: &[Extra] = &[PreVote, Queue, Reads, DefaultLimits, Snapshots, FastChunks];
+const SHIPPED_WITH_SNAPSHOTS: &[Extra] =
+    &[PreVote, Queue, Reads, DefaultLimits, Snapshots, FastChunks];
 
 /// The rows of the default check.
 pub const QUICK: &[Row] = &[
-    Row { voters: 3, terms: 3, entries: 2, with: &[] },
-    Row { voters: 5, terms: 2, entries: 2, with: &[] },
-    Row { voters: 7, terms: 2, entries: 1, with: &[] },
-    Row { voters: 3, terms: 2, entries: 1, with: &[PreVote] },
-    Row { voters: 3, terms: 2, entries: 1, with: &[Queue] },
-    Row { voters: 3, terms: 2, entries: 1, with: &[Changes] },
-    Row { voters: 3, terms: 1, entries: 2, with: &[Changes] },
-    Row { voters: 2, terms: 2, entries: 2, with: &[Snapshots] },
-    Row { voters: 1, terms: 2, entries: 1, with: &[Changes, Snapshots] },
+    Row {
+        voters: 3,
+        terms: 3,
+        entries: 2,
+        with: &[],
+    },
+    Row {
+        voters: 5,
+        terms: 2,
+        entries: 2,
+        with: &[],
+    },
+    Row {
+        voters: 7,
+        terms: 2,
+        entries: 1,
+        with: &[],
+    },
+    Row {
+        voters: 3,
+        terms: 2,
+        entries: 1,
+        with: &[PreVote],
+    },
+    Row {
+        voters: 3,
+        terms: 2,
+        entries: 1,
+        with: &[Queue],
+    },
+    Row {
+        voters: 3,
+        terms: 2,
+        entries: 1,
+        with: &[Changes],
+    },
+    Row {
+        voters: 3,
+        terms: 1,
+        entries: 2,
+        with: &[Changes],
+    },
+    Row {
+        voters: 2,
+        terms: 2,
+        entries: 2,
+        with: &[Snapshots],
+    },
+    Row {
+        voters: 1,
+        terms: 2,
+        entries: 1,
+        with: &[Changes, Snapshots],
+    },
     // With two entries, one can follow a snapshot.
-    Row { voters: 1, terms: 1, entries: 2, with: &[Changes, Snapshots] },
-    Row { voters: 2, terms: 1, entries: 2, with: &[Snapshots, Queue] },
-    Row { voters: 3, terms: 2, entries: 1, with: &[Reads] },
-    Row { voters: 5, terms: 1, entries: 1, with: &[Reads] },
-    Row { voters: 3, terms: 1, entries: 3, with: &[LogReads] },
-    Row { voters: 3, terms: 1, entries: 1, with: SHIPPED },
-    Row { voters: 2, terms: 2, entries: 1, with: SHIPPED },
-    Row { voters: 2, terms: 1, entries: 1, with: SHIPPED_WITH_SNAPSHOTS },
-    Row { voters: 3, terms: 2, entries: 2, with: &[Join] },
-    Row { voters: 2, terms: 1, entries: 2, with: &[Join, Reads] },
-    Row { voters: 1, terms: 2, entries: 2, with: &[Join, Snapshots, FastChunks] },
-    Row { voters: 1, terms: 1, entries: 3, with: &[AnyRequest] },
-    Row { voters: 3, terms: 1, entries: 1, with: &[Reads, Leases] },
-    Row { voters: 2, terms: 1, entries: 1, with: &[PreVote, Reads, Leases] },
-    Row { voters: 2, terms: 2, entries: 1, with: &[Reads, Leases] },
-    Row { voters: 2, terms: 1, entries: 1, with: &[Join, Reads, Leases] },
-    Row { voters: 5, terms: 1, entries: 1, with: &[Reads, LargeNumbers] },
+    Row {
+        voters: 1,
+        terms: 1,
+        entries: 2,
+        with: &[Changes, Snapshots],
+    },
+    Row {
+        voters: 2,
+        terms: 1,
+        entries: 2,
+        with: &[Snapshots, Queue],
+    },
+    Row {
+        voters: 3,
+        terms: 2,
+        entries: 1,
+        with: &[Reads],
+    },
+    Row {
+        voters: 5,
+        terms: 1,
+        entries: 1,
+        with: &[Reads],
+    },
+    Row {
+        voters: 3,
+        terms: 1,
+        entries: 3,
+        with: &[LogReads],
+    },
+    Row {
+        voters: 3,
+        terms: 1,
+        entries: 1,
+        with: SHIPPED,
+    },
+    Row {
+        voters: 2,
+        terms: 2,
+        entries: 1,
+        with: SHIPPED,
+    },
+    Row {
+        voters: 2,
+        terms: 1,
+        entries: 1,
+        with: SHIPPED_WITH_SNAPSHOTS,
+    },
+    Row {
+        voters: 3,
+        terms: 2,
+        entries: 2,
+        with: &[Join],
+    },
+    Row {
+        voters: 2,
+        terms: 1,
+        entries: 2,
+        with: &[Join, Reads],
+    },
+    Row {
+        voters: 1,
+        terms: 2,
+        entries: 2,
+        with: &[Join, Snapshots, FastChunks],
+    },
+    Row {
+        voters: 1,
+        terms: 1,
+        entries: 3,
+        with: &[AnyRequest],
+    },
+    Row {
+        voters: 3,
+        terms: 1,
+        entries: 1,
+        with: &[Reads, Leases],
+    },
+    Row {
+        voters: 2,
+        terms: 1,
+        entries: 1,
+        with: &[PreVote, Reads, Leases],
+    },
+    Row {
+        voters: 2,
+        terms: 2,
+        entries: 1,
+        with: &[Reads, Leases],
+    },
+    Row {
+        voters: 2,
+        terms: 1,
+        entries: 1,
+        with: &[Join, Reads, Leases],
+    },
+    Row {
+        voters: 5,
+        terms: 1,
+        entries: 1,
+        with: &[Reads, LargeNumbers],
+    },
 ];
 
 /// The rows of the deep tier.
 pub const DEEP: &[Row] = &[
-    Row { voters: 3, terms: 4, entries: 3, with: &[] },
-    Row { voters: 5, terms: 3, entries: 2, with: &[] },
-    Row { voters: 7, terms: 2, entries: 2, with: &[] },
-    Row { voters: 3, terms: 2, entries: 2, with: &[PreVote] },
-    Row { voters: 3, terms: 2, entries: 2, with: &[Queue] },
-    Row { voters: 3, terms: 2, entries: 2, with: &[Changes] },
-    Row { voters: 3, terms: 2, entries: 2, with: &[Snapshots] },
-    Row { voters: 2, terms: 2, entries: 1, with: &[Changes, Snapshots] },
-    Row { voters: 2, terms: 2, entries: 1, with: &[Snapshots, Queue] },
-    Row { voters: 2, terms: 1, entries: 2, with: &[Snapshots, LongQueue] },
-    Row { voters: 1, terms: 2, entries: 2, with: &[Join, Snapshots] },
-    Row { voters: 3, terms: 2, entries: 2, with: &[Reads] },
-    Row { voters: 3, terms: 2, entries: 1, with: SHIPPED },
-    Row { voters: 3, terms: 1, entries: 2, with: &[Changes, Reads] },
+    Row {
+        voters: 3,
+        terms: 4,
+        entries: 3,
+        with: &[],
+    },
+    Row {
+        voters: 5,
+        terms: 3,
+        entries: 2,
+        with: &[],
+    },
+    Row {
+        voters: 7,
+        terms: 2,
+        entries: 2,
+        with: &[],
+    },
+    Row {
+        voters: 3,
+        terms: 2,
+        entries: 2,
+        with: &[PreVote],
+    },
+    Row {
+        voters: 3,
+        terms: 2,
+        entries: 2,
+        with: &[Queue],
+    },
+    Row {
+        voters: 3,
+        terms: 2,
+        entries: 2,
+        with: &[Changes],
+    },
+    Row {
+        voters: 3,
+        terms: 2,
+        entries: 2,
+        with: &[Snapshots],
+    },
+    Row {
+        voters: 2,
+        terms: 2,
+        entries: 1,
+        with: &[Changes, Snapshots],
+    },
+    Row {
+        voters: 2,
+        terms: 2,
+        entries: 1,
+        with: &[Snapshots, Queue],
+    },
+    Row {
+        voters: 2,
+        terms: 1,
+        entries: 2,
+        with: &[Snapshots, LongQueue],
+    },
+    Row {
+        voters: 1,
+        terms: 2,
+        entries: 2,
+        with: &[Join, Snapshots],
+    },
+    Row {
+        voters: 3,
+        terms: 2,
+        entries: 2,
+        with: &[Reads],
+    },
+    Row {
+        voters: 3,
+        terms: 2,
+        entries: 1,
+        with: SHIPPED,
+    },
+    Row {
+        voters: 3,
+        terms: 1,
+        entries: 2,
+        with: &[Changes, Reads],
+    },
     // With four voters, a majority has two followers, whose promises can differ.
-    Row { voters: 4, terms: 1, entries: 1, with: &[Reads, Leases] },
+    Row {
+        voters: 4,
+        terms: 1,
+        entries: 1,
+        with: &[Reads, Leases],
+    },
     // With two entries, a round of heartbeats can follow a change.
-    Row { voters: 2, terms: 1, entries: 2, with: &[Join, Reads, Leases] },
+    Row {
+        voters: 2,
+        terms: 1,
+        entries: 2,
+        with: &[Join, Reads, Leases],
+    },
 ];
 
 /// One server as a model. An action is the index of an event.
@@ -184,11 +404,23 @@ impl Row {
             window_bytes_max: window,
             ..Limits::default()
         };
-        let shipped = Limits { message_bytes: MESSAGE_BYTES, chunk_bytes: CHUNK_BYTES, ..Limits::default() };
-        let limits = if self.has(DefaultLimits) { shipped } else { small };
+        let shipped = Limits {
+            message_bytes: MESSAGE_BYTES,
+            chunk_bytes: CHUNK_BYTES,
+            ..Limits::default()
+        };
+        let limits = if self.has(DefaultLimits) {
+            shipped
+        } else {
+            small
+        };
 
-        let config = Config::new(ME, Voters::new(self.initial_voters())).expect("the row has a voter");
-        config.with(features).with_limits(limits).expect("the limits are valid")
+        let config =
+            Config::new(ME, Voters::new(self.initial_voters())).expect("the row has a voter");
+        config
+            .with(features)
+            .with_limits(limits)
+            .expect("the limits are valid")
     }
 
     fn initial_voters(&self) -> impl Iterator<Item = NodeId> + use<> {
@@ -213,14 +445,22 @@ impl Row {
 
     /// Returns the number of steps that can wait behind a write.
     fn queue(&self) -> usize {
-        if self.has(LongQueue) { 2 } else { self.has(Queue).into() }
+        if self.has(LongQueue) {
+            2
+        } else {
+            self.has(Queue).into()
+        }
     }
 }
 
 impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let plural = if self.voters == 1 { "" } else { "s" };
-        write!(f, "{} voter{plural} · terms <= {} · entries <= {}", self.voters, self.terms, self.entries)?;
+        write!(
+            f,
+            "{} voter{plural} · terms <= {} · entries <= {}",
+            self.voters, self.terms, self.entries
+        )?;
         let mut extras = self.with;
         if let Some(others) = extras.strip_prefix(SHIPPED) {
             f.write_str(" · default settings")?;
@@ -255,7 +495,11 @@ impl OneServer {
     /// Panics if the row has no voter.
     pub fn new(row: Row, without: Option<Rule>) -> OneServer {
         let config = without.into_iter().fold(row.config(), Config::without);
-        OneServer { row, events: inputs::all(&row), config: config.into() }
+        OneServer {
+            row,
+            events: inputs::all(&row),
+            config: config.into(),
+        }
     }
 
     /// Returns the search, to which limits can be added.
@@ -280,8 +524,13 @@ impl OneServer {
 fn unused_read_id(host: &Host) -> Option<ReadId> {
     let is_waiting = |id: &ReadId| {
         host.raft().reads().is_some_and(|reads| {
-            let is_in_round = reads.open.as_ref().is_some_and(|open| open.reads.contains(id));
-            is_in_round || reads.waiting.contains(id) || reads.logged.iter().any(|read| read.id == *id)
+            let is_in_round = reads
+                .open
+                .as_ref()
+                .is_some_and(|open| open.reads.contains(id));
+            is_in_round
+                || reads.waiting.contains(id)
+                || reads.logged.iter().any(|read| read.id == *id)
         })
     };
     (1..=READS_MAX).map(ReadId).find(|id| !is_waiting(id))
@@ -300,7 +549,11 @@ impl Model for OneServer {
         let waits_for_write = is_follower && host.is_writing() && self.row.queue() == 0;
         let waits_for_chunk = host.has_chunks() && self.row.has(FastChunks);
         let takes_input = !waits_for_write && !waits_for_chunk;
-        let twins = if takes_input { symmetry::twins(host) } else { Vec::new() };
+        let twins = if takes_input {
+            symmetry::twins(host)
+        } else {
+            Vec::new()
+        };
 
         for (action, event) in self.events.iter().enumerate() {
             let is_possible = match event {
@@ -323,7 +576,10 @@ impl Model for OneServer {
     fn within_boundary(&self, host: &Host) -> bool {
         let raft = host.raft();
         let round = raft.reads().map_or(0, |reads| reads.round.0);
-        let is_small = self.row.numbers(self.row.terms).any(|term| term == raft.term().0)
+        let is_small = self
+            .row
+            .numbers(self.row.terms)
+            .any(|term| term == raft.term().0)
             && raft.log().last().index.0 <= self.row.entries
             && self.row.numbers(ROUNDS_MAX).any(|number| number == round);
         !host.broken.is_empty() || is_small && host.is_queue_within(self.row.queue())
@@ -331,7 +587,9 @@ impl Model for OneServer {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::<Self>::always("each step obeys the rules", |_, host| host.broken.is_empty()),
+            Property::<Self>::always("each step obeys the rules", |_, host| {
+                host.broken.is_empty()
+            }),
             Property::<Self>::sometimes("a leader commits a full log", |model, host| {
                 host.raft().is_leader() && host.raft().commit().0 == model.row.entries
             }),

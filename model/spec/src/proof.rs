@@ -8,12 +8,19 @@ use std::fmt::Write;
 
 use crate::language::smt::{Encoding, Query};
 use crate::language::{
-    Body, Comparison, Error, Expr, Keyword, Page, Place, Quantifier, Range, Specification, Statement, Type,
+    Body, Comparison, Error, Expr, Keyword, Page, Place, Quantifier, Range, Specification,
+    Statement, Type,
 };
 
 /// The page with the rules.
-pub const RULES_PAGE: Page = Page { name: "model/spec/RULES.md", text: include_str!("../RULES.md") };
-const PROOF_PAGE: Page = Page { name: "model/spec/PROOF.md", text: include_str!("../PROOF.md") };
+pub const RULES_PAGE: Page = Page {
+    name: "model/spec/RULES.md",
+    text: include_str!("../RULES.md"),
+};
+const PROOF_PAGE: Page = Page {
+    name: "model/spec/PROOF.md",
+    text: include_str!("../PROOF.md"),
+};
 
 /// Names for the servers and the messages of the small instance. `small.smt2` gives them their values.
 const SMALL_NAMES: Page = Page {
@@ -54,7 +61,10 @@ impl Proof {
     /// Returns the first mistake in the pages, with its line.
     pub fn new(without: Option<&str>) -> Result<Proof, Error> {
         let specification = Specification::parse(&[RULES_PAGE, PROOF_PAGE, SMALL_NAMES])?;
-        Ok(Proof { specification, without: without.map(String::from) })
+        Ok(Proof {
+            specification,
+            without: without.map(String::from),
+        })
     }
 
     /// Returns the statements and types of both pages.
@@ -64,7 +74,9 @@ impl Proof {
 
     /// Returns the statements of one kind. The rule that was left out is not among them.
     pub fn all(&self, keyword: Keyword) -> impl Iterator<Item = &Statement> {
-        self.specification.all(keyword).filter(|statement| Some(&statement.name) != self.without.as_ref())
+        self.specification
+            .all(keyword)
+            .filter(|statement| Some(&statement.name) != self.without.as_ref())
     }
 
     /// Returns all that must be proved.
@@ -80,10 +92,18 @@ impl Proof {
         // Each lemma holds for any step from a state within the invariant.
         for lemma in self.all(Keyword::Lemma) {
             let used = match &lemma.body {
-                Body::Lemma { using, .. } if self.is_known(using, &known) => std::slice::from_ref(using),
+                Body::Lemma { using, .. } if self.is_known(using, &known) => {
+                    std::slice::from_ref(using)
+                }
                 Body::Lemma { .. } => {
-                    let message = format!("`{}` uses something that is not proved before it", lemma.name);
-                    return Err(Error { place: lemma.place, message });
+                    let message = format!(
+                        "`{}` uses something that is not proved before it",
+                        lemma.name
+                    );
+                    return Err(Error {
+                        place: lemma.place,
+                        message,
+                    });
                 }
                 _ => &known,
             };
@@ -93,17 +113,32 @@ impl Proof {
 
         // Each step belongs to one of the cases.
         let Some(first_case) = self.all(Keyword::Case).next() else {
-            let place = Place { page: PROOF_PAGE.name, line: 1 };
-            return Err(Error { place, message: "the proof needs at least one `case`".into() });
+            let place = Place {
+                page: PROOF_PAGE.name,
+                line: 1,
+            };
+            return Err(Error {
+                place,
+                message: "the proof needs at least one `case`".into(),
+            });
         };
         let any_case = Expr::Or(self.facts(&[Keyword::Case]));
-        obligations.push(self.obligation(first_case, "or any other case", &[&step, &known], any_case));
+        obligations.push(self.obligation(
+            first_case,
+            "or any other case",
+            &[&step, &known],
+            any_case,
+        ));
 
         // Each part of the invariant holds at the start, and after a step of each case.
         let start = self.start();
         for part in self.all(Keyword::Invariant) {
             obligations.push(self.obligation(part, "start", &[&start], part.call()));
-            let holds_after = Expr::Call { name: part.name.clone(), arguments: Vec::new(), is_primed: true };
+            let holds_after = Expr::Call {
+                name: part.name.clone(),
+                arguments: Vec::new(),
+                is_primed: true,
+            };
             for case in self.all(Keyword::Case) {
                 let facts = [&step[..], &known, &[case.call()]];
                 obligations.push(self.obligation(part, &case.name, &facts, holds_after.clone()));
@@ -131,12 +166,21 @@ impl Proof {
         let mut prelude = String::from("(set-logic QF_UFBV)\n");
         let declared = self.specification.types.keys().cloned().map(Type::Declared);
         for ty in declared.chain([Type::Number]) {
-            let _ = writeln!(prelude, "(define-sort {ty} () (_ BitVec {}))", small_bits(&ty));
+            let _ = writeln!(
+                prelude,
+                "(define-sort {ty} () (_ BitVec {}))",
+                small_bits(&ty)
+            );
         }
         prelude += include_str!("small.smt2");
 
         let mut query = Query::new(&self.specification, Encoding::Finite(small_bits), &prelude);
-        for fact in self.facts(&[Keyword::Axiom, Keyword::Assume, Keyword::Rule, Keyword::Invariant]) {
+        for fact in self.facts(&[
+            Keyword::Axiom,
+            Keyword::Assume,
+            Keyword::Rule,
+            Keyword::Invariant,
+        ]) {
             query.assert(&fact);
         }
         query.assert(&self.specification.parse_expression(wanted)?);
@@ -146,7 +190,10 @@ impl Proof {
             let term = query.term(&self.specification.parse_expression(value)?);
             let _ = writeln!(commands, "(get-value ({term}))");
         }
-        Ok(SmallQuery { assertions: query.into_text(), commands })
+        Ok(SmallQuery {
+            assertions: query.into_text(),
+            commands,
+        })
     }
 
     /// Returns the claim that `goal` follows from the `facts`.
@@ -173,37 +220,64 @@ impl Proof {
             }
         }
         query.assert(&Expr::Not(goal.into()));
-        Obligation { statement, case, query: query.into_text() }
+        Obligation {
+            statement,
+            case,
+            query: query.into_text(),
+        }
     }
 
     /// Returns whether the solver gets a fact for the proof of `goal`. Leaving out a fact cannot make a proof wrong.
     fn is_relevant(&self, fact: &Expr, goal: &Statement) -> bool {
-        let is_selective = goal.keyword == Keyword::Invariant || matches!(goal.body, Body::Lemma { .. });
+        let is_selective =
+            goal.keyword == Keyword::Invariant || matches!(goal.body, Body::Lemma { .. });
         let is_off_topic = |topic: &Expr| {
-            let contains = |name| topic.parts().iter().any(|member| member.reference() == name);
+            let contains = |name| {
+                topic
+                    .parts()
+                    .iter()
+                    .any(|member| member.reference() == name)
+            };
             contains(fact.reference()) && !contains(Some(&goal.name))
         };
-        !(is_selective && self.all(Keyword::Topic).filter_map(Statement::value).any(is_off_topic))
+        !(is_selective
+            && self
+                .all(Keyword::Topic)
+                .filter_map(Statement::value)
+                .any(is_off_topic))
     }
 
     /// Returns all statements of these kinds, as formulas.
     fn facts(&self, keywords: &[Keyword]) -> Vec<Expr> {
-        keywords.iter().flat_map(|keyword| self.all(*keyword)).map(Statement::call).collect()
+        keywords
+            .iter()
+            .flat_map(|keyword| self.all(*keyword))
+            .map(Statement::call)
+            .collect()
     }
 
     /// Returns the facts about the first state.
     fn start(&self) -> Vec<Expr> {
         let mut facts = self.facts(&[Keyword::Axiom]);
         for state in self.all(Keyword::State) {
-            let Body::State { first: Some(first), .. } = &state.body else { continue };
-            let has_first_value = Expr::Compare(Comparison::Equal, state.call().into(), first.clone().into());
+            let Body::State {
+                first: Some(first), ..
+            } = &state.body
+            else {
+                continue;
+            };
+            let has_first_value =
+                Expr::Compare(Comparison::Equal, state.call().into(), first.clone().into());
             if state.parameters.is_empty() {
                 facts.push(has_first_value);
             } else {
                 facts.push(Expr::Quantified {
                     quantifier: Quantifier::All,
                     variables: state.parameters.clone(),
-                    range: Range::Any { triggers: Vec::new() }.into(),
+                    range: Range::Any {
+                        triggers: Vec::new(),
+                    }
+                    .into(),
                     body: has_first_value.into(),
                 });
             }
@@ -215,7 +289,11 @@ impl Proof {
     fn is_known(&self, formula: &Expr, known: &[Expr]) -> bool {
         match formula {
             Expr::And(parts) => parts.iter().all(|part| self.is_known(part, known)),
-            Expr::Call { name, is_primed: false, .. } => {
+            Expr::Call {
+                name,
+                is_primed: false,
+                ..
+            } => {
                 let statement = self.specification.get(name);
                 match statement.value() {
                     Some(value) if statement.keyword == Keyword::Let => self.is_known(value, known),

@@ -10,7 +10,9 @@ mod words;
 
 use std::cell::{Cell, OnceCell};
 
-use raftlab_core::{Chunk, ChunkToSend, Durable, Effects, Input, Message, NodeId, Raft, Snapshot, Write};
+use raftlab_core::{
+    Chunk, ChunkToSend, Durable, Effects, Input, Message, NodeId, Raft, Snapshot, Write,
+};
 
 pub use self::log::ConfigScan;
 use self::log::{LogView, Slot};
@@ -20,7 +22,12 @@ use self::rule::Words;
 
 /// Each rule as a constant, and the trait through which the rules read a step.
 #[allow(clippy::all, clippy::pedantic, reason = "generated code")]
-#[allow(missing_docs, unused_parens, unused_comparisons, reason = "generated code")]
+#[allow(
+    missing_docs,
+    unused_parens,
+    unused_comparisons,
+    reason = "generated code"
+)]
 pub mod rule {
     use super::{StepRule, between, majority};
     include!(concat!(env!("OUT_DIR"), "/rules.rs"));
@@ -82,8 +89,16 @@ impl StepRule {
 
 impl<'a> Step<'a> {
     /// Describes one call of [`Raft::step`].
-    pub fn new(before: &'a Raft, input: &'a Input, after: &'a Raft, effects: &'a Effects) -> Step<'a> {
-        let mut step = Step { cause: Cause::Input(input, effects), ..Step::between(before, after) };
+    pub fn new(
+        before: &'a Raft,
+        input: &'a Input,
+        after: &'a Raft,
+        effects: &'a Effects,
+    ) -> Step<'a> {
+        let mut step = Step {
+            cause: Cause::Input(input, effects),
+            ..Step::between(before, after)
+        };
         if let Input::Receive { from, message } = input {
             step.received = Note::of_message(*from, before.id(), message);
         }
@@ -113,7 +128,10 @@ impl<'a> Step<'a> {
     /// Describes a crash of a server whose snapshot is on its disk, and the restart after it.
     pub fn crash(before: &'a Raft, after: &'a Raft) -> Step<'a> {
         let saved = before.snapshot().map(|snapshot| &**snapshot);
-        Step { cause: Cause::Crash(saved), ..Step::between(before, after) }
+        Step {
+            cause: Cause::Crash(saved),
+            ..Step::between(before, after)
+        }
     }
 
     /// Describes a crash that can also undo compactions. `uncompacted` has the snapshot that is on the disk, and all
@@ -139,12 +157,17 @@ impl<'a> Step<'a> {
     /// Adds messages to those that the step sends.
     pub(crate) fn add_messages(&mut self, messages: impl Iterator<Item = &'a (NodeId, Message)>) {
         let me = self.after.id();
-        self.sent.extend(messages.map(|(to, message)| Note::of_message(me, *to, message)));
+        self.sent
+            .extend(messages.map(|(to, message)| Note::of_message(me, *to, message)));
     }
 
     fn add_chunks(&mut self, to_send: &'a [ChunkToSend], to_store: &'a [Chunk]) {
         let me = self.after.id();
-        self.sent.extend(to_send.iter().map(|request| Note::of_chunk_to_send(me, request)));
+        self.sent.extend(
+            to_send
+                .iter()
+                .map(|request| Note::of_chunk_to_send(me, request)),
+        );
         for chunk in to_store {
             self.stored.push(self.received.with_chunk(chunk));
         }
@@ -165,14 +188,25 @@ impl<'a> Step<'a> {
     /// Says what the step changes, such as "n1 changes its vote from n2 to n3".
     pub fn describe(&self) -> String {
         let values = |raft: &Raft| {
-            let vote = raft.voted_for().map_or("nobody".to_string(), |vote| vote.to_string());
+            let vote = raft
+                .voted_for()
+                .map_or("nobody".to_string(), |vote| vote.to_string());
             let last = LogView::of_server(raft).last();
-            [raft.term().to_string(), vote, raft.commit().to_string(), last.to_string()]
+            [
+                raft.term().to_string(),
+                vote,
+                raft.commit().to_string(),
+                last.to_string(),
+            ]
         };
         let names = ["term", "vote", "commitIndex", "last entry"];
 
         let mut changes = Vec::new();
-        for ((name, was), is) in names.iter().zip(values(self.before)).zip(values(self.after)) {
+        for ((name, was), is) in names
+            .iter()
+            .zip(values(self.before))
+            .zip(values(self.after))
+        {
             if was != is {
                 changes.push(format!("its {name} from {was} to {is}"));
             }
@@ -184,7 +218,11 @@ impl<'a> Step<'a> {
     }
 
     fn effects(&self) -> Option<&'a Effects> {
-        if let Cause::Input(_, effects) = self.cause { Some(effects) } else { None }
+        if let Cause::Input(_, effects) = self.cause {
+            Some(effects)
+        } else {
+            None
+        }
     }
 
     /// Returns a value that a rule has asked for. If there is none, the rule counts as broken.
@@ -199,7 +237,8 @@ impl<'a> Step<'a> {
     fn last_unchanged(&self) -> u64 {
         let start = self.log_after.first_known();
         let end = self.log.last().index.0.min(self.log_after.last().index.0);
-        let is_replaced = self.log.slot(start).map(Slot::term) != self.log_after.slot(start).map(Slot::term);
+        let is_replaced =
+            self.log.slot(start).map(Slot::term) != self.log_after.slot(start).map(Slot::term);
         if is_replaced || start > end {
             return 0;
         }
@@ -212,7 +251,8 @@ impl<'a> Step<'a> {
             }
         }
         let mut compared = between(start.max(first_written.saturating_sub(COMPARED)), end);
-        let first_changed = compared.find(|&index| self.log.slot(index) != self.log_after.slot(index));
+        let first_changed =
+            compared.find(|&index| self.log.slot(index) != self.log_after.slot(index));
         first_changed.map_or(end, |index| index - 1)
     }
 }

@@ -25,25 +25,34 @@ fn broken_without(guard: Rule) -> Option<Vec<&'static str>> {
         | Rule::NewRoundForEachRead
         | Rule::ReadAfterOwnCommit
         | Rule::ReadConfirmsLeadership => &[Extra::Reads],
-        _ if LEASE_GUARDS.iter().any(|(name, _)| *name == guard.name()) => &[Extra::Reads, Extra::Leases],
+        _ if LEASE_GUARDS.iter().any(|(name, _)| *name == guard.name()) => {
+            &[Extra::Reads, Extra::Leases]
+        }
         Rule::PreVotesAreNoVotes => &[Extra::PreVote],
         Rule::SnapshotHoldsConfig => &[Extra::Changes, Extra::Snapshots],
         _ if guard >= Rule::SnapshotUpToItsEnd => &[Extra::Snapshots],
         _ if guard >= Rule::ConfigAtAppend => &[Extra::Changes],
         _ => &[],
     };
-    QUICK.iter().filter(|row| row.with == needs).find_map(|row| {
-        let model = OneServer::new(*row, Some(guard));
-        let report = model.explorer().threads(1).run().unwrap();
-        let (_, host) = model.replay(&report.violations().next()?.path).pop()?;
-        Some(host.broken.iter().map(|(name, _)| *name).collect())
-    })
+    QUICK
+        .iter()
+        .filter(|row| row.with == needs)
+        .find_map(|row| {
+            let model = OneServer::new(*row, Some(guard));
+            let report = model.explorer().threads(1).run().unwrap();
+            let (_, host) = model.replay(&report.violations().next()?.path).pop()?;
+            Some(host.broken.iter().map(|(name, _)| *name).collect())
+        })
 }
 
 #[test]
 fn without_a_guard_its_rule_is_broken() {
-    let guarded = RULES.iter().flat_map(|rule| rule.guards.iter().map(|guard| (*guard, rule.name)));
-    let guarded = guarded.chain([("applied-entries-skipped", "apply-in-order")]).chain(LEASE_GUARDS);
+    let guarded = RULES
+        .iter()
+        .flat_map(|rule| rule.guards.iter().map(|guard| (*guard, rule.name)));
+    let guarded = guarded
+        .chain([("applied-entries-skipped", "apply-in-order")])
+        .chain(LEASE_GUARDS);
 
     // Without these guards, another rule can break, or the core can panic, in as few steps.
     let may_break_others = [
@@ -57,7 +66,10 @@ fn without_a_guard_its_rule_is_broken() {
     for (guard, rule) in guarded {
         let broken = broken_without(Rule::named(guard).expect(guard));
         let broken = broken.unwrap_or_else(|| panic!("nothing breaks without {guard}"));
-        assert!(broken.contains(&rule) || may_break_others.contains(&guard), "{guard} breaks {broken:?}");
+        assert!(
+            broken.contains(&rule) || may_break_others.contains(&guard),
+            "{guard} breaks {broken:?}"
+        );
     }
 }
 
@@ -69,8 +81,13 @@ fn long_bursts_notice_a_missing_guard() {
         (Rule::LeaseAsPromised, "lease-within-promises"),
     ];
     for (guard, rule) in guards {
-        let violation = (0..12).find_map(|seed| bursts::walk(seed, Some(guard)).err()).expect(rule);
-        assert!(violation.broken.iter().any(|(name, _)| *name == rule), "{violation:?}");
+        let violation = (0..12)
+            .find_map(|seed| bursts::walk(seed, Some(guard)).err())
+            .expect(rule);
+        assert!(
+            violation.broken.iter().any(|(name, _)| *name == rule),
+            "{violation:?}"
+        );
     }
 }
 
@@ -78,8 +95,24 @@ fn long_bursts_notice_a_missing_guard() {
 #[test]
 fn a_row_has_the_same_states_on_any_number_of_threads() {
     for with in [&[Extra::Queue][..], &[Extra::Changes]] {
-        let model = OneServer::new(Row { voters: 3, terms: 2, entries: 1, with }, None);
-        let counts = [1, 4].map(|threads| model.explorer().threads(threads).run().unwrap().progress.states);
+        let model = OneServer::new(
+            Row {
+                voters: 3,
+                terms: 2,
+                entries: 1,
+                with,
+            },
+            None,
+        );
+        let counts = [1, 4].map(|threads| {
+            model
+                .explorer()
+                .threads(threads)
+                .run()
+                .unwrap()
+                .progress
+                .states
+        });
         assert_eq!(counts[0], counts[1], "{with:?}");
     }
 }

@@ -20,32 +20,80 @@ state Term(n): Number = 0 next term
 
 fn parse(statements: &str) -> Result<Specification, String> {
     let text = format!("{DECLARATIONS}{statements}\n```\n");
-    let specification = Specification::parse(&[Page { name: "page.md", text: &text }]);
+    let specification = Specification::parse(&[Page {
+        name: "page.md",
+        text: &text,
+    }]);
     specification.map_err(|error| error.to_string())
 }
 
 #[test]
 fn each_mistake_is_named_with_its_line() {
     let mistakes = [
-        ("rule x = term = me", "12: expected a value of type Number, but this has type Server"),
-        ("rule x = true and\n    me < me", "13: expected a value of type Number, but this has type Server"),
-        ("rule x = term", "12: expected a value of type Bool, but this has type Number"),
+        (
+            "rule x = term = me",
+            "12: expected a value of type Number, but this has type Server",
+        ),
+        (
+            "rule x = true and\n    me < me",
+            "13: expected a value of type Number, but this has type Server",
+        ),
+        (
+            "rule x = term",
+            "12: expected a value of type Bool, but this has type Number",
+        ),
         ("rule x = trem = 0", "12: `trem` is not declared"),
-        ("rule x = all j: j = 0", "12: `j` has no type: declare it with `variable j: TYPE`"),
-        ("rule x = n = me", "12: no quantifier or parameter binds `n` here"),
-        ("rule x = all n: all n: true", "12: `n` is already in use here: choose another variable"),
-        ("rule x = all i in votes: true", "12: `votes` is not a set of values of type Number"),
-        ("rule x = votes(me, me)", "12: the number of arguments of `votes` is 1, and not 2"),
+        (
+            "rule x = all j: j = 0",
+            "12: `j` has no type: declare it with `variable j: TYPE`",
+        ),
+        (
+            "rule x = n = me",
+            "12: no quantifier or parameter binds `n` here",
+        ),
+        (
+            "rule x = all n: all n: true",
+            "12: `n` is already in use here: choose another variable",
+        ),
+        (
+            "rule x = all i in votes: true",
+            "12: `votes` is not a set of values of type Number",
+        ),
+        (
+            "rule x = votes(me, me)",
+            "12: the number of arguments of `votes` is 1, and not 2",
+        ),
         ("rule x = (true", "12: expected `)`, but the statement ends"),
-        ("rule x = term + 1 = 0", "12: expected a value of type Bool, but this has type Number"),
+        (
+            "rule x = term + 1 = 0",
+            "12: expected a value of type Bool, but this has type Number",
+        ),
         ("rule term = true", "12: `term` is declared twice"),
         ("rules x = true", "12: no statement starts with `rules`"),
-        ("let x = y\nlet y = x", "12: `x` is defined in terms of itself"),
-        ("define term = 0\ndefine term = 1", "13: `term` is not a word, or is defined already"),
-        ("let x = term' = 0", "12: `term` is not about a state, so it takes no prime"),
-        ("invariant x = Term(me) = 0", "12: `x` is about one state, and must not use a word of a step"),
-        ("axiom x = all n: Term(n) = 0", "12: the axiom `x` may use only constants"),
-        ("rule x = true\nlemma y = x", "13: the rule `x` cannot be part of a formula"),
+        (
+            "let x = y\nlet y = x",
+            "12: `x` is defined in terms of itself",
+        ),
+        (
+            "define term = 0\ndefine term = 1",
+            "13: `term` is not a word, or is defined already",
+        ),
+        (
+            "let x = term' = 0",
+            "12: `term` is not about a state, so it takes no prime",
+        ),
+        (
+            "invariant x = Term(me) = 0",
+            "12: `x` is about one state, and must not use a word of a step",
+        ),
+        (
+            "axiom x = all n: Term(n) = 0",
+            "12: the axiom `x` may use only constants",
+        ),
+        (
+            "rule x = true\nlemma y = x",
+            "13: the rule `x` cannot be part of a formula",
+        ),
         (
             "rule x = (majority n of config as electors: true) implies false",
             "12: a majority can only be demanded by a rule: not negated, and in no condition",
@@ -60,14 +108,21 @@ fn each_mistake_is_named_with_its_line() {
         ),
     ];
     for (statements, error) in mistakes {
-        assert_eq!(parse(statements).err(), Some(format!("page.md:{error}")), "{statements}");
+        assert_eq!(
+            parse(statements).err(),
+            Some(format!("page.md:{error}")),
+            "{statements}"
+        );
     }
 }
 
 #[test]
 fn a_rule_cannot_range_over_a_whole_type() {
     let error = rust::translate(&parse("rule x = all n: n = me").unwrap()).unwrap_err();
-    assert_eq!(error.to_string(), "page.md:12: in a rule, `n` needs a range");
+    assert_eq!(
+        error.to_string(),
+        "page.md:12: in a rule, `n` needs a range"
+    );
 }
 
 /// Both translations start from the same tree, so comparing them cannot find a mistake of the parser.
@@ -83,7 +138,10 @@ fn operators_bind_as_documented() {
         ("not p and q", "(not p) and q"),
         ("not term = 0", "not (term = 0)"),
         ("0 < term <= 1", "(0 < term) and (term <= 1)"),
-        ("p and all n in votes: q or r", "p and (all n in votes: (q or r))"),
+        (
+            "p and all n in votes: q or r",
+            "p and (all n in votes: (q or r))",
+        ),
         ("if p then q else r and p", "if p then q else (r and p)"),
     ];
     for (bare, parenthesized) in equal {
@@ -112,5 +170,8 @@ fn each_claim_of_the_proof_has_a_sentence() {
     for claim in claims.into_iter().flat_map(|keyword| proof.all(keyword)) {
         assert!(claim.text.ends_with('.'), "{}", claim.name);
     }
-    assert_eq!(proof.all(Keyword::Rule).count(), RULES.iter().filter(|rule| rule.is_proved).count());
+    assert_eq!(
+        proof.all(Keyword::Rule).count(),
+        RULES.iter().filter(|rule| rule.is_proved).count()
+    );
 }

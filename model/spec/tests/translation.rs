@@ -111,14 +111,18 @@ impl Table {
         let mut table = BTreeMap::new();
         for word in tabulated(specification) {
             let cells = word.parameters.iter().map(|_| SIZE).product();
-            let values = (0..cells).map(|_| random_value(specification, &word.result, random)).collect();
+            let values = (0..cells)
+                .map(|_| random_value(specification, &word.result, random))
+                .collect();
             table.insert(rust::identifier(&word.name), values);
         }
         Table(table)
     }
 
     fn get(&self, word: &str, arguments: &[u64]) -> u64 {
-        let cell = arguments.iter().fold(0, |cell, argument| cell * SIZE + argument);
+        let cell = arguments
+            .iter()
+            .fold(0, |cell, argument| cell * SIZE + argument);
         self.0[word][usize::try_from(cell).unwrap()]
     }
 
@@ -132,9 +136,17 @@ impl Table {
                     call = format!("({call} {})", literal(specification, &parameter.ty, cell));
                 } else if let [first, second] = &word.parameters[..] {
                     let first = literal(specification, &first.ty, cell / SIZE);
-                    call = format!("({call} {first} {})", literal(specification, &second.ty, cell % SIZE));
+                    call = format!(
+                        "({call} {first} {})",
+                        literal(specification, &second.ty, cell % SIZE)
+                    );
                 }
-                write!(text, " (= {call} {})", literal(specification, &word.result, *value)).unwrap();
+                write!(
+                    text,
+                    " (= {call} {})",
+                    literal(specification, &word.result, *value)
+                )
+                .unwrap();
             }
         }
         text + "))\n"
@@ -145,8 +157,11 @@ impl Table {
 fn tabulated(specification: &Specification) -> impl Iterator<Item = &Statement> {
     let servers = Type::Declared("Servers".into());
     specification.statements.iter().filter(move |word| {
-        let is_about_majorities =
-            word.result == servers || word.parameters.iter().any(|parameter| parameter.ty == servers);
+        let is_about_majorities = word.result == servers
+            || word
+                .parameters
+                .iter()
+                .any(|parameter| parameter.ty == servers);
         matches!(word.body, Body::Free) && !is_about_majorities
     })
 }
@@ -172,10 +187,19 @@ fn literal(specification: &Specification, ty: &Type, value: u64) -> String {
 
 /// Returns the declarations of the types, and real majorities.
 fn prelude(specification: &Specification) -> String {
-    let mut text = String::from("(define-sort Number () Int)\n(define-sort Servers () (_ BitVec 3))\n");
-    for (name, values) in specification.types.iter().filter(|(name, _)| *name != "Servers") {
+    let mut text =
+        String::from("(define-sort Number () Int)\n(define-sort Servers () (_ BitVec 3))\n");
+    for (name, values) in specification
+        .types
+        .iter()
+        .filter(|(name, _)| *name != "Servers")
+    {
         if values.is_empty() {
-            writeln!(text, "(declare-datatypes (({name} 0)) ((({name}0) ({name}1) ({name}2))))").unwrap();
+            writeln!(
+                text,
+                "(declare-datatypes (({name} 0)) ((({name}0) ({name}1) ({name}2))))"
+            )
+            .unwrap();
         } else {
             writeln!(text, "(define-sort {name} () Int)").unwrap();
         }
@@ -229,7 +253,12 @@ fn questions(specification: &Specification, table: &Table, results: &[bool]) -> 
     let mut kept = String::new();
     let mut broken = String::new();
     for (rule, holds) in RULES.iter().zip(results) {
-        write!(if *holds { &mut kept } else { &mut broken }, " |${}|", rule.name).unwrap();
+        write!(
+            if *holds { &mut kept } else { &mut broken },
+            " |${}|",
+            rule.name
+        )
+        .unwrap();
     }
 
     let values = table.assertion(specification);
@@ -243,8 +272,15 @@ fn questions(specification: &Specification, table: &Table, results: &[bool]) -> 
 fn the_tables_keep_and_break_each_rule() {
     let tables = boundary_tables(&Specification::parse(&[RULES_PAGE]).unwrap());
     for (position, rule) in RULES.iter().enumerate() {
-        let kept = tables.iter().filter(|(_, results)| results[position]).count();
-        assert!(kept.min(STEPS - kept) >= EACH_WAY_MIN, "`{}` is kept in {kept} of {STEPS} steps", rule.name);
+        let kept = tables
+            .iter()
+            .filter(|(_, results)| results[position])
+            .count();
+        assert!(
+            kept.min(STEPS - kept) >= EACH_WAY_MIN,
+            "`{}` is kept in {kept} of {STEPS} steps",
+            rule.name
+        );
     }
 }
 
@@ -255,14 +291,20 @@ fn the_solver_agrees_with_the_rust_code() {
     let rules = translated_rules(&specification);
     let tables = boundary_tables(&specification);
 
-    let mut solver =
-        Command::new("z3").arg("-in").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("z3 runs");
+    let mut solver = Command::new("z3")
+        .arg("-in")
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("z3 runs");
     let mut input = solver.stdin.take().unwrap();
     let output = std::thread::scope(|scope| {
         scope.spawn(|| {
             input.write_all(rules.as_bytes()).unwrap();
             for (table, results) in &tables {
-                input.write_all(questions(&specification, table, results).as_bytes()).unwrap();
+                input
+                    .write_all(questions(&specification, table, results).as_bytes())
+                    .unwrap();
             }
             drop(input);
         });
@@ -272,7 +314,12 @@ fn the_solver_agrees_with_the_rust_code() {
     let output = String::from_utf8(output).unwrap();
     let answers: Vec<&str> = output.lines().collect();
     for (answers, (table, results)) in answers.chunks(2).zip(&tables) {
-        assert_eq!(answers, ["sat", "unsat"], "{rules}{}", questions(&specification, table, results));
+        assert_eq!(
+            answers,
+            ["sat", "unsat"],
+            "{rules}{}",
+            questions(&specification, table, results)
+        );
     }
     assert_eq!(answers.len(), 2 * STEPS);
 }

@@ -48,7 +48,10 @@ const MODULES: [&str; 11] = [
 pub fn page(stream: &Stream) -> String {
     let data = serde_json::to_string(stream).expect("plain data is JSON");
     // Escape `<`, `>` and `&`, so that the browser cannot mistake the embedded JSON for HTML.
-    let data = data.replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026");
+    let data = data
+        .replace('<', "\\u003c")
+        .replace('>', "\\u003e")
+        .replace('&', "\\u0026");
     let parts = [
         ("{{title}}", escape(&stream.title)),
         ("{{style}}", STYLE.to_string()),
@@ -71,10 +74,16 @@ pub fn page_within(mut stream: Stream, bytes_max: usize) -> String {
             stream.initial.extend(event.after);
             stream.in_flight.extend(event.sent);
         }
-        stream
-            .in_flight
-            .retain(|message| stream.events.iter().any(|event| event.delivered == Some(message.id)));
-        let note = format!("Steps 1 to {} are not shown, to keep this page small.", stream.events[0].at - 1);
+        stream.in_flight.retain(|message| {
+            stream
+                .events
+                .iter()
+                .any(|event| event.delivered == Some(message.id))
+        });
+        let note = format!(
+            "Steps 1 to {} are not shown, to keep this page small.",
+            stream.events[0].at - 1
+        );
         stream.notes = [&[note], &notes[..]].concat();
     }
 }
@@ -86,7 +95,9 @@ pub fn script(others: &[&str]) -> String {
         .chain(others)
         .flat_map(|text| text.lines())
         .filter(|line| !line.starts_with("import "));
-    lines.flat_map(|line| [line.strip_prefix("export ").unwrap_or(line), "\n"]).collect()
+    lines
+        .flat_map(|line| [line.strip_prefix("export ").unwrap_or(line), "\n"])
+        .collect()
 }
 
 /// Replaces the placeholders of a template, such as `{{title}}`, by their values in `parts`. Placeholders inside a

@@ -59,7 +59,15 @@ impl Part {
 /// Escapes a text for HTML. What is between backquotes becomes code.
 fn marked(text: &str) -> String {
     let parts = text.split('`').map(escape).enumerate();
-    parts.map(|(at, part)| if at % 2 == 0 { part } else { format!("<code>{part}</code>") }).collect()
+    parts
+        .map(|(at, part)| {
+            if at % 2 == 0 {
+                part
+            } else {
+                format!("<code>{part}</code>")
+            }
+        })
+        .collect()
 }
 
 /// Returns a page that needs no other files, except those that it links.
@@ -74,7 +82,10 @@ pub fn page(title: &str, intro: &[String], parts: &[Part]) -> String {
 }
 
 fn paragraphs(all: &[String]) -> String {
-    let all: Vec<_> = all.iter().map(|text| format!("<p>{}</p>\n", marked(text))).collect();
+    let all: Vec<_> = all
+        .iter()
+        .map(|text| format!("<p>{}</p>\n", marked(text)))
+        .collect();
     all.concat()
 }
 
@@ -96,20 +107,37 @@ fn section(part: &Part) -> String {
             format!("<table>\n{}{rows}</table>\n", row("th", head))
         }
     };
-    let links =
-        part.links.iter().map(|(name, to)| format!("<a href=\"{}\">{}</a>", escape(to), escape(name)));
+    let links = part
+        .links
+        .iter()
+        .map(|(name, to)| format!("<a href=\"{}\">{}</a>", escape(to), escape(name)));
     let links = links.collect::<Vec<_>>().join(" · ");
-    let links = if links.is_empty() { links } else { format!("<p>{links}</p>\n") };
+    let links = if links.is_empty() {
+        links
+    } else {
+        format!("<p>{links}</p>\n")
+    };
     let title = marked(&part.title);
     format!("<section>\n<h2>{verdict}{title}</h2>\n{text}{evidence}{table}{links}</section>\n")
 }
 
 /// Returns the lines of evidence as HTML, collapsed if the verdict is VERIFIED.
-fn evidence(Part { evidence, has_columns, verdict, .. }: &Part) -> String {
+fn evidence(
+    Part {
+        evidence,
+        has_columns,
+        verdict,
+        ..
+    }: &Part,
+) -> String {
     if evidence.is_empty() {
         return String::new();
     }
-    let class = if *has_columns { " class=\"columns\" tabindex=\"0\"" } else { "" };
+    let class = if *has_columns {
+        " class=\"columns\" tabindex=\"0\""
+    } else {
+        ""
+    };
     let lines: Vec<_> = evidence.iter().map(|line| escape(line)).collect();
     let text = format!("<pre{class}>{}</pre>\n", lines.join("\n"));
     if *verdict != Some(Verdict::Verified) {
@@ -119,20 +147,33 @@ fn evidence(Part { evidence, has_columns, verdict, .. }: &Part) -> String {
 }
 
 fn systems(all: &[Evidence]) -> String {
-    let system = |Evidence { system, lines, story }: &Evidence| {
+    let system = |Evidence {
+                      system,
+                      lines,
+                      story,
+                  }: &Evidence| {
         let name = match story.as_str() {
             "" => escape(system),
             story => format!("<a href=\"{}\">{}</a>", escape(story), escape(system)),
         };
         let lines: Vec<_> = lines.iter().map(|line| escape(line.trim_start())).collect();
-        format!("<div><h3>{name}</h3>\n<pre>{}</pre></div>\n", lines.join("\n"))
+        format!(
+            "<div><h3>{name}</h3>\n<pre>{}</pre></div>\n",
+            lines.join("\n")
+        )
     };
     let systems: String = all.iter().map(system).collect();
-    if systems.is_empty() { systems } else { format!("<div class=\"systems\">\n{systems}</div>\n") }
+    if systems.is_empty() {
+        systems
+    } else {
+        format!("<div class=\"systems\">\n{systems}</div>\n")
+    }
 }
 
 fn row(cell: &str, Row { cells, differs }: &Row) -> String {
     let class = if *differs { " class=\"differs\"" } else { "" };
-    let cells = cells.each_ref().map(|text| format!("<{cell}>{}</{cell}>", marked(text)));
+    let cells = cells
+        .each_ref()
+        .map(|text| format!("<{cell}>{}</{cell}>", marked(text)));
     format!("<tr{class}>{}</tr>\n", cells.concat())
 }

@@ -311,7 +311,9 @@ pub struct ServerState {
 }
 
 /// Progress of a follower, as far as its leader knows.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct Progress {
     /// matchIndex.
     pub matched: u64,
@@ -355,9 +357,15 @@ impl Role {
     /// Returns the role that this name contains, such as `StateLeader` or `PreCandidate`. By default, a server is a
     /// follower.
     pub fn named(name: &str) -> Role {
-        let roles =
-            [("PreCandidate", Role::PreCandidate), ("Candidate", Role::Candidate), ("Leader", Role::Leader)];
-        roles.into_iter().find(|(role, _)| name.contains(role)).map_or(Role::Follower, |(_, role)| role)
+        let roles = [
+            ("PreCandidate", Role::PreCandidate),
+            ("Candidate", Role::Candidate),
+            ("Leader", Role::Leader),
+        ];
+        roles
+            .into_iter()
+            .find(|(role, _)| name.contains(role))
+            .map_or(Role::Follower, |(_, role)| role)
     }
 }
 
@@ -410,7 +418,11 @@ impl fmt::Display for LogEntry {
     /// Writes the entry as traces do: `1@1`, `2@1=a1`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}@{}", self.index, self.term)?;
-        if self.kind == EntryKind::NoOp { Ok(()) } else { write!(f, "={}", self.value) }
+        if self.kind == EntryKind::NoOp {
+            Ok(())
+        } else {
+            write!(f, "={}", self.value)
+        }
     }
 }
 
@@ -477,13 +489,20 @@ pub struct Detail {
 impl Detail {
     /// Creates a section that is folded.
     pub fn new(title: &str, lines: Vec<String>) -> Detail {
-        Detail { title: title.to_string(), lines, is_open: false }
+        Detail {
+            title: title.to_string(),
+            lines,
+            is_open: false,
+        }
     }
 }
 
 impl Status {
     /// Returns whether the process is running.
-    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+    #[expect(
+        clippy::trivially_copy_pass_by_ref,
+        reason = "serde passes a reference"
+    )]
     fn is_running(&self) -> bool {
         *self == Status::Running
     }

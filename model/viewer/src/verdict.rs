@@ -55,7 +55,11 @@ impl Verdict {
 
     /// Returns the last line that is printed for a run with this verdict, an explanation and an exit code.
     pub fn line(self, reason: &str, exit: u8) -> String {
-        let separator = if self == Verdict::ViolatedAsExpected { ": " } else { "  " };
+        let separator = if self == Verdict::ViolatedAsExpected {
+            ": "
+        } else {
+            "  "
+        };
         format!("{self}{separator}{reason}   exit {exit}")
     }
 
@@ -71,7 +75,11 @@ impl Verdict {
             Verdict::Unexpected => 5,
             Verdict::Violated => 6,
         };
-        if rank(other) > rank(self) { other } else { self }
+        if rank(other) > rank(self) {
+            other
+        } else {
+            self
+        }
     }
 }
 

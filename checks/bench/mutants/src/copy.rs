@@ -37,7 +37,9 @@ pub fn write(dir: &Path) -> Result<Copied> {
     let fingerprint = hasher.finish();
 
     let path = dir.join("mutants.json");
-    if let Some(copied) = fs::read(&path).ok().and_then(|json| serde_json::from_slice::<Copied>(&json).ok())
+    if let Some(copied) = fs::read(&path)
+        .ok()
+        .and_then(|json| serde_json::from_slice::<Copied>(&json).ok())
         && copied.sources == fingerprint
     {
         return Ok(copied);
@@ -51,13 +53,20 @@ pub fn write(dir: &Path) -> Result<Copied> {
         if errors.is_empty() {
             break;
         }
-        eprintln!("{} errors in {} mutants: trying again without them", errors.len(), mutants.len());
+        eprintln!(
+            "{} errors in {} mutants: trying again without them",
+            errors.len(),
+            mutants.len()
+        );
         mutants.retain(|mutant| !errors.contains(&Part::Mutant(mutant.number)));
         for mutant in &mut mutants {
             mutant.is_condition &= !errors.contains(&Part::Comparison(mutant.number));
         }
     }
-    let copied = Copied { sources: fingerprint, mutants };
+    let copied = Copied {
+        sources: fingerprint,
+        mutants,
+    };
     fs::write(path, serde_json::to_string(&copied)?)?;
     Ok(copied)
 }
@@ -81,15 +90,25 @@ fn link_workspace(copy: &Path) -> Result<()> {
 }
 
 /// Writes the sources of the core with these mutants, and returns the new files.
-fn write_core<'a>(src: &Path, sources: &'a [Source], mutants: &[Mutant]) -> Result<Vec<(&'a str, Mutated)>> {
+fn write_core<'a>(
+    src: &Path,
+    sources: &'a [Source],
+    mutants: &[Mutant],
+) -> Result<Vec<(&'a str, Mutated)>> {
     fs::write(src.join("mutant.rs"), MODULE)?;
     let mut files = Vec::new();
     for source in sources {
-        let in_file: Vec<&Mutant> = mutants.iter().filter(|mutant| mutant.file == source.name).collect();
+        let in_file: Vec<&Mutant> = mutants
+            .iter()
+            .filter(|mutant| mutant.file == source.name)
+            .collect();
         let mut file = Mutated::new(source, &in_file);
         if source.name == "lib.rs" {
             // With the standard library, more mutants compile: their new values are made of `Box` and `vec!`.
-            ensure!(file.text.contains("#![no_std]"), "impl/core/src/lib.rs: `#![no_std]` is missing");
+            ensure!(
+                file.text.contains("#![no_std]"),
+                "impl/core/src/lib.rs: `#![no_std]` is missing"
+            );
             let allowed = "#![allow(arithmetic_overflow, unconditional_panic, warnings)]";
             file.text = file.text.replace("#![no_std]", allowed) + "\nmod mutant;\n";
         }
@@ -102,19 +121,30 @@ fn write_core<'a>(src: &Path, sources: &'a [Source], mutants: &[Mutant]) -> Resu
 /// Compiles the mutated core, and returns the pieces of inserted mutant code that do not compile.
 fn errors(copy: &Path, files: &[(&str, Mutated)]) -> Result<Vec<Part>> {
     let mut check = cargo(copy, "check");
-    check.args(["--package", "raftlab-core", "--features", "weaken,rename", "--message-format", "json"]);
+    check.args([
+        "--package",
+        "raftlab-core",
+        "--features",
+        "weaken,rename",
+        "--message-format",
+        "json",
+    ]);
     let output = check.stderr(Stdio::null()).output()?;
     let mut errors = Vec::new();
     for line in String::from_utf8(output.stdout)?.lines() {
         let message = &serde_json::from_str::<Value>(line)?["message"];
         if message["level"] == "error" && message["spans"][0].is_object() {
             let part = blamed(message, files);
-            errors.push(
-                part.with_context(|| format!("the mutated core does not compile: {}", message["rendered"]))?,
-            );
+            errors.push(part.with_context(|| {
+                format!("the mutated core does not compile: {}", message["rendered"])
+            })?);
         }
     }
-    ensure!(output.status.success() || !errors.is_empty(), "`cargo check` fails in {}", copy.display());
+    ensure!(
+        output.status.success() || !errors.is_empty(),
+        "`cargo check` fails in {}",
+        copy.display()
+    );
     Ok(errors)
 }
 
@@ -133,7 +163,9 @@ fn blamed(message: &Value, files: &[(&str, Mutated)]) -> Option<Part> {
 pub fn build(dir: &Path, package: &str, program: &str) -> Result<PathBuf> {
     eprintln!("building `{program}` with all mutants");
     let copy = dir.join("copy");
-    let status = cargo(&copy, "build").args(["--package", package, "--bin", program]).status()?;
+    let status = cargo(&copy, "build")
+        .args(["--package", package, "--bin", program])
+        .status()?;
     if !status.success() {
         bail!("`{program}` cannot be built in {}", copy.display());
     }
@@ -142,7 +174,9 @@ pub fn build(dir: &Path, package: &str, program: &str) -> Result<PathBuf> {
 
 fn cargo(copy: &Path, command: &str) -> Command {
     let mut cargo = Command::new("cargo");
-    cargo.current_dir(copy).args([command, "--quiet", "--locked", "--target-dir", "../build"]);
+    cargo
+        .current_dir(copy)
+        .args([command, "--quiet", "--locked", "--target-dir", "../build"]);
     cargo.env("CARGO_INCREMENTAL", "0");
     cargo
 }

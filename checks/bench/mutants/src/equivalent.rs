@@ -12,10 +12,15 @@ use crate::list::Mutant;
 /// start with `#` are comments.
 pub fn parse(text: &str, mutants: &[Mutant]) -> Result<BTreeMap<String, String>> {
     let mut arguments: BTreeMap<String, String> = BTreeMap::new();
-    for (at, line) in text.lines().enumerate().filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
+    for (at, line) in text
+        .lines()
+        .enumerate()
+        .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
     {
         if line.starts_with(' ') {
-            let open = arguments.values_mut().filter(|argument| argument.is_empty());
+            let open = arguments
+                .values_mut()
+                .filter(|argument| argument.is_empty());
             open.for_each(|argument| *argument = line.trim().to_string());
         } else if mutants.iter().any(|mutant| mutant.name == line) {
             arguments.insert(line.to_string(), String::new());
@@ -27,7 +32,10 @@ pub fn parse(text: &str, mutants: &[Mutant]) -> Result<BTreeMap<String, String>>
         }
     }
     for (name, argument) in &arguments {
-        ensure!(!argument.is_empty(), "equivalent.txt: `{name}` has no reason; add it on an indented line");
+        ensure!(
+            !argument.is_empty(),
+            "equivalent.txt: `{name}` has no reason; add it on an indented line"
+        );
     }
     Ok(arguments)
 }

@@ -27,24 +27,36 @@ impl<T: Clone + Serialize + DeserializeOwned + Send> Journal<T> {
     /// Opens a journal, or creates it.
     pub fn open(path: &Path, build: u64) -> Result<Journal<T>> {
         let text = fs::read_to_string(path).unwrap_or_default();
-        let mut file =
-            OpenOptions::new().create(true).append(true).open(path).context(path.display().to_string())?;
+        let mut file = OpenOptions::new()
+            .create(true)
+            .append(true)
+            .open(path)
+            .context(path.display().to_string())?;
         if !text.is_empty() && !text.ends_with('\n') {
             file.write_all(b"\n")?;
         }
         // An interrupted run may have left half a line.
-        let lines = text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+        let lines = text
+            .lines()
+            .filter_map(|line| serde_json::from_str(line).ok())
+            .collect();
         Ok(Journal { file, build, lines })
     }
 
     /// Returns the results of this build.
     pub fn results(&self) -> impl Iterator<Item = &T> {
-        self.lines.iter().filter(|line| line.build == self.build).map(|line| &line.result)
+        self.lines
+            .iter()
+            .filter(|line| line.build == self.build)
+            .map(|line| &line.result)
     }
 
     /// Returns the results of other builds, the oldest first.
     pub fn history(&self) -> impl Iterator<Item = &T> {
-        self.lines.iter().filter(|line| line.build != self.build).map(|line| &line.result)
+        self.lines
+            .iter()
+            .filter(|line| line.build != self.build)
+            .map(|line| &line.result)
     }
 
     /// Adds a result for each task. `work` runs on several threads, and `print` after each result.
@@ -70,13 +82,19 @@ impl<T: Clone + Serialize + DeserializeOwned + Send> Journal<T> {
                 }
             };
             let workers: Vec<_> = (0..threads).map(|_| scope.spawn(worker)).collect();
-            workers.into_iter().try_for_each(|worker| worker.join().expect("a worker does not panic"))
+            workers
+                .into_iter()
+                .try_for_each(|worker| worker.join().expect("a worker does not panic"))
         })
     }
 
     fn add(&mut self, result: T) -> Result<()> {
-        let line = Line { build: self.build, result };
-        self.file.write_all((serde_json::to_string(&line)? + "\n").as_bytes())?;
+        let line = Line {
+            build: self.build,
+            result,
+        };
+        self.file
+            .write_all((serde_json::to_string(&line)? + "\n").as_bytes())?;
         self.lines.push(line);
         Ok(())
     }

@@ -95,10 +95,17 @@ impl Ending {
 impl Checker {
     /// Lists the worlds of the standard checks, each as the name of the check and the world's number in it.
     pub fn worlds(&self) -> Result<Vec<(String, usize)>> {
-        let output = Command::new(&self.program).args(["list", "checks", "-w", "json"]).output()?;
+        let output = Command::new(&self.program)
+            .args(["list", "checks", "-w", "json"])
+            .output()?;
         let list: Value = serde_json::from_slice(&output.stdout).context("check list checks")?;
         let mut worlds: Vec<(String, usize)> = Vec::new();
-        for row in list["rows"].as_array().into_iter().flatten().filter(|row| row["tier"] == "quick") {
+        for row in list["rows"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(|row| row["tier"] == "quick")
+        {
             let check = row["check"].as_str().unwrap_or_default().to_string();
             let number = worlds.iter().filter(|(known, _)| *known == check).count() + 1;
             worlds.push((check, number));
@@ -111,11 +118,20 @@ impl Checker {
         let dir = self.dir.join(format!("{check}-{number}"));
         fs::create_dir_all(&dir)?;
         let start = Instant::now();
-        let differing = differing(self.search(&check, number, &dir), &dir.join("differing.txt"))
-            .with_context(|| format!("check run {check} --world {number}"))?;
+        let differing = differing(
+            self.search(&check, number, &dir),
+            &dir.join("differing.txt"),
+        )
+        .with_context(|| format!("check run {check} --world {number}"))?;
         let report = report(&dir)?;
         let states = report["states"].as_u64().context("states")?;
-        Ok(World { check, number, states, seconds: start.elapsed().as_secs_f64(), differing })
+        Ok(World {
+            check,
+            number,
+            states,
+            seconds: start.elapsed().as_secs_f64(),
+            differing,
+        })
     }
 
     /// Explores a world with a mutant. The report stays until the next search.
@@ -126,22 +142,41 @@ impl Checker {
         }
         let mut search = self.search(&world.check, world.number, &dir);
         let max_states = (world.states * MAX_GROWTH + 10_000).to_string();
-        search.args(["--max-states", &max_states]).env("MUTANT", mutant.number.to_string());
+        search
+            .args(["--max-states", &max_states])
+            .env("MUTANT", mutant.number.to_string());
         let limit = Duration::from_secs_f64(60.0 + world.seconds * MAX_SLOWDOWN);
         let start = Instant::now();
         let (verdict, what) = match exit_within(&mut search, limit)? {
-            Some(_) => report(&dir)
-                .map_or((Ending::Error, "`check` wrote no report".to_string()), |report| ending(&report)),
+            Some(_) => report(&dir).map_or(
+                (Ending::Error, "`check` wrote no report".to_string()),
+                |report| ending(&report),
+            ),
             None => (Ending::Incomplete, "out of time or memory".to_string()),
         };
         let seconds = start.elapsed().as_secs_f64();
-        Ok(Trial { mutant: mutant.name.clone(), world: world.name(), verdict, what, seconds })
+        Ok(Trial {
+            mutant: mutant.name.clone(),
+            world: world.name(),
+            verdict,
+            what,
+            seconds,
+        })
     }
 
     fn search(&self, check: &str, world: usize, dir: &Path) -> Command {
         let mut search = with_memory_limit(&self.program);
         search
-            .args(["run", check, "--world", &world.to_string(), "--threads", "1", "--quiet", "--out"])
+            .args([
+                "run",
+                check,
+                "--world",
+                &world.to_string(),
+                "--threads",
+                "1",
+                "--quiet",
+                "--out",
+            ])
             .arg(dir);
         search
     }
@@ -153,13 +188,18 @@ pub fn differing(mut command: Command, file: &Path) -> Result<BTreeSet<usize>> {
     fs::write(file, "")?;
     let exit = exit_within(command.env("MUTANTS_DIFFERING", file), Duration::MAX)?;
     ensure!(exit == Some(0), "this command fails with the correct core");
-    Ok(fs::read_to_string(file)?.lines().map(str::parse).collect::<Result<_, _>>()?)
+    Ok(fs::read_to_string(file)?
+        .lines()
+        .map(str::parse)
+        .collect::<Result<_, _>>()?)
 }
 
 /// Returns a command that runs `program` with at most [`MAX_MEMORY`].
 pub fn with_memory_limit(program: &Path) -> Command {
     let mut command = Command::new("sh");
-    command.args(["-c", &format!("ulimit -v {MAX_MEMORY}; exec \"$0\" \"$@\"")]).arg(program);
+    command
+        .args(["-c", &format!("ulimit -v {MAX_MEMORY}; exec \"$0\" \"$@\"")])
+        .arg(program);
     command
 }
 
@@ -167,7 +207,10 @@ pub fn with_memory_limit(program: &Path) -> Command {
 /// that it gets after `limit`.
 pub fn exit_within(command: &mut Command, limit: Duration) -> Result<Option<i32>> {
     let start = Instant::now();
-    let mut process = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
+    let mut process = command
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()?;
     loop {
         if let Some(status) = process.try_wait()? {
             return Ok(status.code());
@@ -187,9 +230,15 @@ fn report(dir: &Path) -> Result<Value> {
 
 /// Returns the verdict of a report, and its reason.
 fn ending(report: &Value) -> (Ending, String) {
-    let list = |name: &str| report[name].as_array().cloned().unwrap_or_default().into_iter();
-    let violated =
-        list("properties").find(|property| property["holds"] == false && property["kind"] != "sometimes");
+    let list = |name: &str| {
+        report[name]
+            .as_array()
+            .cloned()
+            .unwrap_or_default()
+            .into_iter()
+    };
+    let violated = list("properties")
+        .find(|property| property["holds"] == false && property["kind"] != "sometimes");
     let verdict = match serde_json::from_value(report["verdict"].clone()).unwrap_or(Ending::Error) {
         Ending::Incomplete if violated.is_some() => Ending::Endless,
         verdict => verdict,
@@ -202,7 +251,16 @@ fn ending(report: &Value) -> (Ending, String) {
         Ending::Incomplete => report["limit"].as_str().map(Value::from),
         _ => report["error"].as_str().map(Value::from),
     };
-    let what = what.map(|what| what["name"].as_str().or(what.as_str()).unwrap_or_default().to_string());
+    let what = what.map(|what| {
+        what["name"]
+            .as_str()
+            .or(what.as_str())
+            .unwrap_or_default()
+            .to_string()
+    });
     // Errors may print whole states.
-    (verdict, what.unwrap_or_default().chars().take(100).collect())
+    (
+        verdict,
+        what.unwrap_or_default().chars().take(100).collect(),
+    )
 }

@@ -61,17 +61,24 @@ impl Detection {
 
 /// Runs one seed with the correct core, which must pass. `dir` is for reports.
 pub fn run_correct(program: &Path, number: u32, dir: &Path) -> Result<Seed> {
-    let differing = differing(random(program, number, dir), &dir.join(format!("reports/seed-{number}.txt")));
+    let differing = differing(
+        random(program, number, dir),
+        &dir.join(format!("reports/seed-{number}.txt")),
+    );
     Ok(Seed {
         number,
-        differing: differing.with_context(|| format!("raftlab random --seeds 1 --seed {number}"))?,
+        differing: differing
+            .with_context(|| format!("raftlab random --seeds 1 --seed {number}"))?,
     })
 }
 
 /// Runs the seeds in which this mutant makes a difference, until one does not pass.
 pub fn run(program: &Path, mutant: usize, seeds: &[&Seed], dir: &Path) -> Result<Detection> {
     for seed in seeds.iter().filter(|seed| seed.differing.contains(&mutant)) {
-        match exit_within(random(program, seed.number, dir).env("MUTANT", mutant.to_string()), LIMIT)? {
+        match exit_within(
+            random(program, seed.number, dir).env("MUTANT", mutant.to_string()),
+            LIMIT,
+        )? {
             Some(0) => {}
             Some(code) if VIOLATIONS.contains(&code) => return Ok(Detection::Caught),
             _ => return Ok(Detection::NoVerdict),
@@ -82,7 +89,15 @@ pub fn run(program: &Path, mutant: usize, seeds: &[&Seed], dir: &Path) -> Result
 
 fn random(program: &Path, seed: u32, dir: &Path) -> Command {
     let mut random = with_memory_limit(program);
-    random.args(["random", "--seeds", "1", "--seed", &seed.to_string(), "--no-shrink", "--quiet"]);
+    random.args([
+        "random",
+        "--seeds",
+        "1",
+        "--seed",
+        &seed.to_string(),
+        "--no-shrink",
+        "--quiet",
+    ]);
     random.current_dir(dir).env("RAYON_NUM_THREADS", "1");
     random
 }

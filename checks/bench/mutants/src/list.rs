@@ -132,11 +132,17 @@ impl Source {
 pub fn mutants(sources: &[Source], dir: &Path) -> Result<Vec<Mutant>> {
     let mut mutants = Vec::new();
     let listed = listed(sources, dir)?;
-    for source in sources.iter().filter(|source| !SKIPPED_FILES.contains(&source.name.as_str())) {
+    for source in sources
+        .iter()
+        .filter(|source| !SKIPPED_FILES.contains(&source.name.as_str()))
+    {
         let mut expressions = Expressions::default();
         visit_file(&mut expressions, &syn::parse_file(&source.plain)?);
         let path = format!("src/{}", source.name);
-        for listed in listed.iter().filter(|listed| listed.file == path && !listed.makes_text()) {
+        for listed in listed
+            .iter()
+            .filter(|listed| listed.file == path && !listed.makes_text())
+        {
             mutants.extend(listed.mutant(source, &expressions, mutants.len() + 1));
         }
     }
@@ -147,14 +153,22 @@ pub fn mutants(sources: &[Source], dir: &Path) -> Result<Vec<Mutant>> {
 fn listed(sources: &[Source], dir: &Path) -> Result<Vec<Listed>> {
     let package = dir.join("list");
     fs::create_dir_all(package.join("src"))?;
-    fs::write(package.join("Cargo.toml"), "[workspace]\n[package]\nname = \"core\"\nedition = \"2024\"\n")?;
+    fs::write(
+        package.join("Cargo.toml"),
+        "[workspace]\n[package]\nname = \"core\"\nedition = \"2024\"\n",
+    )?;
     for source in sources {
         source.write(&package.join("src"), &source.plain)?;
     }
     let mut list = Command::new(cargo_mutants(dir)?);
-    list.args(["mutants", "--list", "--json", "--no-config", "--dir"]).arg(&package);
+    list.args(["mutants", "--list", "--json", "--no-config", "--dir"])
+        .arg(&package);
     let output = list.output()?;
-    ensure!(output.status.success(), "cargo mutants --list: {}", String::from_utf8_lossy(&output.stderr));
+    ensure!(
+        output.status.success(),
+        "cargo mutants --list: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     Ok(serde_json::from_slice(&output.stdout)?)
 }
 
@@ -162,7 +176,10 @@ fn listed(sources: &[Source], dir: &Path) -> Result<Vec<Listed>> {
 fn cargo_mutants(dir: &Path) -> Result<PathBuf> {
     let program = dir.join("bin/cargo-mutants");
     if !program.exists() {
-        eprintln!("installing cargo-mutants {VERSION} in {}: takes some minutes, once", dir.display());
+        eprintln!(
+            "installing cargo-mutants {VERSION} in {}: takes some minutes, once",
+            dir.display()
+        );
         let mut install = Command::new("cargo");
         install
             .args([
@@ -176,7 +193,10 @@ fn cargo_mutants(dir: &Path) -> Result<PathBuf> {
                 "--root",
             ])
             .arg(dir);
-        ensure!(install.status()?.success(), "cargo install cargo-mutants failed");
+        ensure!(
+            install.status()?.success(),
+            "cargo install cargo-mutants failed"
+        );
     }
     Ok(program)
 }
@@ -184,19 +204,36 @@ fn cargo_mutants(dir: &Path) -> Result<PathBuf> {
 impl Listed {
     /// Returns whether the function only makes text for people.
     fn makes_text(&self) -> bool {
-        let returned = self.function.as_ref().map_or("", |function| &function.return_type);
-        ["fmt::Result", "Display", "str", "String"].iter().any(|text| returned.ends_with(text))
+        let returned = self
+            .function
+            .as_ref()
+            .map_or("", |function| &function.return_type);
+        ["fmt::Result", "Display", "str", "String"]
+            .iter()
+            .any(|text| returned.ends_with(text))
     }
 
     /// Returns the mutant with its place in the code, or `None` if it could not compile.
     fn mutant(&self, source: &Source, expressions: &Expressions, number: usize) -> Option<Mutant> {
         let range = offset(&source.plain, &self.span.start)..offset(&source.plain, &self.span.end);
-        let function = self.function.as_ref().map_or("", |function| &function.function_name);
+        let function = self
+            .function
+            .as_ref()
+            .map_or("", |function| &function.function_name);
         // cargo-mutants prints `file:line:column: change in function`.
         let change = self.name.splitn(4, ':').last().unwrap_or_default().trim();
-        let change = change.strip_suffix(&format!(" in {function}")).unwrap_or(change);
-        let expression = if self.genre == "FnValue" { None } else { Some(expressions.around(&range)?) };
-        let returned = self.function.as_ref().map_or("", |function| &function.return_type);
+        let change = change
+            .strip_suffix(&format!(" in {function}"))
+            .unwrap_or(change);
+        let expression = if self.genre == "FnValue" {
+            None
+        } else {
+            Some(expressions.around(&range)?)
+        };
+        let returned = self
+            .function
+            .as_ref()
+            .map_or("", |function| &function.return_type);
         if expression.is_none() && returned.starts_with("-> impl") {
             // `impl Iterator` stands for one type, and `::std::iter::empty()` has another one than the original value.
             return None;
@@ -204,7 +241,10 @@ impl Listed {
         let name = match (&expression, self.genre.as_str()) {
             (None, _) => change.to_string(),
             (Some(expression), "BinaryOperator" | "UnaryOperator") => {
-                format!("{function}: {change}: {}", code_around(&source.text, &expression.range, &range))
+                format!(
+                    "{function}: {change}: {}",
+                    code_around(&source.text, &expression.range, &range)
+                )
             }
             _ => format!("{function}: {change}"),
         };
@@ -216,31 +256,47 @@ impl Listed {
             range,
             replacement: self.replacement.clone(),
             expression,
-            is_condition: self.genre == "MatchArmGuard" || CONDITIONS.contains(&self.replacement.as_str()),
+            is_condition: self.genre == "MatchArmGuard"
+                || CONDITIONS.contains(&self.replacement.as_str()),
         })
     }
 }
 
 /// Returns the byte at this position.
 fn offset(text: &str, position: &Position) -> usize {
-    let line: usize = text.split_inclusive('\n').take(position.line - 1).map(str::len).sum();
+    let line: usize = text
+        .split_inclusive('\n')
+        .take(position.line - 1)
+        .map(str::len)
+        .sum();
     let before = text[line..].chars().take(position.column - 1);
     line + before.map(char::len_utf8).sum::<usize>()
 }
 
 /// Returns the expression on one line, shortened to the code near the change.
 fn code_around(text: &str, expression: &Range<usize>, change: &Range<usize>) -> String {
-    let one_line = |range: Range<usize>| text[range].split_whitespace().collect::<Vec<_>>().join(" ");
+    let one_line =
+        |range: Range<usize>| text[range].split_whitespace().collect::<Vec<_>>().join(" ");
     let before = one_line(expression.start..change.start);
     let after = one_line(change.end..expression.end);
     let skipped = before.chars().count().saturating_sub(CONTEXT);
-    let before =
-        if skipped > 0 { format!("…{}", before.chars().skip(skipped).collect::<String>()) } else { before };
+    let before = if skipped > 0 {
+        format!("…{}", before.chars().skip(skipped).collect::<String>())
+    } else {
+        before
+    };
     let is_long = after.chars().count() > CONTEXT;
-    let after =
-        if is_long { format!("{}…", after.chars().take(CONTEXT).collect::<String>()) } else { after };
+    let after = if is_long {
+        format!("{}…", after.chars().take(CONTEXT).collect::<String>())
+    } else {
+        after
+    };
     let operator = &text[change.clone()];
-    if before.is_empty() { format!("{operator}{after}") } else { format!("{before} {operator} {after}") }
+    if before.is_empty() {
+        format!("{operator}{after}")
+    } else {
+        format!("{before} {operator} {after}")
+    }
 }
 
 /// All expressions of a file.
@@ -255,10 +311,18 @@ struct Expressions {
 impl Expressions {
     /// Returns the smallest expression that contains `change`, unless it cannot be put into a block.
     fn around(&self, change: &Range<usize>) -> Option<Expression> {
-        let contains = |range: &Range<usize>| range.start <= change.start && change.end <= range.end;
-        let around = self.all.iter().filter(|range| contains(range)).min_by_key(|range| range.len())?;
+        let contains =
+            |range: &Range<usize>| range.start <= change.start && change.end <= range.end;
+        let around = self
+            .all
+            .iter()
+            .filter(|range| contains(range))
+            .min_by_key(|range| range.len())?;
         let is_statement = self.statements.contains(around);
-        (!self.conditions.contains(around)).then(|| Expression { range: around.clone(), is_statement })
+        (!self.conditions.contains(around)).then(|| Expression {
+            range: around.clone(),
+            is_statement,
+        })
     }
 }
 

@@ -45,9 +45,15 @@ impl Visit<'_> for Macros {
                 Some("matches") => match_operands,
                 _ => return,
             };
-        let Ok(operands) = parser.parse2(call.tokens.clone()) else { return };
+        let Ok(operands) = parser.parse2(call.tokens.clone()) else {
+            return;
+        };
         let (open, close) = (call.delimiter.span().open(), call.delimiter.span().close());
-        let mut kept = vec![call.path.span().byte_range(), open.byte_range(), close.byte_range()];
+        let mut kept = vec![
+            call.path.span().byte_range(),
+            open.byte_range(),
+            close.byte_range(),
+        ];
         kept.extend(operands);
         self.0.push((call.span().byte_range(), kept));
     }
@@ -56,7 +62,11 @@ impl Visit<'_> for Macros {
 /// Returns the position of `value` in `self, Name, value` or `self, Name(context), value`.
 fn rule_value(input: ParseStream) -> syn::Result<Kept> {
     let arguments = Punctuated::<Expr, Token![,]>::parse_terminated(input)?;
-    Ok(arguments.iter().skip(2).map(|value| value.span().byte_range()).collect())
+    Ok(arguments
+        .iter()
+        .skip(2)
+        .map(|value| value.span().byte_range())
+        .collect())
 }
 
 /// Returns the positions of `value`, the comma, and `condition` in `value, pattern if condition`.

@@ -68,13 +68,18 @@ fn main() -> Result<()> {
     let flags = Flags::parse();
     fs::create_dir_all(&flags.out)?;
     let dir = flags.out.canonicalize()?;
-    let threads = flags.threads.unwrap_or_else(|| available_parallelism().map_or(1, usize::from));
+    let threads = flags
+        .threads
+        .unwrap_or_else(|| available_parallelism().map_or(1, usize::from));
 
     let copied = copy::write(&dir)?;
     let equivalent = equivalent::parse(&fs::read_to_string(EQUIVALENT)?, &copied.mutants)?;
     let program = copy::build(&dir, "raftlab-check", "check")?;
     let build = fingerprint(&program)?;
-    let checker = Checker { program, dir: dir.join("reports") };
+    let checker = Checker {
+        program,
+        dir: dir.join("reports"),
+    };
     let worlds = worlds(&checker, &dir, build, flags.max_states, threads)?;
 
     let mut journal: Journal<Trial> = Journal::open(&dir.join("results.jsonl"), build)?;
@@ -104,16 +109,30 @@ fn main() -> Result<()> {
     }
 
     let results = table::results(&mutants, journal.results(), &worlds);
-    let in_lab = if flags.lab { random(&mutants, &dir, threads)? } else { BTreeMap::new() };
-    let equivalent = drawn.iter().filter(|mutant| equivalent.contains_key(&mutant.name)).count();
-    println!("\n{} of {} mutants, {equivalent} of them equivalent", drawn.len(), copied.mutants.len());
+    let in_lab = if flags.lab {
+        random(&mutants, &dir, threads)?
+    } else {
+        BTreeMap::new()
+    };
+    let equivalent = drawn
+        .iter()
+        .filter(|mutant| equivalent.contains_key(&mutant.name))
+        .count();
+    println!(
+        "\n{} of {} mutants, {equivalent} of them equivalent",
+        drawn.len(),
+        copied.mutants.len()
+    );
     print!("{}", table::summary(&results, &in_lab));
     Ok(())
 }
 
 /// Returns the names of the mutants that were caught.
 fn caught<'a>(trials: impl Iterator<Item = &'a Trial>) -> BTreeSet<&'a str> {
-    trials.filter(|trial| trial.verdict.is_caught()).map(|trial| trial.mutant.as_str()).collect()
+    trials
+        .filter(|trial| trial.verdict.is_caught())
+        .map(|trial| trial.mutant.as_str())
+        .collect()
 }
 
 /// Runs `raftlab random` on these mutants. Returns the outcome for each of them, by name.
@@ -121,8 +140,15 @@ fn random(mutants: &[&Mutant], dir: &Path, threads: usize) -> Result<BTreeMap<St
     let program = copy::build(dir, "raftlab-lab", "raftlab")?;
     let build = fingerprint(&program)?;
     let mut seeds: Journal<Seed> = Journal::open(&dir.join("seeds.jsonl"), build)?;
-    let open = (1..=lab::SEEDS).filter(|number| seeds.results().all(|seed| seed.number != *number)).collect();
-    seeds.add_all(threads, open, |number| lab::run_correct(&program, number, dir), |_, _| ())?;
+    let open = (1..=lab::SEEDS)
+        .filter(|number| seeds.results().all(|seed| seed.number != *number))
+        .collect();
+    seeds.add_all(
+        threads,
+        open,
+        |number| lab::run_correct(&program, number, dir),
+        |_, _| (),
+    )?;
     let mut seeds: Vec<&Seed> = seeds.results().collect();
     seeds.sort_by_key(|seed| seed.number);
 
@@ -131,12 +157,21 @@ fn random(mutants: &[&Mutant], dir: &Path, threads: usize) -> Result<BTreeMap<St
     open.retain(|mutant| journal.results().all(|result| result.name != mutant.name));
     let count = open.len();
     let work = |mutant: &Mutant| {
-        Ok(InLab { name: mutant.name.clone(), outcome: lab::run(&program, mutant.number, &seeds, dir)? })
+        Ok(InLab {
+            name: mutant.name.clone(),
+            outcome: lab::run(&program, mutant.number, &seeds, dir)?,
+        })
     };
     journal.add_all(threads, open, work, |done, result| {
-        println!("{done} of {count}  raftlab random: {}", result.outcome.name());
+        println!(
+            "{done} of {count}  raftlab random: {}",
+            result.outcome.name()
+        );
     })?;
-    Ok(journal.results().map(|result| (result.name.clone(), result.outcome)).collect())
+    Ok(journal
+        .results()
+        .map(|result| (result.name.clone(), result.outcome))
+        .collect())
 }
 
 /// Returns the mutants to test: those that `--name` selects, or a random sample.
@@ -155,20 +190,37 @@ fn draw<'a>(mutants: &'a [Mutant], flags: &Flags) -> Vec<&'a Mutant> {
 
 /// Explores all worlds of at most `max_states` states with the correct core, unless this build has done so. A world
 /// that was too large for an earlier build is not tried again.
-fn worlds(checker: &Checker, dir: &Path, build: u64, max_states: u64, threads: usize) -> Result<Vec<World>> {
+fn worlds(
+    checker: &Checker,
+    dir: &Path,
+    build: u64,
+    max_states: u64,
+    threads: usize,
+) -> Result<Vec<World>> {
     let mut journal: Journal<World> = Journal::open(&dir.join("worlds.jsonl"), build)?;
     let mut open = checker.worlds()?;
     open.retain(|(check, number)| {
         let is_it = |world: &&World| (&world.check, world.number) == (check, *number);
-        let is_large = journal.history().filter(is_it).last().is_some_and(|world| world.states > max_states);
+        let is_large = journal
+            .history()
+            .filter(is_it)
+            .last()
+            .is_some_and(|world| world.states > max_states);
         !is_large && !journal.results().any(|world| is_it(&world))
     });
     let count = open.len();
     let explore = |(check, number): (String, usize)| checker.explore(check, number);
     journal.add_all(threads, open, explore, |done, world| {
-        println!("{done} of {count}  {} {} explored with the correct core", world.check, world.number);
+        println!(
+            "{done} of {count}  {} {} explored with the correct core",
+            world.check, world.number
+        );
     })?;
-    Ok(journal.results().filter(|world| world.states <= max_states).cloned().collect())
+    Ok(journal
+        .results()
+        .filter(|world| world.states <= max_states)
+        .cloned()
+        .collect())
 }
 
 fn fingerprint(file: &Path) -> Result<u64> {

@@ -21,8 +21,10 @@ pub fn next_searches<'a>(
     worlds: &'a [World],
     journal: &Journal<Trial>,
 ) -> Vec<(&'a Mutant, &'a World)> {
-    let files: BTreeMap<&str, &str> =
-        all.iter().map(|mutant| (mutant.name.as_str(), mutant.file.as_str())).collect();
+    let files: BTreeMap<&str, &str> = all
+        .iter()
+        .map(|mutant| (mutant.name.as_str(), mutant.file.as_str()))
+        .collect();
     let mut records: BTreeMap<(&str, &str), Record> = BTreeMap::new();
     for trial in journal.history().chain(journal.results()) {
         if let Some(file) = files.get(trial.mutant.as_str()) {
@@ -32,11 +34,16 @@ pub fn next_searches<'a>(
         }
     }
     let caught = crate::caught(journal.results());
-    let judged: BTreeSet<(&str, &str)> =
-        journal.results().map(|trial| (trial.mutant.as_str(), trial.world.as_str())).collect();
+    let judged: BTreeSet<(&str, &str)> = journal
+        .results()
+        .map(|trial| (trial.mutant.as_str(), trial.world.as_str()))
+        .collect();
     // Estimated chance that this world catches the mutant, per second of search.
     let gain = |mutant: &Mutant, world: &World| {
-        let record = records.get(&(mutant.file.as_str(), &world.name())).copied().unwrap_or_default();
+        let record = records
+            .get(&(mutant.file.as_str(), &world.name()))
+            .copied()
+            .unwrap_or_default();
         (f64::from(record.caught) + 0.1) / (f64::from(record.judged) + 1.0) / (world.seconds + 0.2)
     };
     let next = |mutant: &&'a Mutant| {
@@ -48,5 +55,9 @@ pub fn next_searches<'a>(
         let best = open.max_by(|one, other| gain(mutant, one).total_cmp(&gain(mutant, other)));
         best.map(|world| (*mutant, world))
     };
-    mutants.iter().filter(|mutant| !caught.contains(mutant.name.as_str())).filter_map(next).collect()
+    mutants
+        .iter()
+        .filter(|mutant| !caught.contains(mutant.name.as_str()))
+        .filter_map(next)
+        .collect()
 }

@@ -41,14 +41,19 @@ impl Mutated {
     pub fn new(source: &Source, mutants: &[&Mutant]) -> Mutated {
         let mut insertions = insertions(&source.text, mutants);
         insertions.sort_by_key(|insertion| (insertion.at, insertion.order));
-        let mut mutated = Mutated { text: String::new(), places: Vec::new() };
+        let mut mutated = Mutated {
+            text: String::new(),
+            places: Vec::new(),
+        };
         let mut copied = 0;
         for Insertion { at, text, part, .. } in insertions {
             mutated.text += &source.text[copied..at];
             copied = at;
             let start = mutated.text.len();
             mutated.text += &text;
-            mutated.places.extend(part.map(|part| (start..mutated.text.len(), part)));
+            mutated
+                .places
+                .extend(part.map(|part| (start..mutated.text.len(), part)));
         }
         mutated.text += &source.text[copied..];
         mutated
@@ -56,7 +61,10 @@ impl Mutated {
 
     /// Returns the new code at this byte of the new text, if any.
     pub fn part_at(&self, byte: usize) -> Option<Part> {
-        self.places.iter().find(|(place, _)| place.contains(&byte)).map(|(_, part)| *part)
+        self.places
+            .iter()
+            .find(|(place, _)| place.contains(&byte))
+            .map(|(_, part)| *part)
     }
 }
 
@@ -64,13 +72,24 @@ fn insertions(text: &str, mutants: &[&Mutant]) -> Vec<Insertion> {
     let mut insertions = Vec::new();
     let mut expressions: Vec<&Expression> = Vec::new();
     for mutant in mutants {
-        let Mutant { number, range, replacement, .. } = mutant;
+        let Mutant {
+            number,
+            range,
+            replacement,
+            ..
+        } = mutant;
         if let Some(expression) = &mutant.expression {
             expressions.push(expression);
         } else {
-            let text = format!("if crate::mutant::is({number}, || true) {{ return {replacement}; }} ");
+            let text =
+                format!("if crate::mutant::is({number}, || true) {{ return {replacement}; }} ");
             let part = Some(Part::Mutant(*number));
-            insertions.push(Insertion { at: range.start, order: before(range), text, part });
+            insertions.push(Insertion {
+                at: range.start,
+                order: before(range),
+                text,
+                part,
+            });
         }
     }
     expressions.sort_by_key(|expression| (expression.range.start, expression.range.end));
@@ -79,22 +98,40 @@ fn insertions(text: &str, mutants: &[&Mutant]) -> Vec<Insertion> {
         let Range { start, end } = expression.range;
         let mut insert = |text: &str, part| {
             let order = before(&expression.range);
-            insertions.push(Insertion { at: start, order, text: text.to_string(), part });
+            insertions.push(Insertion {
+                at: start,
+                order,
+                text: text.to_string(),
+                part,
+            });
         };
-        let (open, close) = if expression.is_statement { ("", " }") } else { ("(", " })") };
+        let (open, close) = if expression.is_statement {
+            ("", " }")
+        } else {
+            ("(", " })")
+        };
         insert(open, None);
-        for mutant in mutants.iter().filter(|mutant| mutant.expression.as_ref() == Some(expression)) {
+        for mutant in mutants
+            .iter()
+            .filter(|mutant| mutant.expression.as_ref() == Some(expression))
+        {
             let (original, mutated) = (&text[start..end], mutated(text, mutant, expression));
             insert(
                 &format!("if crate::mutant::is({}, || ", mutant.number),
                 Some(Part::Mutant(mutant.number)),
             );
             if mutant.is_condition {
-                insert(&format!("({mutated}) != ({original})"), Some(Part::Comparison(mutant.number)));
+                insert(
+                    &format!("({mutated}) != ({original})"),
+                    Some(Part::Comparison(mutant.number)),
+                );
             } else {
                 insert("true", None);
             }
-            insert(&format!(") {{ {mutated} }} else "), Some(Part::Mutant(mutant.number)));
+            insert(
+                &format!(") {{ {mutated} }} else "),
+                Some(Part::Mutant(mutant.number)),
+            );
         }
         insert("{ ", None);
         insertions.push(Insertion {
@@ -114,7 +151,9 @@ fn before(range: &Range<usize>) -> (bool, usize) {
 
 /// Returns the expression after the change.
 fn mutated(text: &str, mutant: &Mutant, expression: &Expression) -> String {
-    let (before, after) =
-        (expression.range.start..mutant.range.start, mutant.range.end..expression.range.end);
+    let (before, after) = (
+        expression.range.start..mutant.range.start,
+        mutant.range.end..expression.range.end,
+    );
     format!("{}{}{}", &text[before], mutant.replacement, &text[after])
 }

@@ -60,11 +60,22 @@ pub fn results<'a>(
         by_name.entry(&trial.mutant).or_default().push(trial);
     }
     let judged = |mutant: &&'a Mutant| {
-        let trials = by_name.get(mutant.name.as_str()).cloned().unwrap_or_default();
+        let trials = by_name
+            .get(mutant.name.as_str())
+            .cloned()
+            .unwrap_or_default();
         let seconds = trials.iter().map(|trial| trial.seconds).sum();
-        let worlds = worlds.iter().filter(|world| world.differing.contains(&mutant.number)).count();
+        let worlds = worlds
+            .iter()
+            .filter(|world| world.differing.contains(&mutant.number))
+            .count();
         let open = worlds.saturating_sub(trials.len());
-        Judged { mutant, trial: trials.into_iter().max_by_key(|trial| trial.verdict), open, seconds }
+        Judged {
+            mutant,
+            trial: trials.into_iter().max_by_key(|trial| trial.verdict),
+            open,
+            seconds,
+        }
     };
     mutants.iter().map(judged).collect()
 }
@@ -74,13 +85,23 @@ pub fn results<'a>(
 pub fn summary(results: &[Judged], in_lab: &BTreeMap<String, Detection>) -> String {
     let caught = results.iter().filter(|judged| judged.is_caught()).count();
     let permille = 1000 * caught / results.len().max(1);
-    let mut text = format!("{caught} of {} caught: {}.{} %\n\n", results.len(), permille / 10, permille % 10);
+    let mut text = format!(
+        "{caught} of {} caught: {}.{} %\n\n",
+        results.len(),
+        permille / 10,
+        permille % 10
+    );
     if !in_lab.is_empty() {
         text += "            check  raftlab random\n";
         for outcome in [Detection::Caught, Detection::NoVerdict, Detection::Missed] {
-            let check = results.iter().filter(|judged| judged.outcome() == outcome).count();
-            let lab =
-                results.iter().filter(|judged| in_lab.get(&judged.mutant.name) == Some(&outcome)).count();
+            let check = results
+                .iter()
+                .filter(|judged| judged.outcome() == outcome)
+                .count();
+            let lab = results
+                .iter()
+                .filter(|judged| in_lab.get(&judged.mutant.name) == Some(&outcome))
+                .count();
             let _ = writeln!(text, "{:<10}  {check:>5}  {lab:>10}", outcome.name());
         }
         text += "\n";
@@ -89,7 +110,10 @@ pub fn summary(results: &[Judged], in_lab: &BTreeMap<String, Detection>) -> Stri
     let mut reasons: BTreeMap<(Reverse<Ending>, &str), Vec<f64>> = BTreeMap::new();
     for judged in results.iter().filter(|judged| judged.is_caught()) {
         if let Some(Trial { verdict, what, .. }) = judged.trial {
-            reasons.entry((Reverse(*verdict), what)).or_default().push(judged.seconds);
+            reasons
+                .entry((Reverse(*verdict), what))
+                .or_default()
+                .push(judged.seconds);
         }
     }
     let mut reasons: Vec<_> = reasons.into_iter().collect();
@@ -97,7 +121,11 @@ pub fn summary(results: &[Judged], in_lab: &BTreeMap<String, Detection>) -> Stri
     let _ = writeln!(text, "mutants  longest  caught by");
     for ((Reverse(verdict), what), seconds) in reasons {
         let longest = seconds.iter().copied().fold(0.0, f64::max);
-        let kind = if verdict == Ending::Vacuous { "never reached: " } else { "" };
+        let kind = if verdict == Ending::Vacuous {
+            "never reached: "
+        } else {
+            ""
+        };
         let _ = writeln!(text, "{:>7}  {longest:>5.1} s  {kind}{what}", seconds.len());
     }
     for heading in [NOT_NOTICED, NO_DIFFERENCE, ENDLESS, FAILED] {
@@ -116,10 +144,17 @@ pub fn summary(results: &[Judged], in_lab: &BTreeMap<String, Detection>) -> Stri
 
 /// Returns the place of a mutant and what is known about it, then its name on a line of its own.
 fn missed_mutant(
-    Judged { mutant, trial, open, .. }: &Judged,
+    Judged {
+        mutant,
+        trial,
+        open,
+        ..
+    }: &Judged,
     in_lab: &BTreeMap<String, Detection>,
 ) -> String {
-    let Mutant { name, file, line, .. } = mutant;
+    let Mutant {
+        name, file, line, ..
+    } = mutant;
     let mut text = format!("  impl/core/src/{file}:{line}");
     if let Some(Trial { what, world, .. }) = trial.filter(|trial| !trial.what.is_empty()) {
         let _ = write!(text, " · {what} ({world})");

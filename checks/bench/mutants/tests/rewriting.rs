@@ -17,17 +17,28 @@ fn each_name_needs_a_mutant_and_an_argument() {
         expression: None,
         is_condition: true,
     };
-    let result = |text| parse(text, std::slice::from_ref(&mutant)).map_err(|error| error.to_string());
+    let result =
+        |text| parse(text, std::slice::from_ref(&mutant)).map_err(|error| error.to_string());
     let equivalent = result("# Comment\nf: replace > with >=: a > b\n    They are never equal.\n");
     assert_eq!(equivalent.unwrap()[&mutant.name], "They are never equal.");
-    assert!(result("g\n    Why.\n").unwrap_err().contains("line 1: no mutant has this name"));
-    assert!(result("f: replace > with >=: a > b\n").unwrap_err().contains("has no reason"));
+    assert!(
+        result("g\n    Why.\n")
+            .unwrap_err()
+            .contains("line 1: no mutant has this name")
+    );
+    assert!(
+        result("f: replace > with >=: a > b\n")
+            .unwrap_err()
+            .contains("has no reason")
+    );
 }
 
 #[test]
 fn only_the_values_of_rules_remain() {
-    let text = "fn f() { a && !guard!(self, Name, b > rule!(self, Other(x), c)); rule!(self, Third) }";
-    let plain = "fn f() { a && !guard (            b > rule (                c)); rule (           ) }";
+    let text =
+        "fn f() { a && !guard!(self, Name, b > rule!(self, Other(x), c)); rule!(self, Third) }";
+    let plain =
+        "fn f() { a && !guard (            b > rule (                c)); rule (           ) }";
     assert_eq!(without_macros(text).unwrap(), plain);
 }
 
@@ -39,8 +50,18 @@ fn value_and_condition_of_a_match_remain() {
 }
 
 /// Returns a mutant that replaces `change` in `text`. Without an expression around it, it replaces a body.
-fn mutant(text: &str, number: usize, change: &str, replacement: &str, around: Option<&str>) -> Mutant {
-    let range = |part: &str| text.rfind(part).map(|start| start..start + part.len()).unwrap();
+fn mutant(
+    text: &str,
+    number: usize,
+    change: &str,
+    replacement: &str,
+    around: Option<&str>,
+) -> Mutant {
+    let range = |part: &str| {
+        text.rfind(part)
+            .map(|start| start..start + part.len())
+            .unwrap()
+    };
     Mutant {
         number,
         name: String::new(),
@@ -48,7 +69,10 @@ fn mutant(text: &str, number: usize, change: &str, replacement: &str, around: Op
         line: 1,
         range: range(change),
         replacement: replacement.to_string(),
-        expression: around.map(|around| Expression { range: range(around), is_statement: false }),
+        expression: around.map(|around| Expression {
+            range: range(around),
+            is_statement: false,
+        }),
         is_condition: change == "&&",
     }
 }
@@ -56,7 +80,11 @@ fn mutant(text: &str, number: usize, change: &str, replacement: &str, around: Op
 #[test]
 fn one_text_contains_all_mutants() {
     let text = "fn f() -> bool { g(a + b && c) }";
-    let source = Source { name: String::new(), text: text.into(), plain: text.into() };
+    let source = Source {
+        name: String::new(),
+        text: text.into(),
+        plain: text.into(),
+    };
     let mutants = [
         mutant(text, 1, "g(a + b && c)", "true", None),
         mutant(text, 2, "&&", "||", Some("a + b && c")),

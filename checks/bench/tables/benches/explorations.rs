@@ -28,7 +28,9 @@ fn explored<S: System>(system: &S, mode: Mode, steps: Option<u32>) -> u64 {
 
 fn explorations(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("explorations");
-    group.sample_size(10).measurement_time(Duration::from_secs(3));
+    group
+        .sample_size(10)
+        .measurement_time(Duration::from_secs(3));
     let paxos = paxos(2, 3, Network::new_unordered_nonduplicating([]));
     let raft = raft(3, Network::new_unordered_nonduplicating([]));
     let fingerprints = Mode::Fingerprints { seed: 1 };
@@ -41,14 +43,22 @@ fn explorations(criterion: &mut Criterion) {
         bencher.iter(|| assert_eq!(explored(&raft, Mode::Exact, Some(5)), 5_332));
     });
     group.throughput(Throughput::Elements(277_096));
-    for (name, mode) in [("raft, exact", Mode::Exact), ("raft, fingerprints", fingerprints)] {
+    for (name, mode) in [
+        ("raft, exact", Mode::Exact),
+        ("raft, fingerprints", fingerprints),
+    ] {
         group.bench_function(name, |bencher| {
             bencher.iter(|| assert_eq!(explored(&raft, mode, Some(8)), 277_096));
         });
     }
     group.bench_function("raft, symmetric", |bencher| {
         bencher.iter(|| {
-            explore(&raft).interchangeable(0..3).keep_going().max_depth(8).run().expect("an exploration")
+            explore(&raft)
+                .interchangeable(0..3)
+                .keep_going()
+                .max_depth(8)
+                .run()
+                .expect("an exploration")
         });
     });
     group.finish();

@@ -34,16 +34,29 @@ const WORDS: u64 = 1 << 18;
 const BATCH: usize = 256;
 
 fn words(from: u64) -> Vec<u64> {
-    (from..from + WORDS).map(|word| hash::mix(word).max(1)).collect()
+    (from..from + WORDS)
+        .map(|word| hash::mix(word).max(1))
+        .collect()
 }
 
 fn insert_each(visited: &Visited, words: &[u64]) -> usize {
-    words.iter().filter(|&&word| visited.insert(word, word, || (), |stored| stored == word).is_none()).count()
+    words
+        .iter()
+        .filter(|&&word| {
+            visited
+                .insert(word, word, || (), |stored| stored == word)
+                .is_none()
+        })
+        .count()
 }
 
 fn insert_in_batches(visited: &Visited, words: &[u64]) -> usize {
     let batch = |batch: &[u64]| {
-        black_box(batch.iter().fold(0, |touched, &word| touched ^ visited.touch(word)));
+        black_box(
+            batch
+                .iter()
+                .fold(0, |touched, &word| touched ^ visited.touch(word)),
+        );
         insert_each(visited, batch)
     };
     words.chunks(BATCH).map(batch).sum()
@@ -51,28 +64,45 @@ fn insert_in_batches(visited: &Visited, words: &[u64]) -> usize {
 
 fn inserts(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("visited");
-    group.throughput(Throughput::Elements(WORDS)).sample_size(10).measurement_time(Duration::from_secs(2));
+    group
+        .throughput(Throughput::Elements(WORDS))
+        .sample_size(10)
+        .measurement_time(Duration::from_secs(2));
     for percent in [20, 50, 80] {
         // Initial fill level. The benchmark itself adds little.
         let filled = PLACES as u64 * percent / 100;
         let visited = Visited::new(PLACES + PLACES / 2);
-        (0..filled * 3 / 2).for_each(|word| visited.put(hash::mix(word).max(1), hash::mix(word).max(1)));
+        (0..filled * 3 / 2)
+            .for_each(|word| visited.put(hash::mix(word).max(1), hash::mix(word).max(1)));
         let known = words(filled / 2);
-        group.bench_with_input(BenchmarkId::new("known, one by one", percent), &known, |bencher, known| {
-            bencher.iter(|| insert_each(&visited, known));
-        });
-        group.bench_with_input(BenchmarkId::new("known, in batches", percent), &known, |bencher, known| {
-            bencher.iter(|| insert_in_batches(&visited, known));
-        });
+        group.bench_with_input(
+            BenchmarkId::new("known, one by one", percent),
+            &known,
+            |bencher, known| {
+                bencher.iter(|| insert_each(&visited, known));
+            },
+        );
+        group.bench_with_input(
+            BenchmarkId::new("known, in batches", percent),
+            &known,
+            |bencher, known| {
+                bencher.iter(|| insert_in_batches(&visited, known));
+            },
+        );
     }
     // Each iteration uses an empty table, which would otherwise fill up. It is filled to a quarter.
     let new = words(1);
-    for (name, insert) in
-        [("new, one by one", insert_each as fn(&_, &_) -> _), ("new, in batches", insert_in_batches)]
-    {
+    for (name, insert) in [
+        ("new, one by one", insert_each as fn(&_, &_) -> _),
+        ("new, in batches", insert_in_batches),
+    ] {
         group.bench_function(name, |bencher| {
             let empty = || Visited::new(new.len() * 4);
-            bencher.iter_batched_ref(empty, |visited| insert(visited, &new), BatchSize::LargeInput);
+            bencher.iter_batched_ref(
+                empty,
+                |visited| insert(visited, &new),
+                BatchSize::LargeInput,
+            );
         });
     }
     group.finish();
@@ -80,11 +110,22 @@ fn inserts(criterion: &mut Criterion) {
 
 fn interning(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("interner");
-    let keys: Vec<u128> = (0..1 << 16).map(|at| u128::from(hash::mix(at)) << 64 | u128::from(at)).collect();
-    group.throughput(Throughput::Elements(keys.len() as u64)).sample_size(20);
-    let fill = |interner: &Interner<u64>| keys.iter().fold(0, |sum, &key| sum ^ interner.intern(key, || 1).0);
+    let keys: Vec<u128> = (0..1 << 16)
+        .map(|at| u128::from(hash::mix(at)) << 64 | u128::from(at))
+        .collect();
+    group
+        .throughput(Throughput::Elements(keys.len() as u64))
+        .sample_size(20);
+    let fill = |interner: &Interner<u64>| {
+        keys.iter()
+            .fold(0, |sum, &key| sum ^ interner.intern(key, || 1).0)
+    };
     group.bench_function("new", |bencher| {
-        bencher.iter_batched_ref(Interner::new, |interner| fill(interner), BatchSize::LargeInput);
+        bencher.iter_batched_ref(
+            Interner::new,
+            |interner| fill(interner),
+            BatchSize::LargeInput,
+        );
     });
     let known = Interner::new();
     fill(&known);

@@ -39,11 +39,19 @@ mod sync {
     impl<T> OnceLock<T> {
         pub(crate) fn new() -> OnceLock<T> {
             let is_set = loom::sync::atomic::AtomicBool::new(false);
-            OnceLock { item: std::sync::OnceLock::new(), is_set, initializing: Mutex::new(()) }
+            OnceLock {
+                item: std::sync::OnceLock::new(),
+                is_set,
+                initializing: Mutex::new(()),
+            }
         }
 
         pub(crate) fn get(&self) -> Option<&T> {
-            if self.is_set.load(Ordering::Acquire) { self.item.get() } else { None }
+            if self.is_set.load(Ordering::Acquire) {
+                self.item.get()
+            } else {
+                None
+            }
         }
 
         pub(crate) fn set(&self, item: T) -> Result<(), T> {
@@ -77,7 +85,9 @@ use sync::{AtomicU32, Ordering};
 use visited::Visited;
 
 fn put(visited: &Visited, word: u64) -> bool {
-    visited.insert(word, word, || (), |stored| stored == word).is_none()
+    visited
+        .insert(word, word, || (), |stored| stored == word)
+        .is_none()
 }
 
 /// Inserts words from two threads. Returns how many of them were new, and the contents of the table.
@@ -109,8 +119,16 @@ fn words_that_overflow_a_bucket_are_all_stored() {
         let visited = Arc::new(Visited::new(16));
         (1..8).for_each(|word| assert!(put(&visited, word)));
         let other = Arc::clone(&visited);
-        let thread = thread::spawn(move || [20, 21].into_iter().filter(|&word| put(&other, word)).count());
-        let first = [21, 22].into_iter().filter(|&word| put(&visited, word)).count();
+        let thread = thread::spawn(move || {
+            [20, 21]
+                .into_iter()
+                .filter(|&word| put(&other, word))
+                .count()
+        });
+        let first = [21, 22]
+            .into_iter()
+            .filter(|&word| put(&visited, word))
+            .count();
         assert_eq!(first + thread.join().expect("a thread"), 3);
         let mut words: Vec<_> = visited.words().collect();
         words.sort_unstable();
@@ -124,7 +142,12 @@ fn finding_a_word_makes_earlier_writes_visible() {
         let shared = Arc::new((Visited::new(8), AtomicU32::new(0)));
         let other = Arc::clone(&shared);
         let thread = thread::spawn(move || {
-            other.0.insert(7, 7, || other.1.store(5, Ordering::Relaxed), |stored| stored == 7);
+            other.0.insert(
+                7,
+                7,
+                || other.1.store(5, Ordering::Relaxed),
+                |stored| stored == 7,
+            );
         });
         // As in exact mode: after finding a word, a thread reads the state that it refers to.
         let found = shared.0.insert(

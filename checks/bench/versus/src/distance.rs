@@ -63,14 +63,32 @@ pub async fn run(flags: &Flags) -> Result<()> {
 /// Runs every scenario on the systems in turn, so that other load on the machine affects both. A scenario that fails
 /// does not stop the others.
 async fn measure(flags: &Flags) -> Result<()> {
-    let scenarios = if flags.only.is_empty() { Scenario::value_variants() } else { &flags.only };
-    let systems = flags.system.as_ref().map_or(System::value_variants(), std::slice::from_ref);
+    let scenarios = if flags.only.is_empty() {
+        Scenario::value_variants()
+    } else {
+        &flags.only
+    };
+    let systems = flags
+        .system
+        .as_ref()
+        .map_or(System::value_variants(), std::slice::from_ref);
     let (mut results, mut failures) = (Results::default(), 0);
     for round in 1..=flags.rounds {
         for &scenario in scenarios {
             for &system in systems {
-                eprintln!("round {round} of {}: {scenario:?}, {}", flags.rounds, system.name());
-                if let Err(error) = (Run { flags, system, results: &mut results }).measure(scenario).await {
+                eprintln!(
+                    "round {round} of {}: {scenario:?}, {}",
+                    flags.rounds,
+                    system.name()
+                );
+                if let Err(error) = (Run {
+                    flags,
+                    system,
+                    results: &mut results,
+                })
+                .measure(scenario)
+                .await
+                {
                     eprintln!("  failed: {error:#}");
                     failures += 1;
                 }
@@ -79,6 +97,10 @@ async fn measure(flags: &Flags) -> Result<()> {
     }
     results.print(flags.store_mb);
     let logs = flags.dir.join("distance");
-    ensure!(failures == 0, "{failures} of the scenarios failed: see the logs in {}", logs.display());
+    ensure!(
+        failures == 0,
+        "{failures} of the scenarios failed: see the logs in {}",
+        logs.display()
+    );
     Ok(())
 }

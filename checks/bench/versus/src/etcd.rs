@@ -40,18 +40,26 @@ pub struct Etcd(Grpc<Channel>);
 impl Etcd {
     /// Connects to one member.
     pub async fn connect(endpoint: &str) -> Result<Etcd, tonic::transport::Error> {
-        let channel =
-            Endpoint::from_shared(format!("http://{endpoint}"))?.tcp_nodelay(true).connect().await?;
+        let channel = Endpoint::from_shared(format!("http://{endpoint}"))?
+            .tcp_nodelay(true)
+            .connect()
+            .await?;
         Ok(Etcd(Grpc::new(channel)))
     }
 
     /// Writes a value.
     pub async fn put(&mut self, key: &str, value: &str) -> Result<(), tonic::Status> {
-        let request = PutRequest { key: key.into(), value: value.into() };
+        let request = PutRequest {
+            key: key.into(),
+            value: value.into(),
+        };
         self.ready().await?;
         let codec = ProstCodec::<PutRequest, PutResponse>::default();
         let path = PathAndQuery::from_static("/etcdserverpb.KV/Put");
-        self.0.unary(tonic::Request::new(request), path, codec).await.map(|_| ())
+        self.0
+            .unary(tonic::Request::new(request), path, codec)
+            .await
+            .map(|_| ())
     }
 
     /// Performs a linearizable read. Returns whether the key has a value.
@@ -60,11 +68,17 @@ impl Etcd {
         self.ready().await?;
         let codec = ProstCodec::<RangeRequest, RangeResponse>::default();
         let path = PathAndQuery::from_static("/etcdserverpb.KV/Range");
-        let response = self.0.unary(tonic::Request::new(request), path, codec).await?;
+        let response = self
+            .0
+            .unary(tonic::Request::new(request), path, codec)
+            .await?;
         Ok(response.get_ref().count > 0)
     }
 
     async fn ready(&mut self) -> Result<(), tonic::Status> {
-        self.0.ready().await.map_err(|error| tonic::Status::unavailable(error.to_string()))
+        self.0
+            .ready()
+            .await
+            .map_err(|error| tonic::Status::unavailable(error.to_string()))
     }
 }

@@ -102,7 +102,10 @@ fn fsync_latency(dir: &Path) -> std::io::Result<String> {
     }
     std::fs::remove_file(path)?;
     micros.sort_unstable();
-    Ok(format!("sync of 512 bytes: p50 {} us, p99 {} us", micros[500], micros[990]))
+    Ok(format!(
+        "sync of 512 bytes: p50 {} us, p99 {} us",
+        micros[500], micros[990]
+    ))
 }
 
 async fn drive(flags: &Flags) -> anyhow::Result<()> {
@@ -110,16 +113,26 @@ async fn drive(flags: &Flags) -> anyhow::Result<()> {
         clients: 0..flags.clients as u64,
         keys: flags.keys,
         key_prefix: "k",
-        reads: (flags.read_percent, 100_u32.saturating_sub(flags.read_percent)),
+        reads: (
+            flags.read_percent,
+            100_u32.saturating_sub(flags.read_percent),
+        ),
         mix: Mix::Puts,
         value_bytes: flags.value_bytes,
         rate: None,
         seed: flags.seed,
     };
     let duration = Some(Duration::from_secs(flags.seconds));
-    let limits = Limits { warm_up: Duration::from_secs(1), duration, operations: None };
+    let limits = Limits {
+        warm_up: Duration::from_secs(1),
+        duration,
+        operations: None,
+    };
     let connections = flags.connections.unwrap_or(flags.clients);
-    let mut running = flags.system.start(&flags.endpoints, &plan, limits, connections, |_| {}).await?;
+    let mut running = flags
+        .system
+        .start(&flags.endpoints, &plan, limits, connections, |_| {})
+        .await?;
     let report = running.wait().await;
     // In a mix, the throughput includes the writes, and the latencies are those of the reads.
     let (operation, latencies) = match flags.read_percent {

@@ -49,8 +49,16 @@ impl System {
         connections: usize,
         record: impl Fn(&Operation) + Send + Sync + 'static,
     ) -> Result<Running> {
-        let mut clients = self.connect(endpoints, plan, connections).await?.into_iter();
-        load::start(plan, limits, |_| clients.next().context("no connection"), record)
+        let mut clients = self
+            .connect(endpoints, plan, connections)
+            .await?
+            .into_iter();
+        load::start(
+            plan,
+            limits,
+            |_| clients.next().context("no connection"),
+            record,
+        )
     }
 
     /// Returns the clients of `plan`. `endpoints` starts with the leader. etcd's clients share `connections`.
@@ -70,8 +78,18 @@ impl System {
                 attempt_timeout: TIMEOUT,
                 ..Options::default()
             };
-            let client = |id| Client::new(endpoints, Options { seed: plan.seed + id, ..options.clone() });
-            return ids.map(|id| Ok(AnyClient::Raftlab(Box::new(client(id)?)))).collect();
+            let client = |id| {
+                Client::new(
+                    endpoints,
+                    Options {
+                        seed: plan.seed + id,
+                        ..options.clone()
+                    },
+                )
+            };
+            return ids
+                .map(|id| Ok(AnyClient::Raftlab(Box::new(client(id)?))))
+                .collect();
         }
         let leader = *endpoints.first().context("--endpoints is missing")?;
         let mut channels = Vec::new();
@@ -102,19 +120,34 @@ impl Target for Connection {
                 tonic::Code::DeadlineExceeded => Code::TimedOut,
                 tonic::Code::ResourceExhausted => Code::Busy,
                 tonic::Code::Unavailable => {
-                    return Reason::ConnectionLost { server: *server, error: status.to_string() };
+                    return Reason::ConnectionLost {
+                        server: *server,
+                        error: status.to_string(),
+                    };
                 }
                 _ => Code::Unknown,
             };
-            Reason::ErrorResponse { server: *server, code, error: status.to_string(), leader: None }
+            Reason::ErrorResponse {
+                server: *server,
+                code,
+                error: status.to_string(),
+                leader: None,
+            }
         };
         match action {
             Action::Put(value) => {
-                etcd.put(key, value).await.map_err(reason).map_err(RequestError::Unknown)?;
+                etcd.put(key, value)
+                    .await
+                    .map_err(reason)
+                    .map_err(RequestError::Unknown)?;
                 Ok(Outcome::Done)
             }
             Action::Get => {
-                let exists = etcd.get(key).await.map_err(reason).map_err(RequestError::NotDone)?;
+                let exists = etcd
+                    .get(key)
+                    .await
+                    .map_err(reason)
+                    .map_err(RequestError::NotDone)?;
                 // The benchmark does not need the value itself.
                 Ok(Outcome::Read(exists.then(String::new)))
             }

@@ -124,19 +124,43 @@ pub struct ReadArgs {
 
 const DISKS: Choices<Disk> = &[
     ("atomic", Disk::Atomic, "Writes are durable immediately"),
-    ("buffered", Disk::Buffered, "After a separate sync step; a crash before it can lose writes"),
+    (
+        "buffered",
+        Disk::Buffered,
+        "After a separate sync step; a crash before it can lose writes",
+    ),
 ];
 
 const NETWORKS: Choices<NetworkKind> = &[
-    ("set", NetworkKind::Set, "Messages can be lost, delayed, reordered and duplicated"),
-    ("bag", NetworkKind::Bag, "Messages can be lost, delayed and reordered"),
-    ("ordered", NetworkKind::Ordered, "Messages can be lost and delayed"),
+    (
+        "set",
+        NetworkKind::Set,
+        "Messages can be lost, delayed, reordered and duplicated",
+    ),
+    (
+        "bag",
+        NetworkKind::Bag,
+        "Messages can be lost, delayed and reordered",
+    ),
+    (
+        "ordered",
+        NetworkKind::Ordered,
+        "Messages can be lost and delayed",
+    ),
 ];
 
 /// The read modes. Other flags set the times of the lease.
 const READS: Choices<ReadMode> = &[
-    ("log", ReadMode::Log, "The leader commits an entry for each read"),
-    ("index", ReadMode::Index, "A majority answers a round of heartbeats"),
+    (
+        "log",
+        ReadMode::Log,
+        "The leader commits an entry for each read",
+    ),
+    (
+        "index",
+        ReadMode::Index,
+        "A majority answers a round of heartbeats",
+    ),
     (
         "lease",
         ReadMode::Lease(NO_LEASE),
@@ -144,7 +168,10 @@ const READS: Choices<ReadMode> = &[
     ),
 ];
 
-const NO_LEASE: Lease = Lease { promise: Span(0), drift: Span(0) };
+const NO_LEASE: Lease = Lease {
+    promise: Span(0),
+    drift: Span(0),
+};
 
 impl BoundsArgs {
     /// Returns `bounds` with the given flags applied. Fails if there are more initial voters than servers.
@@ -195,7 +222,10 @@ impl ReadArgs {
     /// clock skew.
     fn mode(self, bounds: &Bounds) -> ReadMode {
         let drift = 2 * u64::from(bounds.max_skew);
-        let lease = bounds.lease().unwrap_or(Lease { promise: Span(drift + 1), drift: Span(drift) });
+        let lease = bounds.lease().unwrap_or(Lease {
+            promise: Span(drift + 1),
+            drift: Span(drift),
+        });
         match self.reads.unwrap_or(bounds.features.reads) {
             ReadMode::Lease(_) => ReadMode::Lease(Lease {
                 promise: self.lease_promise.map_or(lease.promise, Span),

@@ -9,9 +9,21 @@ use raftlab_units::duration_or_seconds;
 use super::{Choices, SWITCH, one_of};
 
 const NETWORKS: Choices<Network> = &[
-    ("set", Network::Duplicating, "Messages can be lost, delayed, reordered and duplicated"),
-    ("bag", Network::Unordered, "Messages can be lost, delayed and reordered"),
-    ("ordered", Network::OrderedLossy, "Messages can be lost and delayed"),
+    (
+        "set",
+        Network::Duplicating,
+        "Messages can be lost, delayed, reordered and duplicated",
+    ),
+    (
+        "bag",
+        Network::Unordered,
+        "Messages can be lost, delayed and reordered",
+    ),
+    (
+        "ordered",
+        Network::OrderedLossy,
+        "Messages can be lost and delayed",
+    ),
 ];
 
 /// Arguments of `check node`.
@@ -49,6 +61,8 @@ pub struct NodeArgs {
 }
 
 fn limit(text: &str) -> Result<(String, u32), &'static str> {
-    let parsed = text.split_once('=').and_then(|(name, max)| Some((name.to_string(), max.parse().ok()?)));
+    let parsed = text
+        .split_once('=')
+        .and_then(|(name, max)| Some((name.to_string(), max.parse().ok()?)));
     parsed.ok_or("write a name and a number, such as timeout=3")
 }

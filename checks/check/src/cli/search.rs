@@ -13,14 +13,22 @@ use super::{Choices, SWITCH, one_of};
 use crate::commands::{invalid, read};
 
 const ENGINES: Choices<Engine> = &[
-    ("explorer", Engine::Explorer, "Breadth first, on all cores. Always finds the shortest counterexample"),
+    (
+        "explorer",
+        Engine::Explorer,
+        "Breadth first, on all cores. Always finds the shortest counterexample",
+    ),
     (
         "stateright-bfs",
         Engine::StaterightBfs,
         "Breadth first. Finds the shortest counterexample with one thread",
     ),
     ("stateright-dfs", Engine::StaterightDfs, "Depth first"),
-    ("stateright-simulation", Engine::StaterightSimulation, "Random walks; prefer `check random`"),
+    (
+        "stateright-simulation",
+        Engine::StaterightSimulation,
+        "Random walks; prefer `check random`",
+    ),
 ];
 
 const REDUCTIONS: Choices<Reductions> = &[
@@ -29,11 +37,22 @@ const REDUCTIONS: Choices<Reductions> = &[
         Reductions::NONE,
         "Drop the messages that the core ignores from now on, as stateright's engines do",
     ),
-    ("replies", Reductions::REPLIES, "Also send at once the replies that change no server"),
-    ("all", Reductions::ALL, "Also search one term after another, in worlds where that is sound"),
+    (
+        "replies",
+        Reductions::REPLIES,
+        "Also send at once the replies that change no server",
+    ),
+    (
+        "all",
+        Reductions::ALL,
+        "Also search one term after another, in worlds where that is sound",
+    ),
     (
         "audited",
-        Reductions { all_premises: true, ..Reductions::ALL },
+        Reductions {
+            all_premises: true,
+            ..Reductions::ALL
+        },
         "As `all`, but check the premises of term order in every case, not in a sample",
     ),
 ];
@@ -72,7 +91,12 @@ pub struct SearchArgs {
     pub allow_incomplete: bool,
     /// Divide the search among several processes. FILE has one `host:port` per line. Start each process with the same
     /// check, bounds and file. Implies --fingerprints
-    #[arg(long, value_name = "FILE", requires = "process", conflicts_with = "exact")]
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "process",
+        conflicts_with = "exact"
+    )]
     pub hosts: Option<PathBuf>,
     /// Position of this process in the list of --hosts, counted from 0
     #[arg(long, value_name = "I", requires = "hosts")]
@@ -111,7 +135,10 @@ pub struct EngineArgs {
 
 /// Returns the name of an engine on the command line and in reports.
 pub fn engine_name(engine: Engine) -> &'static str {
-    ENGINES.iter().find(|(_, named, _)| *named == engine).map_or("", |(name, ..)| name)
+    ENGINES
+        .iter()
+        .find(|(_, named, _)| *named == engine)
+        .map_or("", |(name, ..)| name)
 }
 
 impl SearchArgs {
@@ -126,12 +153,21 @@ impl SearchArgs {
             .transpose()?;
         let fingerprints = cluster.is_some() || self.spill.is_some() || self.common.fingerprints;
         // Divide the default memory limit among the processes, because they may all run on one machine.
-        let share = cluster.as_ref().map_or(1, |cluster| cluster.hosts.len() as u64);
-        let max_memory = self.common.max_memory.or(memory::sensible_limit().map(|bytes| bytes / share));
-        let cores = std::thread::available_parallelism().ok().filter(|_| self.engine == Engine::Explorer);
+        let share = cluster
+            .as_ref()
+            .map_or(1, |cluster| cluster.hosts.len() as u64);
+        let max_memory = self
+            .common
+            .max_memory
+            .or(memory::sensible_limit().map(|bytes| bytes / share));
+        let cores = std::thread::available_parallelism()
+            .ok()
+            .filter(|_| self.engine == Engine::Explorer);
         Ok(Plan {
             engine: self.engine,
-            threads: self.threads.map_or(cores.map_or(1, usize::from), usize::from),
+            threads: self
+                .threads
+                .map_or(cores.map_or(1, usize::from), usize::from),
             // A step of a reduced search stands for several real ones.
             reductions: self
                 .reduce
@@ -144,7 +180,12 @@ impl SearchArgs {
             spill: self.spill.clone(),
             cluster,
             seed,
-            ..EngineArgs { fingerprints, max_memory, ..self.common }.plan()
+            ..EngineArgs {
+                fingerprints,
+                max_memory,
+                ..self.common
+            }
+            .plan()
         })
     }
 
@@ -152,7 +193,10 @@ impl SearchArgs {
     /// make the result misleading.
     fn check_flags(&self, worlds: usize) -> Result<(), Failure> {
         let first = |flags: &[(&'static str, bool)]| {
-            flags.iter().find(|(_, is_given)| *is_given).map(|(flag, _)| *flag)
+            flags
+                .iter()
+                .find(|(_, is_given)| *is_given)
+                .map(|(flag, _)| *flag)
         };
         let of_one_world = first(&[
             ("--checkpoint", self.checkpoint.is_some()),
@@ -168,16 +212,24 @@ impl SearchArgs {
             ("--max-depth", self.max_depth.is_some()),
             ("--spill", self.spill.is_some()),
         ]);
-        if let Some(flag) = of_explorer.or(of_one_world).filter(|_| self.engine != Engine::Explorer) {
+        if let Some(flag) = of_explorer
+            .or(of_one_world)
+            .filter(|_| self.engine != Engine::Explorer)
+        {
             let engine = engine_name(self.engine);
-            Err(Failure::usage(format!("--engine {engine} does not support {flag}: remove one of them")))
+            Err(Failure::usage(format!(
+                "--engine {engine} does not support {flag}: remove one of them"
+            )))
         } else if let Some(flag) = of_one_world.filter(|_| worlds > 1) {
             Err(Failure::usage(format!(
                 "{flag} works with one world, but this run has {worlds}: choose one, as with --world 1"
             )))
         } else if let Some(dir) = self.resume.as_ref().filter(|dir| !dir.is_dir()) {
             let advice = "--resume needs a directory that --checkpoint has written";
-            Err(Failure::io(format!("{}: directory not found; {advice}", dir.display())))
+            Err(Failure::io(format!(
+                "{}: directory not found; {advice}",
+                dir.display()
+            )))
         } else {
             Ok(())
         }
@@ -187,10 +239,16 @@ impl SearchArgs {
 impl EngineArgs {
     /// Returns a plan for the explorer on one thread.
     pub fn plan(&self) -> Plan {
-        let prints = Mode::Fingerprints { seed: self.fingerprint_seed.unwrap_or(0) };
+        let prints = Mode::Fingerprints {
+            seed: self.fingerprint_seed.unwrap_or(0),
+        };
         Plan {
             without_symmetry: self.symmetry == Some(false),
-            mode: if self.fingerprints || self.fingerprint_seed.is_some() { prints } else { Mode::Exact },
+            mode: if self.fingerprints || self.fingerprint_seed.is_some() {
+                prints
+            } else {
+                Mode::Exact
+            },
             timeout: self.timeout,
             max_memory: self.max_memory.or_else(memory::sensible_limit),
             ..Plan::default()
@@ -206,7 +264,13 @@ fn cluster(file: &Path, process: usize) -> Result<Cluster, Failure> {
         ));
     }
     let (text, mut hosts) = (read(file)?, Vec::new());
-    let lines = text.lines().map(|line| line.split('#').next().unwrap_or_default().trim().to_string());
+    let lines = text.lines().map(|line| {
+        line.split('#')
+            .next()
+            .unwrap_or_default()
+            .trim()
+            .to_string()
+    });
     for (at, host) in (1..).zip(lines).filter(|(_, host)| !host.is_empty()) {
         let wrong = |why: &str| Failure::data(format!("{}:{at}: `{host}` {why}", file.display()));
         let (name, port) = host.rsplit_once(':').unwrap_or_default();
@@ -216,12 +280,17 @@ fn cluster(file: &Path, process: usize) -> Result<Cluster, Failure> {
         {
             return Err(wrong("is not an address such as 10.0.0.1:7101"));
         } else if hosts.contains(&host) {
-            return Err(wrong("is listed twice, but each process needs its own address"));
+            return Err(wrong(
+                "is listed twice, but each process needs its own address",
+            ));
         }
         hosts.push(host);
     }
     match hosts.len().checked_sub(1) {
-        None => Err(invalid(file, "no process is listed; write one address per line, such as 10.0.0.1:7101")),
+        None => Err(invalid(
+            file,
+            "no process is listed; write one address per line, such as 10.0.0.1:7101",
+        )),
         Some(last) if process > last => Err(Failure::usage(format!(
             "--process {process}: {} lists the processes from 0 to {last}",
             file.display()

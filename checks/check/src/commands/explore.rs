@@ -31,7 +31,8 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
     }
     // stateright would take the files of a directory `ui` for its own page. A deleted directory has none.
     if Path::new("ui").exists() {
-        let elsewhere = std::env::temp_dir().join(format!("raftlab-explore-{}", std::process::id()));
+        let elsewhere =
+            std::env::temp_dir().join(format!("raftlab-explore-{}", std::process::id()));
         let entered = std::fs::create_dir(&elsewhere)
             .and_then(|()| std::env::set_current_dir(&elsewhere))
             .and_then(|()| std::fs::remove_dir(&elsewhere));
@@ -47,8 +48,19 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
     // The Explorer never returns. With this flag already set, Ctrl-C ends the program.
     INTERRUPTED.store(true, Ordering::Relaxed);
     // A browser lets a page in the background ask for the status only once a minute.
-    let (absence, bytes) = (Duration::from_secs(150), memory::sensible_limit().unwrap_or(u64::MAX));
-    explorer.serve(&model, Limits { time: Duration::MAX, bytes, absence }, &AtomicBool::new(false));
+    let (absence, bytes) = (
+        Duration::from_secs(150),
+        memory::sensible_limit().unwrap_or(u64::MAX),
+    );
+    explorer.serve(
+        &model,
+        Limits {
+            time: Duration::MAX,
+            bytes,
+            absence,
+        },
+        &AtomicBool::new(false),
+    );
     Ok(())
 }
 
@@ -57,12 +69,19 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
 /// because the Explorer stops at the first violation.
 fn world(args: &ExploreArgs) -> Result<(RaftModel, String), Failure> {
     let check = catalogue::named(&args.check)?;
-    let bounded =
-        |setup: Setup| Ok::<_, Failure>(model(Setup { bounds: args.bounds.over(&setup.bounds)?, ..setup }));
+    let bounded = |setup: Setup| {
+        Ok::<_, Failure>(model(Setup {
+            bounds: args.bounds.over(&setup.bounds)?,
+            ..setup
+        }))
+    };
     let Some(file) = &args.at else {
         let without = args.without.as_deref().map(gallery::find).transpose()?;
         let setup = without.map_or(
-            Setup { witnesses: Vec::new(), ..check.world(args.tier, args.world)?.setup() },
+            Setup {
+                witnesses: Vec::new(),
+                ..check.world(args.tier, args.world)?.setup()
+            },
             gallery::Counterexample::setup,
         );
         return Ok((bounded(setup)?, "/0".to_string()));
@@ -72,7 +91,10 @@ fn world(args: &ExploreArgs) -> Result<(RaftModel, String), Failure> {
     let path = path(&model, trace.steps.iter().map(|step| step.label.clone())).map_err(|at| {
         invalid(
             file,
-            format!("line {}: `{}` is not possible here", trace.steps[at].line, trace.steps[at].label),
+            format!(
+                "line {}: `{}` is not possible here",
+                trace.steps[at].line, trace.steps[at].label
+            ),
         )
     })?;
     Ok((model, path))

@@ -28,7 +28,10 @@ type Cluster = Nodes<Remote>;
 
 /// Explores the program, and prints the result.
 pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
-    let (dir, began) = (RunDir::create(context.common.out.as_deref(), "node")?, Instant::now());
+    let (dir, began) = (
+        RunDir::create(context.common.out.as_deref(), "node")?,
+        Instant::now(),
+    );
     let mut limits = BTreeMap::from([("timeout", 3), ("propose", 1), ("restart", 0)]);
     limits.extend(args.max.iter().map(|(name, max)| (name.as_str(), *max)));
     let program = Program::new(args);
@@ -39,30 +42,68 @@ pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
     let is_unused = |name: &str| name != "restart" && limits[name] > 0 && !offered.contains(name);
     let unused = args.max.iter().find(|(name, _)| is_unused(name));
     let (verdict, why) = conclude(&report, unused.map(|(name, _)| name));
-    let limits: BTreeMap<_, _> = offered.iter().map(|name| (name.as_str(), 0)).chain(limits).collect();
-    let bounds: Vec<_> = limits.iter().map(|(name, max)| format!("{name}={max}")).collect();
-    let order = if report.reductions.term_order { " · in term order" } else { "" };
+    let limits: BTreeMap<_, _> = offered
+        .iter()
+        .map(|name| (name.as_str(), 0))
+        .chain(limits)
+        .collect();
+    let bounds: Vec<_> = limits
+        .iter()
+        .map(|(name, max)| format!("{name}={max}"))
+        .collect();
+    let order = if report.reductions.term_order {
+        " · in term order"
+    } else {
+        ""
+    };
     let mut lines = vec![
         format!("bounds  {} servers · {}", args.servers, bounds.join(" ")),
-        format!("search  {} states · {:.1} s{order}", grouped(states), began.elapsed().as_secs_f64()),
+        format!(
+            "search  {} states · {:.1} s{order}",
+            grouped(states),
+            began.elapsed().as_secs_f64()
+        ),
     ];
-    let mut json = json!({"schema": "raftlab-node/1", "states": states, "reductions": report.reductions});
+    let mut json =
+        json!({"schema": "raftlab-node/1", "states": states, "reductions": report.reductions});
     if let Some(violation) = report.violations().next() {
-        context.print(WriteOut::Table, &fit(&format!("{} {why}\n\n", mark(verdict, &context.console))));
+        context.print(
+            WriteOut::Table,
+            &fit(&format!("{} {why}\n\n", mark(verdict, &context.console))),
+        );
         show(violation, &nodes, &dir, args, context)?;
         if let Some(why) = &violation.message {
-            return Err(Failure::data(format!("in step {}, {why}", violation.path.len())));
+            return Err(Failure::data(format!(
+                "in step {}, {why}",
+                violation.path.len()
+            )));
         }
         json["violation"] = json!({"property": violation.property, "steps": violation.path.len()});
     } else if !report.is_complete() {
-        lines.extend(report.growing.iter().map(|field| format!("note    {field}")));
+        lines.extend(
+            report
+                .growing
+                .iter()
+                .map(|field| format!("note    {field}")),
+        );
     } else {
         lines.extend(
-            report.unchecked.iter().map(|name| format!("note    not checked, for lack of data: {name}")),
+            report
+                .unchecked
+                .iter()
+                .map(|name| format!("note    not checked, for lack of data: {name}")),
         );
-        lines.extend(report.assumptions.iter().map(|assumption| format!("assumes {assumption}")));
+        lines.extend(
+            report
+                .assumptions
+                .iter()
+                .map(|assumption| format!("assumes {assumption}")),
+        );
     }
-    lines.push(format!("VERDICT {}  {why}\n", paint(verdict, &context.console)));
+    lines.push(format!(
+        "VERDICT {}  {why}\n",
+        paint(verdict, &context.console)
+    ));
     if context.common.write_out != WriteOut::Json {
         context.console.print(&fit(&lines.join("\n")));
     }
@@ -70,12 +111,17 @@ pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
 }
 
 fn cluster(args: &NodeArgs, limits: &BTreeMap<&str, u32>, program: Arc<Program>) -> Cluster {
-    let mut nodes = Nodes::new(args.servers, move |id| program.start(id)).raft().restarts(limits["restart"]);
+    let mut nodes = Nodes::new(args.servers, move |id| program.start(id))
+        .raft()
+        .restarts(limits["restart"]);
     for (&name, max) in limits {
         let name = name.to_string();
         nodes = nodes.limit(*max, move |input| input.name() == name);
     }
-    nodes.limit(0, |_| true).network(args.network).audit_executions(args.audit)
+    nodes
+        .limit(0, |_| true)
+        .network(args.network)
+        .audit_executions(args.audit)
 }
 
 /// Searches in term order if the program meets all premises, and otherwise without it.
@@ -87,21 +133,36 @@ fn search(
 ) -> Result<Report<Cluster>, Failure> {
     let run = |reductions| {
         // More threads would only wait for the same processes.
-        let explorer =
-            explore(nodes).threads(1).timeout(args.timeout).reductions(reductions).interrupt(&INTERRUPTED);
-        let result =
-            explorer.on_progress(|now| console.progress(|| format!("{} states", grouped(now.states)))).run();
-        program.failure.get().map_or(Ok(result), |why| Err(Failure::data(why)))
+        let explorer = explore(nodes)
+            .threads(1)
+            .timeout(args.timeout)
+            .reductions(reductions)
+            .interrupt(&INTERRUPTED);
+        let result = explorer
+            .on_progress(|now| console.progress(|| format!("{} states", grouped(now.states))))
+            .run();
+        program
+            .failure
+            .get()
+            .map_or(Ok(result), |why| Err(Failure::data(why)))
     };
     let term_order = args.term_order != Some(false);
-    let mut result = run(Reductions { term_order, all_premises: true, ..Reductions::ALL })?;
+    let mut result = run(Reductions {
+        term_order,
+        all_premises: true,
+        ..Reductions::ALL
+    })?;
     if let Err(Error::NotOrdered(why) | Error::Unconfirmed(why) | Error::Panicked(why)) = &result {
         let why = why.split(['\n', '(']).next().unwrap_or_default().trim_end();
-        console.note(&format!("note    searching again without term order (see NODE.md): {why}"));
+        console.note(&format!(
+            "note    searching again without term order (see NODE.md): {why}"
+        ));
         result = run(Reductions::REPLIES)?;
     }
     result.map_err(|error| match error {
-        Error::View(example) => Failure::data(format!("the view lacks a variable that matters: {example}")),
+        Error::View(example) => {
+            Failure::data(format!("the view lacks a variable that matters: {example}"))
+        }
         other => Failure::data(other.to_string()),
     })
 }
@@ -113,7 +174,10 @@ fn conclude(report: &Report<Cluster>, unused: Option<&String>) -> (Verdict, Stri
     } else if let Some(limit) = report.limit {
         format!("no violation before a limit ({limit:?}). Lower --max, or raise --timeout")
     } else if let Some(name) = unused {
-        return (Verdict::Vacuous, format!("no view offers the input `{name}` of --max"));
+        return (
+            Verdict::Vacuous,
+            format!("no view offers the input `{name}` of --max"),
+        );
     } else if let Some(vacuity) = report.vacuities().first() {
         format!("{vacuity}. Try other limits with --max")
     } else {
@@ -135,8 +199,11 @@ fn show(
     for event in &stream.events {
         lines.push(format!("{:4}  {}", event.at, event.label));
         for (name, state) in &event.after {
-            let log: Vec<_> =
-                state.log.iter().map(|entry| format!("{}@{}", entry.index, entry.term)).collect();
+            let log: Vec<_> = state
+                .log
+                .iter()
+                .map(|entry| format!("{}@{}", entry.index, entry.term))
+                .collect();
             let (role, term, commit) = (state.role.name(), state.term, state.commit);
             lines.push(format!(
                 "        {name}: {role}, term {term}, log [{}], commit {commit}",

@@ -40,16 +40,29 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
     let proof = Proof::new(without.map(|rule| rule.name)).map_err(|error| mistake(&error))?;
 
     let say = |text: String| context.print(WriteOut::Table, &fit(&(text + "\n")));
-    let [rules, parts] = [Keyword::Rule, Keyword::Invariant].map(|keyword| proof.all(keyword).count());
-    say(format!("proof   {rules} rules of model/spec/RULES.md · an invariant of {parts} parts"));
+    let [rules, parts] =
+        [Keyword::Rule, Keyword::Invariant].map(|keyword| proof.all(keyword).count());
+    say(format!(
+        "proof   {rules} rules of model/spec/RULES.md · an invariant of {parts} parts"
+    ));
     without.inspect(|rule| {
-        say(format!("rule    without `{}`: {} ({})", rule.name, rule.statement, rule.section));
+        say(format!(
+            "rule    without `{}`: {} ({})",
+            rule.name, rule.statement, rule.section
+        ));
     });
-    say(format!("solver  {} · seed {}", solver.version, context.seed));
+    say(format!(
+        "solver  {} · seed {}",
+        solver.version, context.seed
+    ));
 
     // A counterexample is found much sooner than the solver gives up on a proof.
     let mut broken = without.map_or(Ok(None), |_| counterexample(&proof, &solver, &say))?;
-    let open = if broken.is_some() { None } else { first_open(&proof, &solver, &dir, context)? };
+    let open = if broken.is_some() {
+        None
+    } else {
+        first_open(&proof, &solver, &dir, context)?
+    };
     if open.is_some() && without.is_none() {
         broken = counterexample(&proof, &solver, &say)?;
     }
@@ -64,16 +77,41 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
     if verdict == Verdict::Verified {
         let good = context.console.green("✔");
         proof.all(Keyword::Theorem).for_each(|theorem| {
-            say(format!("{good} {:20}  {}", theorem.name.replace('-', " "), theorem.text));
+            say(format!(
+                "{good} {:20}  {}",
+                theorem.name.replace('-', " "),
+                theorem.text
+            ));
         });
-        let names: Vec<_> = proof.all(Keyword::Example).map(|example| &*example.name).collect();
-        say(format!("{good} {:20}  The assumptions allow: {}.", "no contradiction", names.join(", ")));
+        let names: Vec<_> = proof
+            .all(Keyword::Example)
+            .map(|example| &*example.name)
+            .collect();
+        say(format!(
+            "{good} {:20}  The assumptions allow: {}.",
+            "no contradiction",
+            names.join(", ")
+        ));
     }
-    let guards = without.iter().flat_map(|rule| rule.guards).filter_map(|guard| gallery::named(guard));
-    guards.for_each(|trace| say(format!("trace   check replay counterexamples/{}.trace", trace.name)));
+    let guards = without
+        .iter()
+        .flat_map(|rule| rule.guards)
+        .filter_map(|guard| gallery::named(guard));
+    guards.for_each(|trace| {
+        say(format!(
+            "trace   check replay counterexamples/{}.trace",
+            trace.name
+        ))
+    });
     let seconds = began.elapsed().as_secs_f64();
-    say(format!("time    {seconds:.1} s\nVERDICT {}  {why}", paint(verdict, &context.console)));
-    context.print(WriteOut::Simple, &format!("{verdict}\tprove\t{}\t{seconds:.1}\n", context.seed));
+    say(format!(
+        "time    {seconds:.1} s\nVERDICT {}  {why}",
+        paint(verdict, &context.console)
+    ));
+    context.print(
+        WriteOut::Simple,
+        &format!("{verdict}\tprove\t{}\t{seconds:.1}\n", context.seed),
+    );
     let (without, broken) = (without.map(|rule| rule.name), broken.map(|item| &item.name));
     let report = json!({
         "schema": "raftlab-prove/1", "solver": solver.version, "seed": context.seed, "seconds": seconds, "without": without, "broken": broken,
@@ -84,13 +122,13 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
 /// Returns the rule with this name, or the one that the core's guard of this name upholds.
 fn rule_named(name: &str) -> Result<&'static StepRule, Failure> {
     let rule = StepRule::named(name).or(RULES.iter().find(|rule| rule.guards.contains(&name)));
-    let rule =
-        rule.ok_or_else(|| unknown_rule("rule of RULES.md", name, RULES.iter().map(|rule| rule.name)))?;
+    let rule = rule.ok_or_else(|| {
+        unknown_rule("rule of RULES.md", name, RULES.iter().map(|rule| rule.name))
+    })?;
     if !rule.is_proved {
-        let advice = rule
-            .guards
-            .first()
-            .map_or("check steps".into(), |guard| format!("check steps --without {guard}"));
+        let advice = rule.guards.first().map_or("check steps".into(), |guard| {
+            format!("check steps --without {guard}")
+        });
         return Err(Failure::usage(format!(
             "`{}` is a rule for reads, which the proof does not cover: try `{advice}`",
             rule.name
@@ -110,7 +148,9 @@ pub(super) fn unknown_rule(
     name: &str,
     known: impl Iterator<Item = &'static str> + Clone,
 ) -> Failure {
-    let command = gallery::named(name).map(|_| "weaken").or(StepRule::named(name).map(|_| "prove --without"));
+    let command = gallery::named(name)
+        .map(|_| "weaken")
+        .or(StepRule::named(name).map(|_| "prove --without"));
     Failure::usage(match command {
         Some(command) => format!("`{name}` is not a {kind}: try `check {command} {name}`"),
         None => suggest::unknown(kind, name, known),
@@ -128,14 +168,20 @@ fn first_open(
     let done = AtomicUsize::new(0);
     let answers = all.par_iter().with_max_len(1).map(|part| {
         let done = done.fetch_add(1, Ordering::Relaxed);
-        context.console.progress(|| format!("{done} of {} queries · {}", all.len(), part.statement.name));
+        context
+            .console
+            .progress(|| format!("{done} of {} queries · {}", all.len(), part.statement.name));
         (part, solver.solve(&part.query))
     });
-    let Some((part, answer)) = answers.find_any(|(_, answer)| !matches!(answer, Ok(Answer::Unsatisfiable)))
+    let Some((part, answer)) =
+        answers.find_any(|(_, answer)| !matches!(answer, Ok(Answer::Unsatisfiable)))
     else {
         return Ok(None);
     };
-    let (_, file) = (answer?, dir.write("open.smt2", &format!("{}(check-sat)\n", part.query))?);
+    let (_, file) = (
+        answer?,
+        dir.write("open.smt2", &format!("{}(check-sat)\n", part.query))?,
+    );
     Ok(Some(format!(
         "the solver did not prove `{}` ({}). {}\nquery   {}",
         part.statement.name,
@@ -153,21 +199,31 @@ fn counterexample<'p>(
 ) -> Result<Option<&'p Statement>, Failure> {
     // One step rarely breaks a theorem, and it would take long to rule that out.
     for (keyword, attempts) in [(Keyword::Theorem, &[2][..]), (Keyword::Invariant, &[5, 15])] {
-        let after: Vec<_> = proof.all(keyword).map(|item| format!("{}'", item.name)).collect();
+        let after: Vec<_> = proof
+            .all(keyword)
+            .map(|item| format!("{}'", item.name))
+            .collect();
         let wanted = [after.clone(), example::wanted()].concat();
         let step = format!("sender(INPUT) != NOBODY and not ({})", after.join(" and "));
-        let query = proof.small(&step, &wanted).map_err(|error| mistake(&error))?;
+        let query = proof
+            .small(&step, &wanted)
+            .map_err(|error| mistake(&error))?;
         if let Answer::Satisfiable(values) =
             solver.solve_within(attempts, &query.assertions, &query.commands)?
         {
-            let broken =
-                proof.all(keyword).zip(&values).find(|(_, holds)| **holds == 0).map(|(item, _)| item);
+            let broken = proof
+                .all(keyword)
+                .zip(&values)
+                .find(|(_, holds)| **holds == 0)
+                .map(|(item, _)| item);
             let values = Values {
                 specification: proof.specification(),
                 by_expression: wanted.into_iter().zip(values).collect(),
             };
             values.lines().into_iter().for_each(say);
-            return Ok(broken.inspect(|item| say(format!("broken  `{}`: {}", item.name, item.text))));
+            return Ok(
+                broken.inspect(|item| say(format!("broken  `{}`: {}", item.name, item.text)))
+            );
         }
     }
     Ok(None)
@@ -186,7 +242,10 @@ fn examples(proof: &Proof, solver: &Solver) -> Result<(Verdict, String), Failure
                 ));
             }
             Answer::Unknown => {
-                return Ok((Verdict::Incomplete, format!("the solver found no example of this: {text}")));
+                return Ok((
+                    Verdict::Incomplete,
+                    format!("the solver found no example of this: {text}"),
+                ));
             }
         }
     }

@@ -19,9 +19,15 @@ use crate::cli::{FormatArgs, ReplayArgs};
 /// Replays a trace and draws it.
 pub(super) fn replay(
     args: &ReplayArgs,
-    Context { common, console, seed, .. }: &Context,
+    Context {
+        common,
+        console,
+        seed,
+        ..
+    }: &Context,
 ) -> Result<u8, Failure> {
-    let replayed = Trace::parse(&super::read(&args.file)?).and_then(|trace| Ok((trace.replay()?, trace)));
+    let replayed =
+        Trace::parse(&super::read(&args.file)?).and_then(|trace| Ok((trace.replay()?, trace)));
     let is_text = args.format == FormatArgs::default();
     if is_text && common.write_out == WriteOut::Json {
         let mut report = match &replayed {
@@ -30,14 +36,21 @@ pub(super) fn replay(
             }
             Err(error) => json!({"error": error.to_string()}),
         };
-        (report["schema"], report["reproduced"]) = ("raftlab-replay/1".into(), replayed.is_ok().into());
+        (report["schema"], report["reproduced"]) =
+            ("raftlab-replay/1".into(), replayed.is_ok().into());
         console.print(&format!("{report:#}\n"));
-        return Ok(if replayed.is_ok() { exit::OK } else { exit::DATA });
+        return Ok(if replayed.is_ok() {
+            exit::OK
+        } else {
+            exit::DATA
+        });
     }
     let (mut execution, trace) = replayed.map_err(|error| invalid(&args.file, error))?;
     let steps = trace.steps.len();
     if let Some(to) = args.to.filter(|to| *to > steps) {
-        return Err(Failure::usage(format!("--to {to}: the trace has only {steps} steps")));
+        return Err(Failure::usage(format!(
+            "--to {to}: the trace has only {steps} steps"
+        )));
     }
     if let Some(more) = args.continue_for {
         console.note(&format!("continues at random with --seed {seed}"));
@@ -52,9 +65,19 @@ pub(super) fn replay(
         trace.stream(&execution)
     };
     if let Some(name) = args.hide.iter().find(|name| !stream.servers.contains(name)) {
-        return Err(Failure::usage(format!("--hide {name}: the servers are {}", stream.servers.join(", "))));
+        return Err(Failure::usage(format!(
+            "--hide {name}: the servers are {}",
+            stream.servers.join(", ")
+        )));
     }
-    draw::select(&mut stream, &Selection { to: args.to, hide: args.hide.clone(), only: args.only.clone() });
+    draw::select(
+        &mut stream,
+        &Selection {
+            to: args.to,
+            hide: args.hide.clone(),
+            only: args.only.clone(),
+        },
+    );
     let (drawn, extension) = match args.format {
         FormatArgs { svg: true, .. } => (draw::svg(&stream), Some("svg")),
         FormatArgs { html: true, .. } => (page_within(stream, BYTES_MAX), Some("html")),
@@ -70,7 +93,10 @@ pub(super) fn replay(
         None => console.print(&drawn),
     }
     if is_text && common.write_out == WriteOut::Table {
-        console.note(&format!("{}: all {steps} steps match the trace", console.green("reproduced")));
+        console.note(&format!(
+            "{}: all {steps} steps match the trace",
+            console.green("reproduced")
+        ));
     }
     Ok(exit::OK)
 }

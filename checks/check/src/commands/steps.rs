@@ -66,8 +66,16 @@ impl Output<'_> {
     }
 
     pub fn row(self, row: &RowReport) {
-        let (Output::Brief(context) | Output::Full(context)) = self else { return };
-        let RowReport { bounds, verdict, states, seconds, .. } = row;
+        let (Output::Brief(context) | Output::Full(context)) = self else {
+            return;
+        };
+        let RowReport {
+            bounds,
+            verdict,
+            states,
+            seconds,
+            ..
+        } = row;
         let mark = mark(*verdict, &context.console);
 
         if let Some(problem) = &row.problem {
@@ -76,23 +84,40 @@ impl Output<'_> {
             let line = format!("{mark} {bounds:63} {:>7} states\n", grouped(*states));
             context.print(WriteOut::Table, &fit(&line));
         }
-        context.print(WriteOut::Simple, &format!("{verdict}\tsteps\t{bounds}\t{states}\t{seconds:.1}\n"));
+        context.print(
+            WriteOut::Simple,
+            &format!("{verdict}\tsteps\t{bounds}\t{states}\t{seconds:.1}\n"),
+        );
     }
 }
 
 impl RowReport {
     pub fn worst(rows: &[RowReport]) -> Verdict {
-        rows.iter().map(|row| row.verdict).fold(Verdict::Verified, Verdict::worse)
+        rows.iter()
+            .map(|row| row.verdict)
+            .fold(Verdict::Verified, Verdict::worse)
     }
 }
 
 /// Searches the rows of a tier, and prints the verdict.
 pub(super) fn steps(args: &StepsArgs, context: &Context) -> Result<u8, Failure> {
-    let unknown = |name| unknown_rule("rule of the core", name, Rule::ALL.iter().map(|rule| rule.name()));
-    let without =
-        args.without.as_deref().map(|name| Rule::named(name).ok_or_else(|| unknown(name))).transpose()?;
+    let unknown = |name| {
+        unknown_rule(
+            "rule of the core",
+            name,
+            Rule::ALL.iter().map(|rule| rule.name()),
+        )
+    };
+    let without = args
+        .without
+        .as_deref()
+        .map(|name| Rule::named(name).ok_or_else(|| unknown(name)))
+        .transpose()?;
     let dir = RunDir::create(context.common.out.as_deref(), "steps")?;
-    let plan = Plan { threads: rayon::current_num_threads(), ..Plan::default() };
+    let plan = Plan {
+        threads: rayon::current_num_threads(),
+        ..Plan::default()
+    };
     let rows = search(args.tier, without, &plan, Output::Full(context))?;
     let verdict = RowReport::worst(&rows);
     let meaning = match verdict {
@@ -105,12 +130,24 @@ pub(super) fn steps(args: &StepsArgs, context: &Context) -> Result<u8, Failure> 
              for a cluster of any size. The rules for ReadIndex and leases are only checked, and not proved to suffice. \
              Liveness is not covered"
         }
-        Verdict::Violated => "a step breaks a rule that checks/PROPERTIES.md lists under Beyond bounds",
+        Verdict::Violated => {
+            "a step breaks a rule that checks/PROPERTIES.md lists under Beyond bounds"
+        }
         _ => verdict.explanation(),
     };
-    context
-        .print(WriteOut::Table, &fit(&format!("VERDICT {}  {meaning}\n", paint(verdict, &context.console))));
-    context.finish(&dir, json!({"schema": "raftlab-steps/1", "rows": rows}), verdict, false)
+    context.print(
+        WriteOut::Table,
+        &fit(&format!(
+            "VERDICT {}  {meaning}\n",
+            paint(verdict, &context.console)
+        )),
+    );
+    context.finish(
+        &dir,
+        json!({"schema": "raftlab-steps/1", "rows": rows}),
+        verdict,
+        false,
+    )
 }
 
 /// Searches the rows of a tier, up to the first violation. Prints its progress and each row, unless `output` is silent.
@@ -141,23 +178,47 @@ pub(super) fn search(
     Ok(rows)
 }
 
-fn search_row(row: &Row, without: Option<Rule>, plan: &Plan, output: Output) -> Result<RowReport, Failure> {
+fn search_row(
+    row: &Row,
+    without: Option<Rule>,
+    plan: &Plan,
+    output: Output,
+) -> Result<RowReport, Failure> {
     let model = OneServer::new(*row, without);
-    let explorer = model.explorer().threads(plan.threads).interrupt(&INTERRUPTED);
-    let explorer = plan.max_states.into_iter().fold(explorer, Explorer::max_states);
-    let explorer = plan.max_depth.into_iter().fold(explorer, Explorer::max_depth);
+    let explorer = model
+        .explorer()
+        .threads(plan.threads)
+        .interrupt(&INTERRUPTED);
+    let explorer = plan
+        .max_states
+        .into_iter()
+        .fold(explorer, Explorer::max_states);
+    let explorer = plan
+        .max_depth
+        .into_iter()
+        .fold(explorer, Explorer::max_depth);
     let explorer = plan.timeout.into_iter().fold(explorer, Explorer::timeout);
-    let explorer = explorer
-        .on_progress(|so_far| output.progress(|| format!("{row} · {} states", grouped(so_far.states))));
-    let report = explorer.run().map_err(|error| Failure::internal(error.to_string()))?;
+    let explorer = explorer.on_progress(|so_far| {
+        output.progress(|| format!("{row} · {} states", grouped(so_far.states)))
+    });
+    let report = explorer
+        .run()
+        .map_err(|error| Failure::internal(error.to_string()))?;
 
     let bounds = row.to_string();
     let mut broken = Vec::new();
     let mut problem = None;
     if let Some(violation) = report.violations().next() {
         let path = model.replay(&violation.path);
-        broken = path.last().map_or(Vec::new(), |(_, host)| host.broken.clone());
-        problem = Some(describe_violation(&bounds, &path, &broken, violation.message.as_deref()));
+        broken = path
+            .last()
+            .map_or(Vec::new(), |(_, host)| host.broken.clone());
+        problem = Some(describe_violation(
+            &bounds,
+            &path,
+            &broken,
+            violation.message.as_deref(),
+        ));
     }
 
     Ok(RowReport {
@@ -172,12 +233,22 @@ fn search_row(row: &Row, without: Option<Rule>, plan: &Plan, output: Output) -> 
 
 /// Takes the walks with long bursts, and returns their result as one more row. Its states are those that were checked.
 fn sample_bursts(tier: Tier, without: Option<Rule>, plan: &Plan, output: Output) -> RowReport {
-    let bounds = format!("sampled: {VOTERS_MAX} voters · bursts of {} inputs", grouped(INPUTS_MAX));
+    let bounds = format!(
+        "sampled: {VOTERS_MAX} voters · bursts of {} inputs",
+        grouped(INPUTS_MAX)
+    );
     output.progress(|| bounds.clone());
     let start = Instant::now();
 
-    let count = if tier == Tier::Quick { WALKS } else { 10 * WALKS };
-    let is_late = || plan.timeout.is_some_and(|timeout| start.elapsed() > timeout);
+    let count = if tier == Tier::Quick {
+        WALKS
+    } else {
+        10 * WALKS
+    };
+    let is_late = || {
+        plan.timeout
+            .is_some_and(|timeout| start.elapsed() > timeout)
+    };
     let must_stop = || INTERRUPTED.load(Ordering::Relaxed) || is_late();
     let seeds = (0..count).into_par_iter().filter(|_| !must_stop());
     let walks: Vec<_> = seeds.map(|seed| bursts::walk(seed, without)).collect();
@@ -196,7 +267,9 @@ fn sample_bursts(tier: Tier, without: Option<Rule>, plan: &Plan, output: Output)
         verdict,
         states,
         seconds: start.elapsed().as_secs_f64(),
-        broken: violation.as_ref().map_or(Vec::new(), |violation| names(&violation.broken)),
+        broken: violation
+            .as_ref()
+            .map_or(Vec::new(), |violation| names(&violation.broken)),
         problem: violation.as_deref().map(describe_burst_violation),
     }
 }
@@ -217,7 +290,11 @@ fn describe_problem(place: &str, broken: &[Broken], panic: Option<&str>) -> Stri
 
 /// Says what is wrong, and then lists the bursts that lead to it.
 fn describe_burst_violation(violation: &BurstViolation) -> String {
-    let place = format!("step {} of burst {}", violation.step, violation.bursts.len());
+    let place = format!(
+        "step {} of burst {}",
+        violation.step,
+        violation.bursts.len()
+    );
     let mut text = describe_problem(&place, &violation.broken, violation.panic.as_deref());
 
     let _ = writeln!(text, "\nserver  n1, one of {} voters", violation.voters);

@@ -15,9 +15,15 @@ pub(super) fn lines(verdict: Verdict, results: &[&SearchResult]) -> Vec<String> 
     }
 
     let mut lines = Vec::new();
-    let dropped: u64 = results.iter().map(|result| result.report.dropped_pairs).sum();
+    let dropped: u64 = results
+        .iter()
+        .map(|result| result.report.dropped_pairs)
+        .sum();
     if dropped > 0 {
-        let text = format!("no dropped message changes its receiver ({} cases)", grouped(dropped));
+        let text = format!(
+            "no dropped message changes its receiver ({} cases)",
+            grouped(dropped)
+        );
         lines.push(format!("tested  {}", wrap_words(&text, 8)));
     }
 
@@ -46,8 +52,14 @@ fn describe(assumption: Assumption, results: &[&SearchResult]) -> (&'static str,
 
     match assumption {
         Assumption::TermOrder => {
-            let tested: u64 = results.iter().map(|result| result.report.premise_pairs.0).sum();
-            let all: u64 = results.iter().map(|result| result.report.premise_pairs.1).sum();
+            let tested: u64 = results
+                .iter()
+                .map(|result| result.report.premise_pairs.0)
+                .sum();
+            let all: u64 = results
+                .iter()
+                .map(|result| result.report.premise_pairs.1)
+                .sum();
             let cases = format!("{} of {} cases", grouped(tested), grouped(all));
             sampled(&format!("the premises of term order: {cases}"))
         }
@@ -59,6 +71,8 @@ fn describe(assumption: Assumption, results: &[&SearchResult]) -> (&'static str,
             "a follower's events can wait for its disk: tested one at a time, not several in one write",
         ),
         Assumption::NoReturn => assumed("no removed server is added again"),
-        Assumption::RetriesTogether => assumed("a leader retries all its followers at the same moment"),
+        Assumption::RetriesTogether => {
+            assumed("a leader retries all its followers at the same moment")
+        }
     }
 }

@@ -15,23 +15,47 @@ use crate::facts::{Facts, grouped, listed};
 pub fn bypassed(facts: &Facts, evidence: &mut Evidence) {
     let conflicts = conflicts(facts);
     if let Some(first) = conflicts.first() {
-        let sides = listed(first.map(|side| format!("{} has {{{}}}", side.server, listed(voters(side)))));
-        let (time, index) = (facts.time(first[0].at_us), first[0].config_index.unwrap_or(0));
+        let sides =
+            listed(first.map(|side| format!("{} has {{{}}}", side.server, listed(voters(side)))));
+        let (time, index) = (
+            facts.time(first[0].at_us),
+            first[0].config_index.unwrap_or(0),
+        );
         evidence.at(conflicts.iter().flatten().map(|side| &side.server));
-        evidence.pro(DECISIVE, format!("at {time}, the voters of log index {index} differ: {sides}"));
+        evidence.pro(
+            DECISIVE,
+            format!("at {time}, the voters of log index {index} differ: {sides}"),
+        );
     } else if facts.sees_peers {
-        evidence.contra(DECISIVE, "all servers have the same voters at the same index");
+        evidence.contra(
+            DECISIVE,
+            "all servers have the same voters at the same index",
+        );
     } else {
         leads_alone(facts, evidence);
     }
     let mut sides = conflicts.iter().map(|sides| sides.map(voters));
     if sides.any(|[one, other]| one.len() / 2 + other.len() / 2 + 2 <= one.union(&other).count()) {
-        evidence.pro(STRONG, "both sides can form a majority without a common server");
+        evidence.pro(
+            STRONG,
+            "both sides can form a majority without a common server",
+        );
     }
     for (both, span) in concurrent_leaders(facts) {
-        let [one, other] =
-            both.map(|led| format!("{} committed {}", facts.leader(led), committed(facts, led, span)));
-        evidence.pro(DECISIVE, format!("two servers led {}: {one} entries, and {other}", facts.period(span)));
+        let [one, other] = both.map(|led| {
+            format!(
+                "{} committed {}",
+                facts.leader(led),
+                committed(facts, led, span)
+            )
+        });
+        evidence.pro(
+            DECISIVE,
+            format!(
+                "two servers led {}: {one} entries, and {other}",
+                facts.period(span)
+            ),
+        );
     }
 }
 
@@ -46,8 +70,14 @@ fn leads_alone(facts: &Facts, evidence: &mut Evidence) {
         return evidence.contra(STRONG, "members were removed in the regular way");
     }
     // A leader needs a majority, unless it does not count the others anymore.
-    for led in facts.leaderships.iter().filter(|led| facts.is_ongoing(led.span)) {
-        let (Some(leader), end_us) = (facts.server(&led.server), led.span.until_us) else { continue };
+    for led in facts
+        .leaderships
+        .iter()
+        .filter(|led| facts.is_ongoing(led.span))
+    {
+        let (Some(leader), end_us) = (facts.server(&led.server), led.span.until_us) else {
+            continue;
+        };
         let is_long = |gone: &Silence| {
             facts.is_ongoing(gone.span) && gone.span.from_us + 3 * facts.election_us <= end_us
         };
@@ -74,12 +104,17 @@ fn leads_alone(facts: &Facts, evidence: &mut Evidence) {
 pub fn other_cluster(facts: &Facts, evidence: &mut Evidence) {
     evidence.servers.clear();
     let labels = ["local-member-cluster-id=", "local=", "want "];
-    let own = facts.current("other-cluster").filter_map(|line| Some((line.value(&labels)?, &line.server)));
+    let own = facts
+        .current("other-cluster")
+        .filter_map(|line| Some((line.value(&labels)?, &line.server)));
     // The most common ID counts as the right one.
     let mut clusters = grouped(own);
     clusters.sort_by_key(|(_, servers)| servers.len());
     if let [(cluster, servers), .., (usual, _)] = clusters.as_slice() {
-        let text = format!("{} has the cluster ID {cluster}, the others have {usual}", listed(servers));
+        let text = format!(
+            "{} has the cluster ID {cluster}, the others have {usual}",
+            listed(servers)
+        );
         evidence.at(servers).pro(DECISIVE, text);
     }
 }
@@ -97,34 +132,58 @@ pub fn follower_behind(facts: &Facts, evidence: &mut Evidence) {
             evidence.contra(DECISIVE, format!("{server} waited for its disk ({how})"));
         }
         if !server.isolations.is_empty() {
-            evidence.contra(DECISIVE, format!("{server} lost its leader, too: its links are bad"));
+            evidence.contra(
+                DECISIVE,
+                format!("{server} lost its leader, too: its links are bad"),
+            );
         }
         if server.silence_in(lag.span).is_some() {
             evidence.contra(DECISIVE, format!("{server} did not answer for a while"));
         }
     }
-    evidence.otherwise(STRONG, "every follower with a leader had its latest entries");
+    evidence.otherwise(
+        STRONG,
+        "every follower with a leader had its latest entries",
+    );
 }
 
 /// Examines whether the leader was removed. It steps down when the change is committed (dissertation 4.2.2), without
 /// telling another server to take over. So the others wait for their election timeouts, and clients wait too.
 pub fn leader_removed(facts: &Facts, evidence: &mut Evidence) {
-    let removals = || facts.changes.iter().filter(|change| change.reason == Reason::Removed);
+    let removals = || {
+        facts
+            .changes
+            .iter()
+            .filter(|change| change.reason == Reason::Removed)
+    };
     for change in removals().filter(|change| facts.idle_in(change.gap) > 0) {
-        let (leader, period, idle) =
-            (facts.leader(&change.from), facts.period(change.gap), facts.idle_in(change.gap));
-        let text =
-            format!("{leader} was removed; no leader {period}, and no successful operation for {idle} s");
+        let (leader, period, idle) = (
+            facts.leader(&change.from),
+            facts.period(change.gap),
+            facts.idle_in(change.gap),
+        );
+        let text = format!(
+            "{leader} was removed; no leader {period}, and no successful operation for {idle} s"
+        );
         evidence.at([&change.from.server]).pro(DECISIVE, text);
         if change.gap.us() >= facts.election_us {
             evidence.pro(
                 STRONG,
-                format!("{} started its election only after the election timeout", change.to.server),
+                format!(
+                    "{} started its election only after the election timeout",
+                    change.to.server
+                ),
             );
         }
     }
     if let Some(change) = removals().next() {
-        evidence.otherwise(WEAK, format!("{} was removed, but clients hardly waited", change.from.server));
+        evidence.otherwise(
+            WEAK,
+            format!(
+                "{} was removed, but clients hardly waited",
+                change.from.server
+            ),
+        );
     }
     evidence.otherwise(DECISIVE, "no leader was removed");
 }

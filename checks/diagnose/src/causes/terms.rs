@@ -27,7 +27,10 @@ pub fn rejoin(facts: &Facts, evidence: &mut Evidence) {
     for deposed in &facts.deposed {
         examine(facts, deposed, evidence);
     }
-    evidence.otherwise(DECISIVE, "no leader was deposed by a server with a higher term");
+    evidence.otherwise(
+        DECISIVE,
+        "no leader was deposed by a server with a higher term",
+    );
 }
 
 /// Adds evidence that needs no terms: a healthy leader lost leadership just when an isolated server was back.
@@ -36,12 +39,21 @@ fn returned(facts: &Facts, evidence: &mut Evidence) {
         let is_healthy =
             leader.disk.slow_in(change.window).is_none() && leader.silence_in(change.gap).is_none();
         // The isolation need not end exactly at the leader change: a returned server has no leader while it campaigns.
-        let back = facts.each(|server| &server.isolations).find(|(server, isolation)| {
-            let was_away = isolation.span.from_us + 2 * facts.election_us <= change.gap.from_us;
-            server.name != leader.name && was_away && isolation.span.meets(change.gap, 3 * facts.election_us)
-        });
-        let Some((server, isolation)) = back.filter(|_| is_healthy) else { continue };
-        let (since, time) = (facts.time(isolation.span.from_us), facts.time(change.gap.from_us));
+        let back = facts
+            .each(|server| &server.isolations)
+            .find(|(server, isolation)| {
+                let was_away = isolation.span.from_us + 2 * facts.election_us <= change.gap.from_us;
+                server.name != leader.name
+                    && was_away
+                    && isolation.span.meets(change.gap, 3 * facts.election_us)
+            });
+        let Some((server, isolation)) = back.filter(|_| is_healthy) else {
+            continue;
+        };
+        let (since, time) = (
+            facts.time(isolation.span.from_us),
+            facts.time(change.gap.from_us),
+        );
         let text = format!(
             "{server} was isolated since {since}; {leader} lost leadership at {time}, when it returned"
         );
@@ -50,18 +62,38 @@ fn returned(facts: &Facts, evidence: &mut Evidence) {
     }
 }
 
-fn examine(facts: &Facts, Deposed { leader: led, by, span, term }: &Deposed, evidence: &mut Evidence) {
-    let (Some(leader), Some(by)) = (facts.server(&led.server), facts.server(by)) else { return };
+fn examine(
+    facts: &Facts,
+    Deposed {
+        leader: led,
+        by,
+        span,
+        term,
+    }: &Deposed,
+    evidence: &mut Evidence,
+) {
+    let (Some(leader), Some(by)) = (facts.server(&led.server), facts.server(by)) else {
+        return;
+    };
     let (time, ahead) = (facts.time(span.until_us), duration(span.us()));
     let text = format!(
         "{} led until {time}; {by} had reached term {term}, and was ahead for {ahead}",
         facts.leader(led)
     );
     evidence.at([by]).pro(STRONG, text);
-    let isolations = by.isolations.iter().map(|isolation| ("was isolated", isolation.span));
-    let mut absences = isolations.chain(by.silences.iter().map(|silence| ("did not answer", silence.span)));
+    let isolations = by
+        .isolations
+        .iter()
+        .map(|isolation| ("was isolated", isolation.span));
+    let mut absences = isolations.chain(
+        by.silences
+            .iter()
+            .map(|silence| ("did not answer", silence.span)),
+    );
     match absences.find(|(_, absence)| absence.meets(*span, facts.election_us)) {
-        Some((how, absence)) => evidence.pro(STRONG, format!("{by} {how} {}", facts.period(absence))),
+        Some((how, absence)) => {
+            evidence.pro(STRONG, format!("{by} {how} {}", facts.period(absence)))
+        }
         None => evidence.contra(STRONG, format!("{by} was neither isolated nor down")),
     }
     match by.answers().next_back().and_then(|sample| sample.pre_vote) {
@@ -70,12 +102,18 @@ fn examine(facts: &Facts, Deposed { leader: led, by, span, term }: &Deposed, evi
         None => {}
     }
     if *term > led.term + 1 {
-        evidence
-            .pro(WEAK, format!("{by} had lost several elections: it was {} terms ahead", term - led.term));
+        evidence.pro(
+            WEAK,
+            format!(
+                "{by} had lost several elections: it was {} terms ahead",
+                term - led.term
+            ),
+        );
     }
-    if let Some(slow) =
-        leader.disk.slow_in(Span::new(span.from_us.saturating_sub(2 * facts.election_us), span.until_us))
-    {
+    if let Some(slow) = leader.disk.slow_in(Span::new(
+        span.from_us.saturating_sub(2 * facts.election_us),
+        span.until_us,
+    )) {
         let took = duration(slow.fsync_us);
         evidence.contra(
             DECISIVE,

@@ -30,11 +30,16 @@ impl ClockError {
 pub fn errors(server: &Server) -> Vec<ClockError> {
     let mut errors: Vec<ClockError> = Vec::new();
     for pair in server.pairs() {
-        let (Some(before), Some(after), span) = (pair.one.timers_ms, pair.next.timers_ms, pair.span()) else {
+        let (Some(before), Some(after), span) =
+            (pair.one.timers_ms, pair.next.timers_ms, pair.span())
+        else {
             continue;
         };
         // The uptime is exact. The time between two scrapes also depends on how long the answers took.
-        let real_ms = float(pair.growth(|sample| sample.uptime_ms).unwrap_or(span.us() / 1000));
+        let real_ms = float(
+            pair.growth(|sample| sample.uptime_ms)
+                .unwrap_or(span.us() / 1000),
+        );
         let gained_ms = float(after) - float(before) - real_ms;
         let is_jump = gained_ms.abs() > BLUR_MS.max(real_ms / 2.0);
         match errors.last_mut() {
@@ -42,8 +47,15 @@ pub fn errors(server: &Server) -> Vec<ClockError> {
             Some(last) if !is_jump && !last.is_jump && last.span.until_us == span.from_us => {
                 (last.span.until_us, last.gained_ms) = (span.until_us, last.gained_ms + gained_ms);
             }
-            _ => errors.push(ClockError { span, gained_ms, is_jump }),
+            _ => errors.push(ClockError {
+                span,
+                gained_ms,
+                is_jump,
+            }),
         }
     }
-    errors.into_iter().filter(|error| error.gained_ms.abs() > BLUR_MS).collect()
+    errors
+        .into_iter()
+        .filter(|error| error.gained_ms.abs() > BLUR_MS)
+        .collect()
 }

@@ -45,7 +45,12 @@ pub struct Link<'a> {
 impl Isolation {
     /// Creates the isolation that a sample shows.
     fn until(sample: &Sample, age_ms: u64, is_heard: bool, hears: bool) -> Isolation {
-        Isolation { span: Span::before(sample.at_us, age_ms * 1000), age_us: age_ms * 1000, is_heard, hears }
+        Isolation {
+            span: Span::before(sample.at_us, age_ms * 1000),
+            age_us: age_ms * 1000,
+            is_heard,
+            hears,
+        }
     }
 
     /// Extends an isolation by that of the next sample.
@@ -61,33 +66,62 @@ impl Isolation {
 
 /// Returns the periods in which a server was isolated, according to itself and to the leader.
 pub fn isolations(facts: &Facts, server: &Server) -> Vec<Isolation> {
-    let detect = if facts.sees_peers { without_contact } else { without_leader };
+    let detect = if facts.sees_peers {
+        without_contact
+    } else {
+        without_leader
+    };
     // A single sample proves little: a new candidate has not received any answer yet.
     let runs = runs(server.answers().map(|sample| detect(facts, server, sample))).into_iter();
-    let found = runs.filter(|run| run.len() > 1).filter_map(|run| run.into_iter().reduce(Isolation::and));
-    found.filter(|isolation| isolation.span.us() >= facts.election_us).collect()
+    let found = runs
+        .filter(|run| run.len() > 1)
+        .filter_map(|run| run.into_iter().reduce(Isolation::and));
+    found
+        .filter(|isolation| isolation.span.us() >= facts.election_us)
+        .collect()
 }
 
 /// Detects an isolation by the times since the last messages.
 fn without_contact(facts: &Facts, server: &Server, sample: &Sample) -> Option<Isolation> {
     let is_fresh = |ms: Option<u64>| ms.is_some_and(|ms| ms <= facts.election_us / 1000 * 3 / 4);
     let peers = sample.peers.as_ref().filter(|peers| !peers.is_empty())?;
-    if let Some(leader) = facts.leader_at(sample.at_us).filter(|leader| leader.name != server.name) {
+    if let Some(leader) = facts
+        .leader_at(sample.at_us)
+        .filter(|leader| leader.name != server.name)
+    {
         let of_leader = leader.at(sample.at_us)?;
         let is_voter = of_leader.voters.as_ref()?.contains(&server.name);
         // A server that hears another leader has contact, so the network is not the reason.
-        let other = sample.leader.as_ref().filter(|other| **other != leader.name);
+        let other = sample
+            .leader
+            .as_ref()
+            .filter(|other| **other != leader.name);
         let hears_other = is_fresh(other.and_then(|other| sample.heard_ms(other)));
-        let (at_leader, at_server) = (of_leader.heard_ms(&server.name), sample.heard_ms(&leader.name));
+        let (at_leader, at_server) = (
+            of_leader.heard_ms(&server.name),
+            sample.heard_ms(&leader.name),
+        );
         // No time of last contact does not mean isolation: a new leader has not heard from every server yet.
-        let age_ms =
-            at_leader.max(at_server).filter(|ms| is_voter && !hears_other && !is_fresh(Some(*ms)))?;
-        return Some(Isolation::until(sample, age_ms, is_fresh(at_leader), is_fresh(at_server)));
+        let age_ms = at_leader
+            .max(at_server)
+            .filter(|ms| is_voter && !hears_other && !is_fresh(Some(*ms)))?;
+        return Some(Isolation::until(
+            sample,
+            age_ms,
+            is_fresh(at_leader),
+            is_fresh(at_server),
+        ));
     }
     // There is no other leader: the server should hear enough voters for a majority.
     let voters = sample.voters.as_ref()?;
-    let hears_voter = peers.iter().any(|peer| voters.contains(&peer.server) && is_fresh(peer.heard_ms));
-    let others = || facts.others(server).filter_map(|other| other.at(sample.at_us));
+    let hears_voter = peers
+        .iter()
+        .any(|peer| voters.contains(&peer.server) && is_fresh(peer.heard_ms));
+    let others = || {
+        facts
+            .others(server)
+            .filter_map(|other| other.at(sample.at_us))
+    };
     let is_voter_up = others().any(|other| voters.contains(&other.server));
     let is_heard = others().any(|other| is_fresh(other.heard_ms(&server.name)));
     let age_ms = peers.iter().filter_map(|peer| peer.heard_ms).min()?;
@@ -99,12 +133,22 @@ fn without_contact(facts: &Facts, server: &Server, sample: &Sample) -> Option<Is
 /// no connection to any other.
 fn without_leader(facts: &Facts, server: &Server, sample: &Sample) -> Option<Isolation> {
     let peers = sample.peers.as_deref().unwrap_or_default();
-    let is_disconnected = !peers.is_empty() && peers.iter().all(|peer| peer.is_connected == Some(false));
+    let is_disconnected =
+        !peers.is_empty() && peers.iter().all(|peer| peer.is_connected == Some(false));
     // A leader that does not answer explains by itself why the others start elections.
-    let is_leader_silent = |at_us| facts.leader_at(at_us).is_some_and(|leader| leader.is_silent(at_us));
+    let is_leader_silent = |at_us| {
+        facts
+            .leader_at(at_us)
+            .is_some_and(|leader| leader.is_silent(at_us))
+    };
     let is_isolated = match facts.leader_at(sample.at_us) {
         Some(leader) => leader.name != server.name && !is_leader_silent(sample.at_us),
-        None => is_disconnected && facts.others(server).any(|other| other.at(sample.at_us).is_some()),
+        None => {
+            is_disconnected
+                && facts
+                    .others(server)
+                    .any(|other| other.at(sample.at_us).is_some())
+        }
     };
     (is_isolated && sample.role.is_some_and(campaigns)).then(|| {
         // While it was paused, it was not isolated.
@@ -113,8 +157,16 @@ fn without_leader(facts: &Facts, server: &Server, sample: &Sample) -> Option<Iso
                 || is_leader_silent(then.at_us)
                 || then.reachable && !then.role.is_some_and(campaigns)
         };
-        let led = server.samples.iter().rfind(|then| then.at_us < sample.at_us && was_otherwise(then));
-        Isolation::until(sample, led.map_or(0, |led| sample.at_us - led.at_us) / 1000, false, false)
+        let led = server
+            .samples
+            .iter()
+            .rfind(|then| then.at_us < sample.at_us && was_otherwise(then));
+        Isolation::until(
+            sample,
+            led.map_or(0, |led| sample.at_us - led.at_us) / 1000,
+            false,
+            false,
+        )
     })
 }
 
@@ -127,25 +179,51 @@ pub fn campaigns(role: Role) -> bool {
 /// the scraper, too.
 pub fn unheard(facts: &Facts, server: &Server) -> Vec<Isolation> {
     let is_running = |span: &Span| {
-        let elections =
-            server.role_changes.iter().filter(|change| span.covers(change.at_us) && campaigns(change.role));
+        let elections = server
+            .role_changes
+            .iter()
+            .filter(|change| span.covers(change.at_us) && campaigns(change.role));
         !facts.sees_peers && elections.count() as u64 > 1 + span.us() / (4 * facts.election_us)
     };
-    let spans = server.silences.iter().map(|silence| silence.span).filter(is_running);
-    spans.map(|span| Isolation { span, age_us: span.us(), is_heard: false, hears: false }).collect()
+    let spans = server
+        .silences
+        .iter()
+        .map(|silence| silence.span)
+        .filter(is_running);
+    spans
+        .map(|span| Isolation {
+            span,
+            age_us: span.us(),
+            is_heard: false,
+            hears: false,
+        })
+        .collect()
 }
 
 /// Returns the peers that were not scraped, and to which the leader has no connection at the end. Each comes after the
 /// leader, and with whether it is sure to be a member: etcd keeps the metrics of those that were removed.
 pub fn lost_peers(facts: &Facts) -> Vec<(&Server, &str, bool)> {
     // The list of members of a running cluster says more.
-    let is_listed = facts.input.checks.as_ref().is_some_and(|checks| checks.has_members);
-    let Some(leader) = facts.leader_at(facts.span.until_us).filter(|_| !is_listed) else { return Vec::new() };
-    let peers = leader.answers().next_back().into_iter().flat_map(|sample| sample.peers.iter().flatten());
-    let lost = peers.filter(|peer| peer.is_connected == Some(false) && facts.server(&peer.server).is_none());
+    let is_listed = facts
+        .input
+        .checks
+        .as_ref()
+        .is_some_and(|checks| checks.has_members);
+    let Some(leader) = facts.leader_at(facts.span.until_us).filter(|_| !is_listed) else {
+        return Vec::new();
+    };
+    let peers = leader
+        .answers()
+        .next_back()
+        .into_iter()
+        .flat_map(|sample| sample.peers.iter().flatten());
+    let lost = peers
+        .filter(|peer| peer.is_connected == Some(false) && facts.server(&peer.server).is_none());
     let members = lost.filter_map(|peer| {
-        let tried =
-            leader.pairs().last().and_then(|pair| pair.growth(|sample| sample.peer(&peer.server)?.attempts));
+        let tried = leader
+            .pairs()
+            .last()
+            .and_then(|pair| pair.growth(|sample| sample.peer(&peer.server)?.attempts));
         (tried != Some(0)).then_some((
             leader,
             peer.server.as_str(),
@@ -161,7 +239,9 @@ pub fn links(facts: &Facts) -> Vec<Link<'_>> {
     for server in &facts.servers {
         let trips = server.answers().flat_map(|sample| {
             let peers = sample.peers.iter().flatten();
-            peers.filter_map(|peer| Some((peer.server.as_str(), (peer.round_trip_us?, sample.at_us))))
+            peers.filter_map(|peer| {
+                Some((peer.server.as_str(), (peer.round_trip_us?, sample.at_us)))
+            })
         });
         links.extend(grouped(trips).into_iter().map(|(from, trips)| Link {
             from,
@@ -182,12 +262,20 @@ fn lost(facts: &Facts, server: &Server, from: &str) -> (f64, u64) {
     for end in facts.server(from).into_iter().chain([server]) {
         // A server with a slow disk loses contact again and again, however good its links are.
         let flickers = end.isolations.len() >= FLICKERS && end.disk.slow.is_empty();
-        away.extend(end.isolations.iter().filter(|_| !flickers).map(|isolation| isolation.span));
+        away.extend(
+            end.isolations
+                .iter()
+                .filter(|_| !flickers)
+                .map(|isolation| isolation.span),
+        );
         away.extend(end.silences.iter().map(|silence| silence.span));
     }
     let (mut worst, mut since) = ((0.0, 0), None);
     for Pair { one, next } in server.pairs() {
-        let window = Pair { one: since.unwrap_or(one), next };
+        let window = Pair {
+            one: since.unwrap_or(one),
+            next,
+        };
         since = Some(window.one);
         if window.span().us() < WINDOW_US {
             continue;
@@ -202,7 +290,11 @@ fn lost(facts: &Facts, server: &Server, from: &str) -> (f64, u64) {
             && !away.iter().any(is_near)
         {
             let share = float(missing) / float(missing + received);
-            worst = if share > worst.0 { (share, next.at_us) } else { worst };
+            worst = if share > worst.0 {
+                (share, next.at_us)
+            } else {
+                worst
+            };
         }
         since = Some(next);
     }

@@ -57,13 +57,22 @@ pub struct Backlog {
 pub fn lags(facts: &Facts, server: &Server) -> Vec<Lag> {
     let lag = |run: Vec<(Span, u64)>| {
         // Ignore the first election timeout of a lag: a returning server needs time to catch up.
-        let lasting = run.iter().filter(|(span, _)| span.until_us - run[0].0.until_us >= facts.election_us);
+        let lasting = run
+            .iter()
+            .filter(|(span, _)| span.until_us - run[0].0.until_us >= facts.election_us);
         let behind_us = lasting.map(|(span, _)| span.us()).max()?;
         let span = Span::new(run[0].0.from_us, run.last()?.0.until_us);
         let entries = run.iter().map(|(_, entries)| *entries).max()?;
-        (behind_us >= facts.election_us * LAG_ELECTIONS).then_some(Lag { span, behind_us, entries })
+        (behind_us >= facts.election_us * LAG_ELECTIONS).then_some(Lag {
+            span,
+            behind_us,
+            entries,
+        })
     };
-    runs(server.answers().map(|sample| behind(facts, sample))).into_iter().filter_map(lag).collect()
+    runs(server.answers().map(|sample| behind(facts, sample)))
+        .into_iter()
+        .filter_map(lag)
+        .collect()
 }
 
 /// Returns for which period the leader has had an entry that a follower misses, and the number of missing entries.
@@ -71,13 +80,19 @@ pub fn lags(facts: &Facts, server: &Server) -> Vec<Lag> {
 /// Servers are scraped at different times, so indexes alone do not show a lag. But what the leader committed before the
 /// follower was scraped should be there.
 fn behind(facts: &Facts, sample: &Sample) -> Option<(Span, u64)> {
-    let leader = facts.leader_at(sample.at_us).filter(|leader| leader.name != sample.server)?;
+    let leader = facts
+        .leader_at(sample.at_us)
+        .filter(|leader| leader.name != sample.server)?;
     let leader = Some(leader).filter(|_| sample.role == Some(Role::Follower))?;
-    let mut newer =
-        leader.answers().filter(|other| other.at_us <= sample.at_us && other.commit > sample.commit);
+    let mut newer = leader
+        .answers()
+        .filter(|other| other.at_us <= sample.at_us && other.commit > sample.commit);
     let first = newer.next()?;
     let last = newer.next_back().unwrap_or(first);
-    Some((Span::new(first.at_us, sample.at_us), last.commit?.saturating_sub(sample.commit?)))
+    Some((
+        Span::new(first.at_us, sample.at_us),
+        last.commit?.saturating_sub(sample.commit?),
+    ))
 }
 
 /// The writes between two scrapes of a leader.
@@ -98,33 +113,63 @@ pub fn backlog(facts: &Facts) -> Option<Backlog> {
             || server.disk.slow_in(span).is_some()
     };
     let writes = |pair: Pair<'_>| {
-        let pending = facts.servers.iter().filter_map(|server| server.at(pair.next.at_us)?.pending).sum();
-        let (span, committed) = (pair.span(), pair.growth(|sample| sample.commit).unwrap_or(0).max(1));
-        Writes { span, committed, pending, wait_us: pending * span.us() / committed }
+        let pending = facts
+            .servers
+            .iter()
+            .filter_map(|server| server.at(pair.next.at_us)?.pending)
+            .sum();
+        let (span, committed) = (
+            pair.span(),
+            pair.growth(|sample| sample.commit).unwrap_or(0).max(1),
+        );
+        Writes {
+            span,
+            committed,
+            pending,
+            wait_us: pending * span.us() / committed,
+        }
     };
     let pairs = || facts.servers.iter().flat_map(Server::pairs);
     let led = pairs().filter(|pair| pair.one.is_leader() && pair.next.is_leader());
-    let calm = led.filter(|pair| !facts.servers.iter().any(|server| is_troubled(server, pair.span())));
+    let calm = led.filter(|pair| {
+        !facts
+            .servers
+            .iter()
+            .any(|server| is_troubled(server, pair.span()))
+    });
     let (mut busy, usual): (Vec<Writes>, Vec<Writes>) = calm.map(writes).partition(|writes| {
         writes.wait_us
-            >= facts.heartbeat_us * WAIT_HEARTBEATS / if writes.pending >= PENDING_MANY { 4 } else { 1 }
+            >= facts.heartbeat_us * WAIT_HEARTBEATS
+                / if writes.pending >= PENDING_MANY { 4 } else { 1 }
     });
     busy.retain(|writes| writes.pending >= PENDING_MIN);
     let sum = |all: &[Writes], read: fn(&Writes) -> u64| all.iter().map(read).sum::<u64>();
     let rate = |all: &[Writes]| {
         float(sum(all, |writes| writes.committed)) / float(sum(all, |writes| writes.span.us()))
     };
-    let span = Span::around(busy.iter().flat_map(|writes| [writes.span.from_us, writes.span.until_us]))?;
+    let span = Span::around(
+        busy.iter()
+            .flat_map(|writes| [writes.span.from_us, writes.span.until_us]),
+    )?;
     // etcd also counts reads that wait for the network as slow, but those need no CPU.
-    let works =
-        |pair: &Pair<'_>| pair.cpu_seconds().is_none_or(|used| used >= IDLE * float(pair.span().us()) / 1e6);
-    let working = pairs().filter(|pair| span.covers(pair.one.at_us)).filter(works);
-    let is_slow =
-        working.filter_map(|pair| pair.growth(|sample| sample.slow_applies)).sum::<u64>() >= SLOW_APPLIES;
-    (sum(&busy, |writes| writes.span.us()) >= facts.election_us * BACKLOG_ELECTIONS).then(|| Backlog {
-        span,
-        pending: sum(&busy, |writes| writes.pending) / busy.len() as u64,
-        wait_us: sum(&busy, |writes| writes.wait_us) / busy.len() as u64,
-        is_overload: (is_slow || !usual.is_empty()).then(|| is_slow || rate(&busy) >= rate(&usual)),
+    let works = |pair: &Pair<'_>| {
+        pair.cpu_seconds()
+            .is_none_or(|used| used >= IDLE * float(pair.span().us()) / 1e6)
+    };
+    let working = pairs()
+        .filter(|pair| span.covers(pair.one.at_us))
+        .filter(works);
+    let is_slow = working
+        .filter_map(|pair| pair.growth(|sample| sample.slow_applies))
+        .sum::<u64>()
+        >= SLOW_APPLIES;
+    (sum(&busy, |writes| writes.span.us()) >= facts.election_us * BACKLOG_ELECTIONS).then(|| {
+        Backlog {
+            span,
+            pending: sum(&busy, |writes| writes.pending) / busy.len() as u64,
+            wait_us: sum(&busy, |writes| writes.wait_us) / busy.len() as u64,
+            is_overload: (is_slow || !usual.is_empty())
+                .then(|| is_slow || rate(&busy) >= rate(&usual)),
+        }
     })
 }

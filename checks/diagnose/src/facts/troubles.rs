@@ -48,29 +48,52 @@ pub struct RestartLoop<'a> {
 pub fn troubles(facts: &Facts) -> Vec<Trouble<'_>> {
     let unrest = unrest(facts);
     let is_live = facts.input.checks.is_some();
-    let since_us = if is_live { facts.since_us(PRESENT_US) } else { 0 };
+    let since_us = if is_live {
+        facts.since_us(PRESENT_US)
+    } else {
+        0
+    };
 
     let mut troubles = Vec::new();
     for log in &facts.input.logs {
-        for errors in log.errors.values().filter(|errors| !is_left_to_table(facts, log, errors)) {
-            let Some(last) = last_unexcused(facts, log, errors, &unrest) else { continue };
+        for errors in log
+            .errors
+            .values()
+            .filter(|errors| !is_left_to_table(facts, log, errors))
+        {
+            let Some(last) = last_unexcused(facts, log, errors, &unrest) else {
+                continue;
+            };
             let is_present = last.at_us >= since_us || last.at_us == 0;
-            troubles.push(Trouble { server: &log.server, errors, last_us: last.at_us, is_present });
+            troubles.push(Trouble {
+                server: &log.server,
+                errors,
+                last_us: last.at_us,
+                is_present,
+            });
         }
     }
 
     troubles.sort_by_key(|Trouble { server, errors, .. }| {
-        (std::cmp::Reverse((errors.level, errors.count)), *server, errors.first.moment)
+        (
+            std::cmp::Reverse((errors.level, errors.count)),
+            *server,
+            errors.first.moment,
+        )
     });
     troubles
 }
 
 /// Returns whether the lines have a known message, and better evidence or a later line has settled its cause.
 fn is_left_to_table(facts: &Facts, log: &Log, errors: &Errors) -> bool {
-    let Some(cause) = errors.cause.filter(|_| errors.slowest_us.is_none()) else { return false };
+    let Some(cause) = errors.cause.filter(|_| errors.slowest_us.is_none()) else {
+        return false;
+    };
     let is_measured = facts.has_scrapes() && errors.level == Level::Warning;
     let is_planned = |line| cause == "member-removed" && super::planned::is_removal(facts, line);
-    let is_current = facts.current(cause).any(|line| line.server == log.server && !is_planned(line));
+    let is_current = facts
+        .current(cause)
+        .any(|line| line.server == log.server && !is_planned(line));
     is_measured || facts.is_confirmed() || !is_current
 }
 
@@ -81,8 +104,13 @@ fn last_unexcused(facts: &Facts, log: &Log, errors: &Errors, unrest: &[Span]) ->
     if errors.slowest_us.is_some() {
         // Requests wait for a defragmentation.
         let waited = |line: &Moment| {
-            let mut pauses = facts.input.lines.iter().filter(|other| other.is("defragmentation"));
-            pauses.any(|pause| pause.server == log.server && around(pause.at_us()).covers(line.at_us))
+            let mut pauses = facts
+                .input
+                .lines
+                .iter()
+                .filter(|other| other.is("defragmentation"));
+            pauses
+                .any(|pause| pause.server == log.server && around(pause.at_us()).covers(line.at_us))
         };
         return lines.into_iter().rfind(|line| !waited(line));
     }
@@ -97,9 +125,15 @@ fn last_unexcused(facts: &Facts, log: &Log, errors: &Errors, unrest: &[Span]) ->
     }
 
     // Each start warns about the same settings, perhaps once for each listener.
-    let at_start = lines.iter().filter(|line| follows(log, Transition::Start, **line)).count() as u64;
+    let at_start = lines
+        .iter()
+        .filter(|line| follows(log, Transition::Start, **line))
+        .count() as u64;
     let excused = at_start.min(REPEATS * log.moments_of(Transition::Start).count() as u64);
-    lines.last().copied().filter(|_| lines.len() as u64 - excused >= REPEATS)
+    lines
+        .last()
+        .copied()
+        .filter(|_| lines.len() as u64 - excused >= REPEATS)
 }
 
 /// Returns whether a line belongs to the latest start or stop of its server, and that is of this kind.
@@ -110,7 +144,11 @@ fn follows(log: &Log, kind: Transition, line: Moment) -> bool {
         return true;
     }
 
-    let mut earlier = log.transitions.iter().rev().filter(|(moment, _)| moment.number <= line.number);
+    let mut earlier = log
+        .transitions
+        .iter()
+        .rev()
+        .filter(|(moment, _)| moment.number <= line.number);
     let latest = earlier.find(|(_, other)| *other != Transition::Contact);
     latest.is_some_and(|(moment, other)| *other == kind && line.at_us <= moment.at_us + AFTER_US)
 }
@@ -127,7 +165,11 @@ fn unrest(facts: &Facts) -> Vec<Span> {
         for (Moment { at_us, .. }, kind) in &log.transitions {
             if *kind == Transition::Contact {
                 // However long a server took from its stop or its first start, it has found the others now.
-                spans.extend(away_since_us.take().map(|since_us| Span::new(since_us, *at_us)));
+                spans.extend(
+                    away_since_us
+                        .take()
+                        .map(|since_us| Span::new(since_us, *at_us)),
+                );
                 spans.push(around(*at_us));
             } else if *kind == Transition::Stop {
                 // Errors before a stop may be the reason for it.
@@ -158,8 +200,20 @@ fn latest_loop<'a>(facts: &Facts, log: &'a Log, kind: Transition) -> Option<Rest
     let times = series.rev().find(|times| times.len() >= LOOP_RUNS)?;
 
     let span = Span::around(times.iter().copied())?;
-    let longest_us = times.windows(2).map(|pair| pair[1].abs_diff(pair[0])).max()?;
-    let end_us = if facts.input.checks.is_some() { facts.span.until_us } else { log.last.at_us };
+    let longest_us = times
+        .windows(2)
+        .map(|pair| pair[1].abs_diff(pair[0]))
+        .max()?;
+    let end_us = if facts.input.checks.is_some() {
+        facts.span.until_us
+    } else {
+        log.last.at_us
+    };
     let is_ongoing = end_us <= span.until_us + PRESENT_US.max(2 * longest_us);
-    Some(RestartLoop { server: &log.server, runs: times.len(), span, is_ongoing })
+    Some(RestartLoop {
+        server: &log.server,
+        runs: times.len(),
+        span,
+        is_ongoing,
+    })
 }

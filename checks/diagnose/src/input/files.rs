@@ -31,7 +31,8 @@ impl Input {
             Some("-") => (Box::new(io::stdin()), Path::new("stdin")),
             _ => (Box::new(fs::File::open(path)?), path),
         };
-        self.add_text(path, reader).map_err(|problem| Failure::data(format!("{}: {problem}", path.display())))
+        self.add_text(path, reader)
+            .map_err(|problem| Failure::data(format!("{}: {problem}", path.display())))
     }
 
     fn add_text(&mut self, path: &Path, reader: Box<dyn Read>) -> Result<bool, Box<dyn Error>> {
@@ -40,11 +41,16 @@ impl Input {
         if start.trim().is_empty() && (head.len() as u64) < HEAD_BYTES {
             return Ok(false);
         }
-        let has = |key: &str| start.trim_start().starts_with('{') && start.contains(&format!("\"{key}\""));
+        let has = |key: &str| {
+            start.trim_start().starts_with('{') && start.contains(&format!("\"{key}\""))
+        };
         let is_range = start.starts_with("{\"status\"") && has("data") || has("resultType");
         if !is_range && !has("Gauges") && !is_page(&start) {
-            let file =
-                LogFile::read(&path.file_name().unwrap_or_default().to_string_lossy(), &server, reader)?;
+            let file = LogFile::read(
+                &path.file_name().unwrap_or_default().to_string_lossy(),
+                &server,
+                reader,
+            )?;
             if file.known == 0 {
                 return Err(
                     "neither metrics nor a log: no line has a time, a level or a known message. Systems other \
@@ -57,11 +63,17 @@ impl Input {
         }
         let text = io::read_to_string(reader.take(METRICS_BYTES_MAX))?;
         if text.len() as u64 == METRICS_BYTES_MAX {
-            return Err("more than 64 MB of metrics. Export a shorter time, or with a longer step".into());
+            return Err(
+                "more than 64 MB of metrics. Export a shorter time, or with a longer step".into(),
+            );
         } else if is_range {
             self.add_range(&text)?;
         } else if has("Gauges") {
-            self.add_page(at_us, &server, Page::of(&gauges::of_json(&serde_json::from_str(&text)?)));
+            self.add_page(
+                at_us,
+                &server,
+                Page::of(&gauges::of_json(&serde_json::from_str(&text)?)),
+            );
         } else {
             self.add_pages(at_us, &server, &text)
                 .map_err(|why| format!("{why}. Save metrics with: {SAVE}"))?;
@@ -74,14 +86,25 @@ impl Input {
     fn add_pages(&mut self, at_us: u64, file_name: &str, text: &str) -> Result<(), String> {
         let page = Page::new(text);
         // A pasted part of a page has no comments, and need not end with a line.
-        let is_cut = |system: System| text.starts_with('#') && !text.ends_with(system.profile().page_end);
+        let is_cut =
+            |system: System| text.starts_with('#') && !text.ends_with(system.profile().page_end);
         if System::recognize(page.clone()).is_some_and(|(system, _)| is_cut(system)) {
             return Err(format!("truncated in line {}", text.lines().count()));
         }
-        let add =
-            |(instance, page): (Option<&str>, _)| self.add_page(at_us, instance.unwrap_or(file_name), page);
-        let known = page.by_instance().into_iter().map(add).filter(|is_known| *is_known).count();
-        if known > 0 { Ok(()) } else { Err("no metrics of a Raft server, with etcd_ or _raft_".into()) }
+        let add = |(instance, page): (Option<&str>, _)| {
+            self.add_page(at_us, instance.unwrap_or(file_name), page)
+        };
+        let known = page
+            .by_instance()
+            .into_iter()
+            .map(add)
+            .filter(|is_known| *is_known)
+            .count();
+        if known > 0 {
+            Ok(())
+        } else {
+            Err("no metrics of a Raft server, with etcd_ or _raft_".into())
+        }
     }
 
     /// Adds the metrics of one server at one moment. Returns false if they are not those of a Raft server.
@@ -91,16 +114,30 @@ impl Input {
             self.samples.push(Sample::silent(at_us, server.to_string()));
             return true;
         }
-        let (system, found) = (System::recognize(page.clone()).unzip().0, gauges::findings(&page));
+        let (system, found) = (
+            System::recognize(page.clone()).unzip().0,
+            gauges::findings(&page),
+        );
         if system.is_none() && found.is_empty() {
             return false;
         }
         let mut server = server.to_string();
         if let Some(sample) = Sample::of_page(at_us, &server, page) {
             // A page of raftlab does not state its server's name, but that is the only voter that is not a peer.
-            let mut others = sample.voters.iter().flatten().filter(|name| sample.peer(name).is_none());
-            server = others.next().filter(|_| others.next().is_none()).cloned().unwrap_or(server);
-            self.samples.push(Sample { server: server.clone(), ..sample });
+            let mut others = sample
+                .voters
+                .iter()
+                .flatten()
+                .filter(|name| sample.peer(name).is_none());
+            server = others
+                .next()
+                .filter(|_| others.next().is_none())
+                .cloned()
+                .unwrap_or(server);
+            self.samples.push(Sample {
+                server: server.clone(),
+                ..sample
+            });
         }
         self.system = self.system.or(system);
         self.add_gauges(at_us, server, found);
@@ -128,16 +165,23 @@ fn open(reader: Box<dyn Read>) -> io::Result<(Vec<u8>, impl BufRead)> {
     let text = text.trim_start_matches('\0');
     let is_odd = |it: &char| *it == '\u{fffd}' || it.is_control() && !"\t\n\r\x1b".contains(*it);
     if text.chars().filter(is_odd).count() * 10 > text.chars().count() {
-        return Err(io::Error::other("binary data, not text. Pass logs or metrics, plain or with gzip"));
+        return Err(io::Error::other(
+            "binary data, not text. Pass logs or metrics, plain or with gzip",
+        ));
     }
     Ok((head, BufReader::with_capacity(1 << 16, reader)))
 }
 
 /// Returns whether most lines of a text are those of a page of metrics.
 fn is_page(text: &str) -> bool {
-    let is_name = |name: &&str| name.contains('_') && !name.contains([':', '=', '"', '/']) || *name == "up";
+    let is_name =
+        |name: &&str| name.contains('_') && !name.contains([':', '=', '"', '/']) || *name == "up";
     let values = Page::new(text).names().filter(is_name).count();
-    values * 2 > text.lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty()).count()
+    values * 2
+        > text
+            .lines()
+            .filter(|line| !line.starts_with('#') && !line.trim().is_empty())
+            .count()
 }
 
 /// Returns the files in a directory, ordered by name.
@@ -146,7 +190,11 @@ pub fn files_in(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     let mut files: Vec<PathBuf> = paths.filter(|path| path.is_file()).collect();
     files.sort();
     let none = || Failure::data(format!("{}: no files in it", dir.display()));
-    if files.is_empty() { Err(none()) } else { Ok(files) }
+    if files.is_empty() {
+        Err(none())
+    } else {
+        Ok(files)
+    }
 }
 
 /// Returns the server and the time of a file, in microseconds since 1970. `n1-1700000000.prom` contains both; otherwise
@@ -154,15 +202,33 @@ pub fn files_in(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
 fn origin(path: &Path) -> (String, u64) {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let name = name.trim_end_matches(".gz");
-    let stem = name.split_once(".log").or(name.rsplit_once('.')).map_or(name, |(stem, _)| stem).to_string();
-    let time = stem.rsplit_once(['-', '_', '@']).and_then(|(server, time)| {
-        // The time in the file name is in seconds, possibly with a fraction, or in milliseconds.
-        let (seconds, fraction) = time.split_once('.').unwrap_or((time, ""));
-        let digits: String = [seconds, fraction].concat();
-        let is_time = seconds.len() >= 10 && digits.bytes().all(|digit| digit.is_ascii_digit());
-        is_time.then(|| Some((server.to_string(), format!("{digits:0<16}").get(..16)?.parse().ok()?)))?
-    });
+    let stem = name
+        .split_once(".log")
+        .or(name.rsplit_once('.'))
+        .map_or(name, |(stem, _)| stem)
+        .to_string();
+    let time = stem
+        .rsplit_once(['-', '_', '@'])
+        .and_then(|(server, time)| {
+            // The time in the file name is in seconds, possibly with a fraction, or in milliseconds.
+            let (seconds, fraction) = time.split_once('.').unwrap_or((time, ""));
+            let digits: String = [seconds, fraction].concat();
+            let is_time = seconds.len() >= 10 && digits.bytes().all(|digit| digit.is_ascii_digit());
+            is_time.then(|| {
+                Some((
+                    server.to_string(),
+                    format!("{digits:0<16}").get(..16)?.parse().ok()?,
+                ))
+            })?
+        });
     time.unwrap_or_else(|| {
-        (stem, unix_us(fs::metadata(path).and_then(|file| file.modified()).unwrap_or(UNIX_EPOCH)))
+        (
+            stem,
+            unix_us(
+                fs::metadata(path)
+                    .and_then(|file| file.modified())
+                    .unwrap_or(UNIX_EPOCH),
+            ),
+        )
     })
 }

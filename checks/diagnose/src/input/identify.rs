@@ -14,11 +14,17 @@ const LATE_US: u64 = 1_000_000;
 impl Input {
     /// Gives each member one name, merges the logs, orders everything by time, and completes roles and terms.
     pub(crate) fn complete(&mut self) {
-        let mut answers = self.samples.iter().filter(|sample| sample.reachable).peekable();
+        let mut answers = self
+            .samples
+            .iter()
+            .filter(|sample| sample.reachable)
+            .peekable();
         let has_terms = answers.peek().is_some() && answers.all(|sample| sample.term.is_some());
         let scraped = self.samples.iter().find_map(|sample| sample.system);
         self.find_origin();
-        self.system = scraped.or(self.system).or(self.logged_system().filter(|_| !self.is_recorded));
+        self.system = scraped
+            .or(self.system)
+            .or(self.logged_system().filter(|_| !self.is_recorded));
         self.note_missing();
         self.merge_logs();
         self.take_gauges();
@@ -48,21 +54,39 @@ impl Input {
             return;
         }
 
-        for file in self.files.extract_if(.., |file| file.signs.origin() == Origin::Other) {
-            self.missing
-                .push(format!("{}: left out, because it is the log of an unsupported system", file.name));
+        for file in self
+            .files
+            .extract_if(.., |file| file.signs.origin() == Origin::Other)
+        {
+            self.missing.push(format!(
+                "{}: left out, because it is the log of an unsupported system",
+                file.name
+            ));
         }
     }
 
     /// Returns the system that the logs mention most, or else the one whose format they have.
     fn logged_system(&self) -> Option<System> {
-        let count =
-            |system: &System| self.files.iter().filter_map(|file| file.mentions.get(system)).sum::<u64>();
-        let most = System::ALL.into_iter().filter(|system| count(system) > 0).max_by_key(count);
+        let count = |system: &System| {
+            self.files
+                .iter()
+                .filter_map(|file| file.mentions.get(system))
+                .sum::<u64>()
+        };
+        let most = System::ALL
+            .into_iter()
+            .filter(|system| count(system) > 0)
+            .max_by_key(count);
         most.or(self
             .files
             .iter()
-            .map(|file| if file.is_hashicorp { System::Consul } else { System::Etcd })
+            .map(|file| {
+                if file.is_hashicorp {
+                    System::Consul
+                } else {
+                    System::Etcd
+                }
+            })
             .max())
     }
 
@@ -76,29 +100,60 @@ impl Input {
                 self.files.is_empty(),
                 "every server's log of the last hour, in files that are named after the servers",
             ),
-            (is_saved, "the running cluster, for its health check and members: raftlab diagnose HOST:PORT"),
-            (servers == 1, "the logs of the other servers, from the same time"),
-            (!is_saved || is_single, "metrics from before the incident: pass the address of Prometheus"),
-            (self.load.is_empty(), "the latency and the errors of clients, measured where they run"),
+            (
+                is_saved,
+                "the running cluster, for its health check and members: raftlab diagnose HOST:PORT",
+            ),
+            (
+                servers == 1,
+                "the logs of the other servers, from the same time",
+            ),
+            (
+                !is_saved || is_single,
+                "metrics from before the incident: pass the address of Prometheus",
+            ),
+            (
+                self.load.is_empty(),
+                "the latency and the errors of clients, measured where they run",
+            ),
         ];
-        let gaps = gaps.iter().filter(|(is_missing, _)| *is_missing).map(|(_, gap)| gap.to_string());
+        let gaps = gaps
+            .iter()
+            .filter(|(is_missing, _)| *is_missing)
+            .map(|(_, gap)| gap.to_string());
         self.missing.splice(..0, gaps);
     }
 
     /// Turns the metrics beyond their limits into findings and warnings.
     fn take_gauges(&mut self) {
         for (server, (_, found)) in mem::take(&mut self.gauges) {
-            let pages =
-                self.samples.iter().filter(|sample| sample.reachable && sample.server == server).count();
-            let (near, found): (Vec<_>, Vec<_>) = found.into_iter().partition(|finding| finding.weight == 0);
-            let has_come =
-                |near: &Finding| found.iter().chain(&self.findings).any(|fault| fault.cause == near.cause);
+            let pages = self
+                .samples
+                .iter()
+                .filter(|sample| sample.reachable && sample.server == server)
+                .count();
+            let (near, found): (Vec<_>, Vec<_>) =
+                found.into_iter().partition(|finding| finding.weight == 0);
+            let has_come = |near: &Finding| {
+                found
+                    .iter()
+                    .chain(&self.findings)
+                    .any(|fault| fault.cause == near.cause)
+            };
             for warning in near.into_iter().filter(|near| !has_come(near)) {
-                self.warnings.push(Warning { server: server.clone(), text: warning.text });
+                self.warnings.push(Warning {
+                    server: server.clone(),
+                    text: warning.text,
+                });
             }
 
-            let found = found.into_iter().filter(|finding| !finding.is_cumulative || pages < 2);
-            self.findings.extend(found.map(|finding| Finding { server: server.clone(), ..finding }));
+            let found = found
+                .into_iter()
+                .filter(|finding| !finding.is_cumulative || pages < 2);
+            self.findings.extend(found.map(|finding| Finding {
+                server: server.clone(),
+                ..finding
+            }));
         }
     }
 }
@@ -125,19 +180,31 @@ fn derive_roles(samples: &mut [Sample]) {
 /// Takes the terms from the logs' changes of role.
 fn take_terms(samples: &mut [Sample], changes: &[RoleChange]) -> Terms {
     for sample in samples.iter_mut().filter(|sample| sample.reachable) {
-        let until = |at_us: u64| changes.iter().rev().filter(move |change| change.at_us <= at_us);
-        let (at_us, leads) = (sample.at_us, |change: &&RoleChange| change.role == Role::Leader);
+        let until = |at_us: u64| {
+            changes
+                .iter()
+                .rev()
+                .filter(move |change| change.at_us <= at_us)
+        };
+        let (at_us, leads) = (sample.at_us, |change: &&RoleChange| {
+            change.role == Role::Leader
+        });
         let last = match sample.role {
-            Some(Role::Leader) => {
-                until(at_us + LATE_US).filter(leads).find(|change| change.server == sample.server)
-            }
+            Some(Role::Leader) => until(at_us + LATE_US)
+                .filter(leads)
+                .find(|change| change.server == sample.server),
             _ => until(at_us).find(|change| change.server == sample.server),
         };
         // If the log starts after the sample, use the next change's term, minus one unless that is a pre-vote.
         let next = changes.iter().find(|change| change.at_us > at_us);
-        let before =
-            next.map_or(0, |next| next.term.saturating_sub((next.role != Role::PreCandidate).into()));
-        sample.term = Some(last.or_else(|| until(at_us).find(leads)).map_or(before, |change| change.term));
+        let before = next.map_or(0, |next| {
+            next.term
+                .saturating_sub((next.role != Role::PreCandidate).into())
+        });
+        sample.term = Some(
+            last.or_else(|| until(at_us).find(leads))
+                .map_or(before, |change| change.term),
+        );
     }
     Terms::Logged
 }
@@ -155,9 +222,11 @@ fn count_terms(samples: &mut [Sample]) -> Terms {
         }
     }
     for sample in samples.iter_mut().filter(|sample| sample.reachable) {
-        let is_its_leader = |server: &String| sample.role != Some(Role::Leader) || *server == sample.server;
-        let until =
-            starts.iter().rposition(|(at_us, server)| *at_us <= sample.at_us && is_its_leader(server));
+        let is_its_leader =
+            |server: &String| sample.role != Some(Role::Leader) || *server == sample.server;
+        let until = starts
+            .iter()
+            .rposition(|(at_us, server)| *at_us <= sample.at_us && is_its_leader(server));
         sample.term = Some(until.map_or(0, |at| at as u64 + 1));
     }
     Terms::Counted

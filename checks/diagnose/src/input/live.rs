@@ -33,7 +33,8 @@ const MEMBERS_MAX: usize = 15;
 const READS_DATABASE: &str =
     "to compare their data, each member will read its whole database; --no-hashes skips that";
 
-const PEER_TLS: &str = "the expiry of certificates between the servers: they could not be read from here";
+const PEER_TLS: &str =
+    "the expiry of certificates between the servers: they could not be read from here";
 
 impl Input {
     /// Adds running Raft servers, with the other members of their cluster, and Prometheus servers.
@@ -45,20 +46,38 @@ impl Input {
     ) -> Result<(), Failure> {
         let (mut queries, others): (Vec<_>, Vec<_>) =
             urls.iter().cloned().partition(|url| url.contains("/api/"));
-        let mut servers =
-            Result::<Vec<_>, _>::from_iter(in_parallel(&others, |url| Endpoint::find(url, options)))?;
-        let found = servers.extract_if(.., |one| one.system == Ok(None)).map(|one| one.client);
+        let mut servers = Result::<Vec<_>, _>::from_iter(in_parallel(&others, |url| {
+            Endpoint::find(url, options)
+        }))?;
+        let found = servers
+            .extract_if(.., |one| one.system == Ok(None))
+            .map(|one| one.client);
         queries.extend(
-            found.map(|client| format!("{}://{}{}", client.scheme, client.address, prometheus::PATH)),
+            found.map(|client| {
+                format!("{}://{}{}", client.scheme, client.address, prometheus::PATH)
+            }),
         );
         // With Raft servers beside Prometheus, the token is theirs.
-        let token = options.credentials.token.clone().filter(|_| servers.is_empty());
-        let credentials = Credentials { token, ..options.credentials.clone() };
-        queries.iter().try_for_each(|url| self.query(url, &credentials))?;
+        let token = options
+            .credentials
+            .token
+            .clone()
+            .filter(|_| servers.is_empty());
+        let credentials = Credentials {
+            token,
+            ..options.credentials.clone()
+        };
+        queries
+            .iter()
+            .try_for_each(|url| self.query(url, &credentials))?;
         let mut systems = servers.iter().filter_map(|one| one.system.clone().ok()?);
         let system = match systems.next() {
             Some(system) if systems.all(|other| other == system) => system,
-            Some(_) => return Err(Failure::usage("these servers run different systems: pass one cluster")),
+            Some(_) => {
+                return Err(Failure::usage(
+                    "these servers run different systems: pass one cluster",
+                ));
+            }
             None if servers.is_empty() => return Ok(()),
             None => return self.add_refusal(servers, None, Problem::Expired),
         };
@@ -77,9 +96,17 @@ impl Input {
         let clock = (Instant::now(), unix_us(SystemTime::now()));
         in_parallel(&mut servers, |server| server.follow(system, options, clock));
         let after = match members(&servers, system) {
-            Err(problem) if before.is_empty() => return self.add_refusal(servers, Some(system), problem),
+            Err(problem) if before.is_empty() => {
+                return self.add_refusal(servers, Some(system), problem);
+            }
             // Without a leader, some systems do not list their members. The earlier list still has their names.
-            Err(_) => before.iter().map(|member| Member { is_reached: None, ..member.clone() }).collect(),
+            Err(_) => before
+                .iter()
+                .map(|member| Member {
+                    is_reached: None,
+                    ..member.clone()
+                })
+                .collect(),
             Ok(after) => after,
         };
         before.retain(|member| after.iter().all(|other| other.id != member.id));
@@ -97,13 +124,20 @@ impl Input {
     /// Warns of the certificates that expire soon.
     fn read_expiries(&mut self, servers: &[Endpoint]) {
         let found = in_parallel(servers, |server| {
-            let member = self.cluster.listed().find(|member| member.url == Some(server.url()));
+            let member = self
+                .cluster
+                .listed()
+                .find(|member| member.url == Some(server.url()));
             expiry::warnings(server, member)
         });
-        if found.iter().any(|(_, lacks_peer_certificate)| *lacks_peer_certificate) {
+        if found
+            .iter()
+            .any(|(_, lacks_peer_certificate)| *lacks_peer_certificate)
+        {
             self.missing.push(PEER_TLS.into());
         }
-        self.warnings.extend(found.into_iter().flat_map(|(warnings, _)| warnings));
+        self.warnings
+            .extend(found.into_iter().flat_map(|(warnings, _)| warnings));
     }
 
     /// Adds servers whose members are not known. Fails with the servers' own errors if they have told nothing else.
@@ -125,36 +159,74 @@ impl Input {
 
         // If logs are diagnosed instead, they must not hide that a server is silent or fails.
         let is_broken = |server: &&Endpoint| {
-            let is_down = matches!(server.seen.silence, Some(Problem::Unreachable(_) | Problem::Hangs));
+            let is_down = matches!(
+                server.seen.silence,
+                Some(Problem::Unreachable(_) | Problem::Hangs)
+            );
             is_down || server.seen.refusals.iter().any(Problem::is_server_error)
         };
-        let failed =
-            servers.iter().filter(is_broken).map(|server| format!("{} does not serve", server.name()));
-        self.checks = Some(Checks { failed: failed.collect(), ..Checks::default() });
+        let failed = servers
+            .iter()
+            .filter(is_broken)
+            .map(|server| format!("{} does not serve", server.name()));
+        self.checks = Some(Checks {
+            failed: failed.collect(),
+            ..Checks::default()
+        });
 
         let problem = |one: &Endpoint| {
-            let problem = one.seen.refusals.first().or(one.seen.silence.as_ref()).unwrap_or(&why);
-            format!("{}: {problem}{}", one.client.address, checks::advice(one, system, problem))
+            let problem = one
+                .seen
+                .refusals
+                .first()
+                .or(one.seen.silence.as_ref())
+                .unwrap_or(&why);
+            format!(
+                "{}: {problem}{}",
+                one.client.address,
+                checks::advice(one, system, problem)
+            )
         };
         let message = servers.iter().map(problem).collect::<Vec<_>>().join("; ");
-        Err(Failure { exit: exit::UNREACHABLE, message })
+        Err(Failure {
+            exit: exit::UNREACHABLE,
+            message,
+        })
     }
 }
 
 /// Adds the members that the user did not name.
 fn discover(servers: &mut Vec<Endpoint>, members: &[Member], system: System, options: &Options) {
-    let known = servers.iter().find(|one| one.system.is_ok()).unwrap_or(&servers[0]);
-    let (scheme, port) = (known.client.scheme.clone(), split(&known.client.address).1.to_string());
-    let tls = Some(known.tls.clone()).filter(|tls| tls.cacert.is_some()).unwrap_or_default();
+    let known = servers
+        .iter()
+        .find(|one| one.system.is_ok())
+        .unwrap_or(&servers[0]);
+    let (scheme, port) = (
+        known.client.scheme.clone(),
+        split(&known.client.address).1.to_string(),
+    );
+    let tls = Some(known.tls.clone())
+        .filter(|tls| tls.cacert.is_some())
+        .unwrap_or_default();
     let mut others = Vec::new();
-    for member in members.iter().filter(|member| member.url.is_some() || !member.peer.is_empty()) {
+    for member in members
+        .iter()
+        .filter(|member| member.url.is_some() || !member.peer.is_empty())
+    {
         // Most clusters use the same port on every machine.
         let (host, _) = split(&member.peer);
         let url = member.url.clone().unwrap_or(format!("{host}:{port}"));
         // That guess fits every member on the same machine, so it identifies none.
-        let is_alone = members.iter().filter(|other| split(&other.peer).0 == host).count() == 1;
+        let is_alone = members
+            .iter()
+            .filter(|other| split(&other.peer).0 == host)
+            .count()
+            == 1;
         let id = (member.url.is_some() || is_alone).then(|| member.id.clone());
-        match servers.iter_mut().find(|one| one.is(member) || is_same(&one.client.address, authority(&url))) {
+        match servers
+            .iter_mut()
+            .find(|one| one.is(member) || is_same(&one.client.address, authority(&url)))
+        {
             Some(same) => same.seen.id = same.seen.id.take().or(id),
             None if url.contains("://") => others.push((url, id)),
             None => others.extend(id.is_some().then(|| (format!("{scheme}://{url}"), id))),
@@ -171,9 +243,16 @@ fn discover(servers: &mut Vec<Endpoint>, members: &[Member], system: System, opt
 
 /// Returns the members, as the first server that answers lists them. The leader is asked first.
 fn members(servers: &[Endpoint], system: System) -> Result<Vec<Member>, Problem> {
-    let mut asked: Vec<_> =
-        servers.iter().filter(|one| one.seen.silence.is_none() && one.is_open()).collect();
-    asked.sort_by_key(|one| (!one.last().is_some_and(raftlab_observe::Sample::is_leader), !one.is_named));
+    let mut asked: Vec<_> = servers
+        .iter()
+        .filter(|one| one.seen.silence.is_none() && one.is_open())
+        .collect();
+    asked.sort_by_key(|one| {
+        (
+            !one.last().is_some_and(raftlab_observe::Sample::is_leader),
+            !one.is_named,
+        )
+    });
     let mut first = None;
     for server in asked {
         match api::members(&server.client, system) {
@@ -191,14 +270,32 @@ fn split(address: &str) -> (&str, &str) {
 
 /// Returns whether two addresses lead to the same socket.
 fn is_same(one: &str, other: &str) -> bool {
-    let sockets = |address: &str| address.to_socket_addrs().into_iter().flatten().collect::<Vec<_>>();
-    one == other || sockets(one).iter().any(|socket| sockets(other).contains(socket))
+    let sockets = |address: &str| {
+        address
+            .to_socket_addrs()
+            .into_iter()
+            .flatten()
+            .collect::<Vec<_>>()
+    };
+    one == other
+        || sockets(one)
+            .iter()
+            .any(|socket| sockets(other).contains(socket))
 }
 
 /// Calls a function for all items at the same time, because most of it is waiting.
-fn in_parallel<T: Send, R: Send>(items: impl IntoIterator<Item = T>, call: impl Fn(T) -> R + Sync) -> Vec<R> {
+fn in_parallel<T: Send, R: Send>(
+    items: impl IntoIterator<Item = T>,
+    call: impl Fn(T) -> R + Sync,
+) -> Vec<R> {
     thread::scope(|scope| {
-        let threads: Vec<_> = items.into_iter().map(|item| scope.spawn(|| call(item))).collect();
-        threads.into_iter().map(|thread| thread.join().expect("no request panics")).collect()
+        let threads: Vec<_> = items
+            .into_iter()
+            .map(|item| scope.spawn(|| call(item)))
+            .collect();
+        threads
+            .into_iter()
+            .map(|thread| thread.join().expect("no request panics"))
+            .collect()
     })
 }

@@ -56,7 +56,11 @@ pub struct LogFile {
 impl LogFile {
     /// Reads a file. `server` is the server's name, unless the lines have one.
     pub fn read(name: &str, server: &str, mut reader: impl BufRead) -> io::Result<LogFile> {
-        let mut file = LogFile { name: name.to_string(), logs: vec![Log::new(server)], ..LogFile::default() };
+        let mut file = LogFile {
+            name: name.to_string(),
+            logs: vec![Log::new(server)],
+            ..LogFile::default()
+        };
         let (mut entries, mut is_cut) = (Vec::new(), false);
         loop {
             let mut lines = Vec::new();
@@ -65,7 +69,11 @@ impl LogFile {
                 result => result?,
             }
             let parse = || lines.par_iter().map(|line| Entry::parse(line)).collect();
-            entries = rayon::join(|| entries.into_iter().for_each(|entry| file.add(entry)), parse).1;
+            entries = rayon::join(
+                || entries.into_iter().for_each(|entry| file.add(entry)),
+                parse,
+            )
+            .1;
             if entries.is_empty() {
                 break;
             }
@@ -77,10 +85,16 @@ impl LogFile {
 
     fn add(&mut self, mut entry: Entry) {
         // k3s dies in its own format, and the panic of a container has no format at all.
-        let is_other = self.is_foreign(&entry) && entry.mentions.is_empty() && entry.level != Level::Fatal;
+        let is_other =
+            self.is_foreign(&entry) && entry.mentions.is_empty() && entry.level != Level::Fatal;
         let is_foreign = is_other || entry.rules.iter().any(|rule| rule.topic == "unrelated");
-        entry.mentions.iter().for_each(|system| *self.mentions.entry(*system).or_default() += 1);
-        entry.rules.retain(|rule| rule.message.anywhere || !is_foreign);
+        entry
+            .mentions
+            .iter()
+            .for_each(|system| *self.mentions.entry(*system).or_default() += 1);
+        entry
+            .rules
+            .retain(|rule| rule.message.anywhere || !is_foreign);
         let is_known = entry.is_known || !entry.rules.is_empty();
         self.signs.add(&entry);
         self.lines += 1;
@@ -88,19 +102,35 @@ impl LogFile {
         self.unknown += u64::from(!is_known && !entry.is_continued());
         self.foreign += u64::from(is_foreign);
         if let Some(server) = entry.host.as_ref().map(|host| shorten(host, 100)) {
-            let is_new = self.logs.len() < SERVERS_MAX && self.logs.iter().all(|log| log.server != server);
+            let is_new =
+                self.logs.len() < SERVERS_MAX && self.logs.iter().all(|log| log.server != server);
             self.logs.extend(is_new.then(|| Log::new(&server)));
-            self.current = self.logs.iter().position(|log| log.server == server).unwrap_or(self.current);
+            self.current = self
+                .logs
+                .iter()
+                .position(|log| log.server == server)
+                .unwrap_or(self.current);
         }
         self.logs[self.current].add(&entry, &self.name, self.lines, is_foreign);
     }
 
     /// Returns whether a line comes from another program than the Raft server, by its format and the program's name.
-    fn is_foreign(&mut self, Entry { writer, program, .. }: &Entry) -> bool {
-        let is_new = program.as_ref().is_some_and(|program| !self.programs.contains(program));
+    fn is_foreign(
+        &mut self,
+        Entry {
+            writer, program, ..
+        }: &Entry,
+    ) -> bool {
+        let is_new = program
+            .as_ref()
+            .is_some_and(|program| !self.programs.contains(program));
         if matches!(writer, Some(Writer::Etcd | Writer::Hashicorp)) {
             self.is_hashicorp |= *writer == Some(Writer::Hashicorp);
-            self.programs.extend(program.clone().filter(|_| is_new && self.programs.len() < SERVERS_MAX));
+            self.programs.extend(
+                program
+                    .clone()
+                    .filter(|_| is_new && self.programs.len() < SERVERS_MAX),
+            );
             return false;
         }
         writer.is_some() || is_new
@@ -109,9 +139,16 @@ impl LogFile {
     /// Says how much of the file was understood.
     pub fn summary(&self) -> String {
         let [lines, unknown, foreign] = [self.lines, self.unknown, self.foreign].map(grouped);
-        let foreign = if self.foreign > 0 { format!(", {foreign} of other programs") } else { String::new() };
+        let foreign = if self.foreign > 0 {
+            format!(", {foreign} of other programs")
+        } else {
+            String::new()
+        };
         let unit = if self.lines == 1 { "line" } else { "lines" };
-        format!("{}: {lines} {unit}, {unknown} not understood{foreign}", self.name)
+        format!(
+            "{}: {lines} {unit}, {unknown} not understood{foreign}",
+            self.name
+        )
     }
 }
 
@@ -120,7 +157,9 @@ fn read_batch(reader: &mut impl BufRead, lines: &mut Vec<Vec<u8>>) -> io::Result
     let mut line = Vec::new();
     while lines.len() < BATCH && reader.take(LINE_BYTES_MAX).read_until(b'\n', &mut line)? > 0 {
         if line.len() as u64 == LINE_BYTES_MAX {
-            return Err(io::Error::other("a line is longer than 16 MB: this is no log"));
+            return Err(io::Error::other(
+                "a line is longer than 16 MB: this is no log",
+            ));
         }
         lines.push(line[..line.len().min(LINE_BYTES)].to_vec());
         line.clear();

@@ -55,12 +55,19 @@ impl Input {
     pub(super) fn query(&mut self, url: &str, credentials: &Credentials) -> Result<(), Failure> {
         let (_, path) = url.split_once(authority(url)).unwrap_or_default();
         let mut client = Client::new(url, credentials, TIMEOUT)?;
-        client.header = credentials.token.as_ref().map(|it| ("Authorization".into(), format!("Bearer {it}")));
+        client.header = credentials
+            .token
+            .as_ref()
+            .map(|it| ("Authorization".into(), format!("Bearer {it}")));
         let (mut path, end) = (path.to_string(), unix_us(SystemTime::now()) / 1_000_000);
         if !path.contains('?') {
-            path = format!("{path}?query={QUERY}&start={}&end={end}&step={STEP_S}", end - RANGE_S);
+            path = format!(
+                "{path}?query={QUERY}&start={}&end={end}&step={STEP_S}",
+                end - RANGE_S
+            );
             let advice = "pass the address with its own query, start, end and step";
-            self.missing.push(format!("whatever lasted less than {STEP_S} s: {advice}"));
+            self.missing
+                .push(format!("whatever lasted less than {STEP_S} s: {advice}"));
         }
         let text = client.text(&path).map_err(|problem| Failure {
             exit: exit::UNREACHABLE,
@@ -70,7 +77,8 @@ impl Input {
             ),
         })?;
         self.read.push(format!("a range from {}", client.address));
-        self.add_range(&text).map_err(|problem| Failure::data(format!("{}: {problem}", client.address)))
+        self.add_range(&text)
+            .map_err(|problem| Failure::data(format!("{}: {problem}", client.address)))
     }
 
     /// Adds the samples of a range.
@@ -83,12 +91,17 @@ impl Input {
         )?;
         let times = || pages.values().flat_map(BTreeMap::keys).copied();
         let (first_us, last_us) = (times().min().unwrap_or(0), times().max().unwrap_or(0));
-        let pairs = pages.values().flat_map(|pages| pages.keys().zip(pages.keys().skip(1)));
-        let step_us = median(pairs.map(|(one, next)| next - one)).unwrap_or(last_us - first_us).max(1);
+        let pairs = pages
+            .values()
+            .flat_map(|pages| pages.keys().zip(pages.keys().skip(1)));
+        let step_us = median(pairs.map(|(one, next)| next - one))
+            .unwrap_or(last_us - first_us)
+            .max(1);
         let known = self.samples.len();
         for (server, pages) in &pages {
-            let samples =
-                pages.iter().filter_map(|(at_us, page)| Sample::of_page(*at_us, server, Page::new(page)));
+            let samples = pages
+                .iter()
+                .filter_map(|(at_us, page)| Sample::of_page(*at_us, server, Page::new(page)));
             let samples: Vec<Sample> = samples.collect();
             if let Some((at_us, page)) = pages.last_key_value().filter(|_| !samples.is_empty()) {
                 self.add_gauges(*at_us, server.clone(), gauges::findings(&Page::new(page)));
@@ -106,7 +119,9 @@ impl Input {
             self.samples.extend(samples);
         }
         if self.samples.len() == known {
-            let error = error.as_deref().unwrap_or("no metrics of a Raft server in it");
+            let error = error
+                .as_deref()
+                .unwrap_or("no metrics of a Raft server in it");
             return Err(format!("{error}. Check the time range and the query"));
         }
         Ok(())
@@ -117,10 +132,20 @@ impl Input {
 fn pages(all: Vec<Series>) -> Option<BTreeMap<String, BTreeMap<u64, String>>> {
     let mut pages = BTreeMap::<String, BTreeMap<u64, String>>::new();
     for Series { metric, values } in all {
-        let (name, server) = (metric.get("__name__")?, metric.get("instance").or(metric.get("pod"))?);
-        let labels: Vec<String> = metric.iter().map(|(label, value)| format!("{label}={value:?}")).collect();
+        let (name, server) = (
+            metric.get("__name__")?,
+            metric.get("instance").or(metric.get("pod"))?,
+        );
+        let labels: Vec<String> = metric
+            .iter()
+            .map(|(label, value)| format!("{label}={value:?}"))
+            .collect();
         for (seconds, value) in values {
-            let page = pages.entry(server.clone()).or_default().entry(count(seconds * 1e6)).or_default();
+            let page = pages
+                .entry(server.clone())
+                .or_default()
+                .entry(count(seconds * 1e6))
+                .or_default();
             page.extend([name, "{", &labels.join(","), "} ", &value, "\n"]);
         }
     }

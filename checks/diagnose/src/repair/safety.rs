@@ -54,8 +54,12 @@ impl Risk {
 
 impl Situation<'_> {
     pub(super) fn safety(&self, risk: Risk) -> Safety {
-        let forces =
-            |member: &&Member| member.setup.flag("force-new-cluster").is_some_and(|on| on != "false");
+        let forces = |member: &&Member| {
+            member
+                .setup
+                .flag("force-new-cluster")
+                .is_some_and(|on| on != "false")
+        };
         if let Some(member) = self.affected.iter().find(forces) {
             let name = &member.name;
             return Safety::Unsafe(format!(
@@ -64,7 +68,9 @@ impl Situation<'_> {
         }
 
         let safety = match risk {
-            Risk::ReplaceOdd if self.affected.is_empty() => Safety::Unsafe(self.why_no_odd_member()),
+            Risk::ReplaceOdd if self.affected.is_empty() => {
+                Safety::Unsafe(self.why_no_odd_member())
+            }
             _ if !self.input.cluster.is_listed => Safety::Unknown(NOT_ASKED.into()),
             Risk::Restart => self.of_restart(),
             Risk::Disarm => self.of_disarming(),
@@ -82,10 +88,22 @@ impl Situation<'_> {
     /// leader's copy.
     fn doubt_about_data(&self, risk: Risk) -> Option<Safety> {
         let cluster = &self.input.cluster;
-        if let Some(why) = cluster.uncompared.as_ref().filter(|_| cluster.unchecked().next().is_some()) {
-            let advice = if cluster.skips_hashes { ". Diagnose again without it" } else { "" };
+        if let Some(why) = cluster
+            .uncompared
+            .as_ref()
+            .filter(|_| cluster.unchecked().next().is_some())
+        {
+            let advice = if cluster.skips_hashes {
+                ". Diagnose again without it"
+            } else {
+                ""
+            };
             let copies_data = matches!(risk, Risk::Replace | Risk::ReplaceOdd | Risk::Rejoin);
-            let verdict = if copies_data { Safety::Unsafe } else { Safety::Unknown };
+            let verdict = if copies_data {
+                Safety::Unsafe
+            } else {
+                Safety::Unknown
+            };
             return Some(verdict(format!("{why}{advice}")));
         }
 
@@ -102,11 +120,17 @@ impl Situation<'_> {
     fn why_no_odd_member(&self) -> String {
         let cluster = &self.input.cluster;
         let ahead = listed(cluster.ahead().into_iter().map(|member| &member.name));
-        let missing =
-            listed(cluster.listed().filter(|member| !member.is_active()).map(|member| &member.name));
+        let missing = listed(
+            cluster
+                .listed()
+                .filter(|member| !member.is_active())
+                .map(|member| &member.name),
+        );
 
         let why = if !ahead.is_empty() {
-            &format!("the majority is behind {ahead}, which may have the only copy of acknowledged writes")
+            &format!(
+                "the majority is behind {ahead}, which may have the only copy of acknowledged writes"
+            )
         } else if cluster.differs() {
             "no majority has the same data, so the hashes do not show which member is right"
         } else if cluster.is_listed {
@@ -114,26 +138,43 @@ impl Situation<'_> {
         } else {
             "a log does not show which member is damaged. Diagnose again with the address of a member"
         };
-        let alarm =
-            if cluster.has_corrupt_alarm || !cluster.is_listed { ", and leave the alarm on" } else { "" };
-        let next =
-            if missing.is_empty() { String::new() } else { format!(". Start {missing}, and diagnose again") };
+        let alarm = if cluster.has_corrupt_alarm || !cluster.is_listed {
+            ", and leave the alarm on"
+        } else {
+            ""
+        };
+        let next = if missing.is_empty() {
+            String::new()
+        } else {
+            format!(". Start {missing}, and diagnose again")
+        };
         format!("{why}. Replace no member{alarm}{next}")
     }
 
     /// Returns the fatal line with which a server has ended, if no known cause explains it.
     fn unexplained_end(&self, server: &Member) -> Option<&Quote> {
-        let log = self.input.logs.iter().rfind(|log| log.server == server.alias)?;
+        let log = self
+            .input
+            .logs
+            .iter()
+            .rfind(|log| log.server == server.alias)?;
         let fatal = log.fatal.as_ref()?;
-        let has_started_since =
-            log.moments_of(Transition::Start).any(|start| start.number > fatal.moment.number);
-        let is_known =
-            log.errors.values().any(|errors| errors.level == Level::Fatal && errors.cause.is_some());
+        let has_started_since = log
+            .moments_of(Transition::Start)
+            .any(|start| start.number > fatal.moment.number);
+        let is_known = log
+            .errors
+            .values()
+            .any(|errors| errors.level == Level::Fatal && errors.cause.is_some());
         (!server.is_active() && !has_started_since && !is_known).then_some(fatal)
     }
 
     fn of_restart(&self) -> Safety {
-        if let Some(fatal) = self.affected.iter().find_map(|server| self.unexplained_end(server)) {
+        if let Some(fatal) = self
+            .affected
+            .iter()
+            .find_map(|server| self.unexplained_end(server))
+        {
             return Safety::Unknown(format!(
                 "a start may end with the error in {} again. Resolve that first",
                 fatal.place
@@ -142,20 +183,37 @@ impl Situation<'_> {
 
         let cluster = &self.input.cluster;
         if !cluster.has_leader() {
-            return Safety::Safe("the servers keep their data, and there is no leader to lose".into());
+            return Safety::Safe(
+                "the servers keep their data, and there is no leader to lose".into(),
+            );
         }
-        if self.affected.is_empty() || self.affected.iter().any(|server| server.state == MemberState::Unknown)
+        if self.affected.is_empty()
+            || self
+                .affected
+                .iter()
+                .any(|server| server.state == MemberState::Unknown)
         {
             return Safety::Unknown(
                 "it is not clear which member is affected. Keep a majority running".into(),
             );
         }
 
-        let active = cluster.listed().filter(|member| member.is_voter() && member.is_active()).count();
+        let active = cluster
+            .listed()
+            .filter(|member| member.is_voter() && member.is_active())
+            .count();
         let can_spare_one = active > cluster.majority() || cluster.majority() == 1;
-        match self.affected.iter().find(|server| server.is_voter() && server.is_active()) {
-            None => Safety::Safe("the majority does not depend on it, and it keeps its data".into()),
-            Some(_) if can_spare_one => Safety::Safe("a majority is left while one server restarts".into()),
+        match self
+            .affected
+            .iter()
+            .find(|server| server.is_voter() && server.is_active())
+        {
+            None => {
+                Safety::Safe("the majority does not depend on it, and it keeps its data".into())
+            }
+            Some(_) if can_spare_one => {
+                Safety::Safe("a majority is left while one server restarts".into())
+            }
             Some(server) => Safety::Unsafe(format!(
                 "without {}, no majority is left. Bring back the others first",
                 server.name
@@ -165,12 +223,20 @@ impl Situation<'_> {
 
     fn of_disarming(&self) -> Safety {
         let cluster = &self.input.cluster;
-        let missing =
-            listed(cluster.listed().filter(|member| !member.is_active()).map(|member| &member.name));
+        let missing = listed(
+            cluster
+                .listed()
+                .filter(|member| !member.is_active())
+                .map(|member| &member.name),
+        );
         if cluster.differs() || cluster.has_corrupt_alarm && !cluster.agrees() {
-            Safety::Unsafe("the members' data may differ, and etcdctl disarms the alarm CORRUPT, too".into())
+            Safety::Unsafe(
+                "the members' data may differ, and etcdctl disarms the alarm CORRUPT, too".into(),
+            )
         } else if !missing.is_empty() {
-            Safety::Unsafe(format!("every member must take part. Bring back {missing} first"))
+            Safety::Unsafe(format!(
+                "every member must take part. Bring back {missing} first"
+            ))
         } else {
             Safety::Safe("all members are up, and no current value changes".into())
         }
@@ -179,9 +245,13 @@ impl Situation<'_> {
     /// Returns the reason to doubt that the affected server is the right one to give up, if there is any.
     fn doubt_about_server(&self, risk: Risk) -> Option<Safety> {
         let unclear = || {
-            Safety::Unknown("it is not clear which member is affected. Name each log after its member".into())
+            Safety::Unknown(
+                "it is not clear which member is affected. Name each log after its member".into(),
+            )
         };
-        let Some(server) = self.affected.first() else { return Some(unclear()) };
+        let Some(server) = self.affected.first() else {
+            return Some(unclear());
+        };
         let name = &server.name;
 
         // Where servers find each other by gossip, the leader drops a dead one by itself.
@@ -189,7 +259,9 @@ impl Situation<'_> {
         if server.id.is_none() && !may_be_unlisted {
             Some(unclear())
         } else if server.id.is_some() && risk == Risk::Rejoin {
-            Some(Safety::Unsafe(format!("the cluster lists {name} as a member, so the evidence may be old")))
+            Some(Safety::Unsafe(format!(
+                "the cluster lists {name} as a member, so the evidence may be old"
+            )))
         } else if server.is_active() && risk != Risk::ReplaceOdd {
             Some(Safety::Unsafe(format!(
                 "{name} works now, so the evidence may be old or about another server"
@@ -204,8 +276,9 @@ impl Situation<'_> {
         let cluster = &self.input.cluster;
         let name = &server.name;
         let others = || cluster.listed().filter(|member| member.id != server.id);
-        let active: Vec<&Member> =
-            others().filter(|member| member.is_voter() && member.is_active()).collect();
+        let active: Vec<&Member> = others()
+            .filter(|member| member.is_voter() && member.is_active())
+            .collect();
         if !cluster.has_leader() || active.len() < cluster.majority() {
             return Safety::Unsafe(format!(
                 "the others are no majority with a leader, and {name} may have the last copy of some writes"
@@ -213,10 +286,16 @@ impl Situation<'_> {
         }
 
         // A new member gets the data of whoever leads.
-        let good: Vec<&&Member> = active.iter().filter(|member| member.has_good_data == Some(true)).collect();
-        let is_disputed = cluster.differs() || cluster.has_corrupt_alarm || risk == Risk::ReplaceOdd;
+        let good: Vec<&&Member> = active
+            .iter()
+            .filter(|member| member.has_good_data == Some(true))
+            .collect();
+        let is_disputed =
+            cluster.differs() || cluster.has_corrupt_alarm || risk == Risk::ReplaceOdd;
         let is_unchecked = |member: &&Member| member.has_good_data.is_none() && member.is_active();
-        if is_disputed && (risk != Risk::ReplaceOdd && !cluster.agrees() || good.len() < cluster.majority()) {
+        if is_disputed
+            && (risk != Risk::ReplaceOdd && !cluster.agrees() || good.len() < cluster.majority())
+        {
             return Safety::Unsafe(format!(
                 "the data of the others may differ, and {name} could get the wrong one"
             ));
@@ -228,7 +307,11 @@ impl Situation<'_> {
         }
 
         // etcd would let the server go, and then refuse to add it again.
-        let missing = listed(others().filter(|member| !member.is_active()).map(|member| &member.name));
+        let missing = listed(
+            others()
+                .filter(|member| !member.is_active())
+                .map(|member| &member.name),
+        );
         if risk != Risk::Remove && !missing.is_empty() {
             return Safety::Unsafe(format!(
                 "another member is missing, too. Bring back or remove {missing} first"
@@ -237,10 +320,14 @@ impl Situation<'_> {
 
         if good.len() >= cluster.majority() {
             let names = listed(good.iter().map(|member| &member.name));
-            Safety::Safe(format!("{names} have the good data, and are a majority without {name}"))
+            Safety::Safe(format!(
+                "{names} have the good data, and are a majority without {name}"
+            ))
         } else {
             let names = listed(active.iter().map(|member| &member.name));
-            Safety::Safe(format!("{names} have a leader, and are a majority without {name}"))
+            Safety::Safe(format!(
+                "{names} have a leader, and are a majority without {name}"
+            ))
         }
     }
 }

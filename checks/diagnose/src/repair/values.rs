@@ -23,8 +23,16 @@ pub type Values = BTreeMap<&'static str, String>;
 pub fn resolve(name: &str, input: &Input) -> Member {
     let members = &input.cluster.members;
     let is_meant = |member: &&Member| member.alias == name || member.name == name;
-    let unknown = || Member { name: name.to_string(), alias: name.to_string(), ..Member::default() };
-    let mut member = members.iter().find(is_meant).cloned().unwrap_or_else(unknown);
+    let unknown = || Member {
+        name: name.to_string(),
+        alias: name.to_string(),
+        ..Member::default()
+    };
+    let mut member = members
+        .iter()
+        .find(is_meant)
+        .cloned()
+        .unwrap_or_else(unknown);
 
     // The user knows best, then the running server, and then its log.
     let logs = input.logs.iter().filter(|log| log.server == member.alias);
@@ -39,15 +47,26 @@ pub fn resolve(name: &str, input: &Input) -> Member {
 
     // The servers of a cluster are started in the same way, but their paths may differ.
     if member.setup.supervisor == Supervisor::Unknown {
-        let others = members.iter().map(|other| &other.setup).chain(input.logs.iter().map(|log| &log.setup));
-        member.setup.supervisor = others.map(|setup| setup.supervisor.clone()).max().unwrap_or_default();
+        let others = members
+            .iter()
+            .map(|other| &other.setup)
+            .chain(input.logs.iter().map(|log| &log.setup));
+        member.setup.supervisor = others
+            .map(|setup| setup.supervisor.clone())
+            .max()
+            .unwrap_or_default();
     }
 
     // Only its log knows a server that was removed.
     if member.id.is_none() {
-        member
-            .peer_urls
-            .extend(member.setup.peer_url.iter().flat_map(|urls| urls.split(',')).map(String::from));
+        member.peer_urls.extend(
+            member
+                .setup
+                .peer_url
+                .iter()
+                .flat_map(|urls| urls.split(','))
+                .map(String::from),
+        );
         member.name = member.setup.name.clone().unwrap_or(member.name);
     }
     member
@@ -80,7 +99,10 @@ impl Situation<'_> {
         let cluster = &self.input.cluster;
         let good = self.good_member(server);
         let leader = cluster.members.iter().find(|member| member.leads());
-        let peer = server.peer_urls.first().and_then(|url| authority(url).rsplit_once(':'));
+        let peer = server
+            .peer_urls
+            .first()
+            .and_then(|url| authority(url).rsplit_once(':'));
         let unit = match &server.setup.supervisor {
             Supervisor::Systemd(unit) => plain(unit),
             Supervisor::K3s => Some("k3s".to_string()),
@@ -88,32 +110,55 @@ impl Situation<'_> {
         };
 
         // k3s passes its own data directory, not that of etcd, and decides by its flags whether it joins or founds.
-        let data_dir = server.setup.data_dir.as_ref().filter(|_| server.setup.supervisor != Supervisor::K3s);
+        let data_dir = server
+            .setup
+            .data_dir
+            .as_ref()
+            .filter(|_| server.setup.supervisor != Supervisor::K3s);
         let learner = if server.is_learner { " --learner" } else { "" };
         let values = [
             ("tool", good.and_then(|member| self.tool(member))),
-            ("tool-at-leader", leader.and_then(|member| self.tool(member))),
+            (
+                "tool-at-leader",
+                leader.and_then(|member| self.tool(member)),
+            ),
             ("tool-at-server", self.tool(server)),
-            ("good-id", good.filter(|it| self.is_unaffected(it)).and_then(|it| plain(it.id.as_ref()?))),
+            (
+                "good-id",
+                good.filter(|it| self.is_unaffected(it))
+                    .and_then(|it| plain(it.id.as_ref()?)),
+            ),
             ("id", server.id.as_deref().and_then(plain)),
             ("name", plain(&server.name)),
             ("peer-host", peer.and_then(|(host, _)| plain(host))),
             ("peer-port", peer.and_then(|(_, port)| plain(port))),
             (
                 "join-flags",
-                plain(&server.peer_urls.join(",")).map(|urls| format!("--peer-urls={urls}{learner}")),
+                plain(&server.peer_urls.join(","))
+                    .map(|urls| format!("--peer-urls={urls}{learner}")),
             ),
             ("initial-cluster", self.initial_cluster(server)),
             ("unit", unit),
             ("data-dir", data_dir.and_then(|dir| directory(dir))),
-            ("wal-path", server.setup.wal_dir.as_deref().and_then(directory)),
-            ("revision", cluster.revision.map(|revision| revision.to_string())),
+            (
+                "wal-path",
+                server.setup.wal_dir.as_deref().and_then(directory),
+            ),
+            (
+                "revision",
+                cluster.revision.map(|revision| revision.to_string()),
+            ),
         ];
-        values.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+        values
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, value?)))
+            .collect()
     }
 
     fn is_unaffected(&self, member: &Member) -> bool {
-        self.affected.iter().all(|affected| affected.id != member.id)
+        self.affected
+            .iter()
+            .all(|affected| affected.id != member.id)
     }
 
     /// Returns the member that commands are sent to and backups are taken from: one with good data, at best the leader.
@@ -123,7 +168,13 @@ impl Situation<'_> {
             answers && member.is_voter() && member.has_good_data != Some(false)
         };
         let usable = self.input.cluster.members.iter().filter(is_usable);
-        usable.min_by_key(|member| (!self.is_unaffected(member), member.id == server.id, !member.leads()))
+        usable.min_by_key(|member| {
+            (
+                !self.is_unaffected(member),
+                member.id == server.id,
+                !member.leads(),
+            )
+        })
     }
 
     /// Returns the system's own tool, with the address of a server and the files for TLS.
@@ -146,8 +197,14 @@ impl Situation<'_> {
         let mut variables = Vec::new();
         let mut command = vec![api.words.get("tool")?.clone()];
         for (purpose, value) in settings {
-            let (Some(value), Some(variable)) = (value, api.variables.get(purpose)) else { continue };
-            match api.flags.get(purpose).filter(|_| !self.input.variables.contains(variable)) {
+            let (Some(value), Some(variable)) = (value, api.variables.get(purpose)) else {
+                continue;
+            };
+            match api
+                .flags
+                .get(purpose)
+                .filter(|_| !self.input.variables.contains(variable))
+            {
                 Some(flag) => command.push(format!("{flag}={value}")),
                 None => variables.push(format!("{variable}={value}")),
             }
@@ -158,7 +215,10 @@ impl Situation<'_> {
     /// Returns the variable that the system's tool needs, if the user passed its secret to the diagnosis by a flag.
     pub(super) fn missing_secret(&self) -> Option<&'static String> {
         let variables = &api(self.system).variables;
-        variables.get("token").or(variables.get("user")).filter(|_| self.input.has_secret_flag)
+        variables
+            .get("token")
+            .or(variables.get("user"))
+            .filter(|_| self.input.has_secret_flag)
     }
 
     /// Returns etcd's `--initial-cluster` for a server that joins. `None` if no command of ours can set it.
@@ -166,19 +226,37 @@ impl Situation<'_> {
         let cluster = &self.input.cluster;
 
         // Under systemd it is set as a variable, which etcd refuses beside a flag and ignores beside a file.
-        let mut setups = [server].into_iter().chain(&cluster.members).map(|member| &member.setup);
+        let mut setups = [server]
+            .into_iter()
+            .chain(&cluster.members)
+            .map(|member| &member.setup);
         let setup = setups.find(|setup| !setup.arguments.is_empty());
-        let rivals =
-            ["initial-cluster", "initial-cluster-state", "config-file", "discovery", "discovery-srv"];
-        let takes_variables = setup.is_some_and(|setup| rivals.iter().all(|flag| setup.flag(flag).is_none()));
+        let rivals = [
+            "initial-cluster",
+            "initial-cluster-state",
+            "config-file",
+            "discovery",
+            "discovery-srv",
+        ];
+        let takes_variables =
+            setup.is_some_and(|setup| rivals.iter().all(|flag| setup.flag(flag).is_none()));
         if !takes_variables && server.setup.supervisor != Supervisor::Kubeadm {
             return None;
         }
 
         let mut entries = Vec::new();
-        for member in cluster.listed().filter(|member| member.id != server.id).chain([server]) {
+        for member in cluster
+            .listed()
+            .filter(|member| member.id != server.id)
+            .chain([server])
+        {
             member.peer_urls.first()?;
-            entries.extend(member.peer_urls.iter().map(|url| format!("{}={url}", member.name)));
+            entries.extend(
+                member
+                    .peer_urls
+                    .iter()
+                    .map(|url| format!("{}={url}", member.name)),
+            );
         }
         plain(&entries.join(","))
     }
@@ -186,7 +264,8 @@ impl Situation<'_> {
 
 /// Returns a word that needs no quotes, and cannot be taken for a flag.
 fn plain(word: &str) -> Option<String> {
-    static PLAIN: LazyLock<Regex> = LazyLock::new(|| regex(r"^[A-Za-z0-9/\[][A-Za-z0-9_./:@=,\[\]-]*$"));
+    static PLAIN: LazyLock<Regex> =
+        LazyLock::new(|| regex(r"^[A-Za-z0-9/\[][A-Za-z0-9_./:@=,\[\]-]*$"));
     PLAIN.is_match(word).then(|| word.to_string())
 }
 

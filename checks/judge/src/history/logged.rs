@@ -51,18 +51,31 @@ impl History {
         let is_counted = |operation: &&Operation| {
             operation.is_done() || (operation.outcome == Outcome::Failed && is_unique(operation))
         };
-        for counted in self.operations.iter().filter(is_counted).filter_map(signature) {
+        for counted in self
+            .operations
+            .iter()
+            .filter(is_counted)
+            .filter_map(signature)
+        {
             *surplus.entry(counted).or_default() -= 1;
         }
         surplus.retain(|_, count| *count > 0);
-        let client =
-            self.operations.iter().map(|operation| operation.client.saturating_add(1)).max().unwrap_or(0);
-        let added = log
+        let client = self
+            .operations
             .iter()
-            .filter(|write| write.has_effect != Some(false) && surplus.contains_key(&write.signature()));
+            .map(|operation| operation.client.saturating_add(1))
+            .max()
+            .unwrap_or(0);
+        let added = log.iter().filter(|write| {
+            write.has_effect != Some(false) && surplus.contains_key(&write.signature())
+        });
         let added = added.map(|write| {
             let action = write.value.clone().map_or(Action::Delete, Action::Put);
-            let outcome = if write.has_effect.is_some() { Outcome::Done } else { Outcome::Unknown };
+            let outcome = if write.has_effect.is_some() {
+                Outcome::Done
+            } else {
+                Outcome::Unknown
+            };
             Operation::new(client, write.key.clone(), action, write.between_us, outcome)
         });
         let added: Vec<_> = added.collect();
@@ -71,7 +84,10 @@ impl History {
             operation.outcome == Outcome::Unknown
                 && signature(operation).is_some_and(|written| surplus.contains_key(&written))
         };
-        let kept = self.operations.iter().filter(|operation| !is_replaced(operation));
+        let kept = self
+            .operations
+            .iter()
+            .filter(|operation| !is_replaced(operation));
         self.operations = kept.chain(&added).cloned().collect();
         added
     }

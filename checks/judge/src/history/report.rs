@@ -20,8 +20,11 @@ pub struct OtherClients<'a> {
 
 impl OtherClients<'_> {
     /// No other clients: the history has every operation.
-    pub const NONE: OtherClients<'static> =
-        OtherClients { keys: &BTreeSet::new(), log: None, is_unique: &|_| true };
+    pub const NONE: OtherClients<'static> = OtherClients {
+        keys: &BTreeSet::new(),
+        log: None,
+        is_unique: &|_| true,
+    };
 }
 
 /// The result of judging a history.
@@ -44,7 +47,10 @@ pub struct HistoryReport {
 /// Completes `operations` with the writes of other clients, and checks that the result is linearizable.
 pub fn judge(operations: Vec<Operation>, others: &OtherClients, limits: Limits) -> HistoryReport {
     let is_write = |operation: &&Operation| operation.is_done() && operation.action != Action::Get;
-    let (count, writes) = (operations.len() as u64, operations.iter().filter(is_write).count() as u64);
+    let (count, writes) = (
+        operations.len() as u64,
+        operations.iter().filter(is_write).count() as u64,
+    );
     let report = |verdict, summary, evidence, added| HistoryReport {
         verdict,
         summary,
@@ -57,11 +63,17 @@ pub fn judge(operations: Vec<Operation>, others: &OtherClients, limits: Limits) 
         Ok(history) => history,
         Err(error) => {
             let is_vacuous = matches!(error, HistoryError::Empty | HistoryError::NothingDone(_));
-            let verdict = if is_vacuous { Verdict::Vacuous } else { Verdict::Error };
+            let verdict = if is_vacuous {
+                Verdict::Vacuous
+            } else {
+                Verdict::Error
+            };
             return report(verdict, error.to_string(), None, Vec::new());
         }
     };
-    let added = others.log.map_or(Vec::new(), |log| history.complete(log, others.is_unique));
+    let added = others
+        .log
+        .map_or(Vec::new(), |log| history.complete(log, others.is_unique));
     let result = match linearizable::judge(&history, limits) {
         Linearizability::NotLinearizable { key, .. }
             if others.log.is_none() && others.keys.contains(&key) =>
@@ -73,10 +85,15 @@ pub fn judge(operations: Vec<Operation>, others: &OtherClients, limits: Limits) 
     };
     let (verdict, summary) = (result.verdict(), result.to_string());
     match result {
-        Linearizability::NotLinearizable { evidence, .. } => report(verdict, summary, Some(evidence), added),
-        Linearizability::Linearizable if !added.is_empty() => {
-            report(verdict, summary + ", with further writes from the servers' logs", None, added)
+        Linearizability::NotLinearizable { evidence, .. } => {
+            report(verdict, summary, Some(evidence), added)
         }
+        Linearizability::Linearizable if !added.is_empty() => report(
+            verdict,
+            summary + ", with further writes from the servers' logs",
+            None,
+            added,
+        ),
         _ => report(verdict, summary, None, added),
     }
 }

@@ -43,7 +43,13 @@ impl AppliedLog {
         debug_assert_eq!(entry.id.index, self.end().next());
         let (term, payload) = (entry.id.term, fingerprint(&entry.payload));
         let digest = self.digest_at(self.end()).with(entry);
-        self.summaries.push(Summary { term, payload, committed_in, server, digest });
+        self.summaries.push(Summary {
+            term,
+            payload,
+            committed_in,
+            server,
+            digest,
+        });
         self.recent.push_back(entry.clone());
         if self.recent.len() > RECENT_MAX {
             self.recent.pop_front();
@@ -55,12 +61,14 @@ impl AppliedLog {
 
     /// Returns the index and term of the entry at `index`. `None` if no state machine applied it.
     pub fn id_at(&self, index: Index) -> Option<LogId> {
-        self.summary(index).map(|summary| LogId::new(summary.term, index))
+        self.summary(index)
+            .map(|summary| LogId::new(summary.term, index))
     }
 
     /// Returns a digest of all entries up to `index`.
     pub fn digest_at(&self, index: Index) -> Digest {
-        self.summary(index).map_or(Digest::default(), |summary| summary.digest)
+        self.summary(index)
+            .map_or(Digest::default(), |summary| summary.digest)
     }
 
     /// Returns the server that applied the entry at `index` first.
@@ -86,23 +94,32 @@ impl AppliedLog {
     /// Returns `entry` in the form that [`entry`](Self::entry) returns for its index, so that the two can be compared.
     pub fn comparable(&self, entry: &Entry) -> Entry {
         let is_recent = entry.id.index > self.summarized_to();
-        if is_recent { entry.clone() } else { placeholder(entry.id, fingerprint(&entry.payload)) }
+        if is_recent {
+            entry.clone()
+        } else {
+            placeholder(entry.id, fingerprint(&entry.payload))
+        }
     }
 
     /// Returns the entries after `after` up to `end`, with the terms in which they were first committed.
     pub fn window(&self, after: Index, end: Index) -> (Vec<Entry>, Vec<Term>) {
         let indexes = (after.next().0..=end.0.min(self.end().0)).map(Index);
-        let known = indexes.filter_map(|index| Some((self.entry(index)?, self.summary(index)?.committed_in)));
+        let known = indexes
+            .filter_map(|index| Some((self.entry(index)?, self.summary(index)?.committed_in)));
         known.unzip()
     }
 
     /// Returns the latest configuration applied up to `index`.
     pub fn membership_at(&self, index: Index) -> Option<&Membership> {
-        self.memberships.range(..=index).next_back().map(|(_, members)| &**members)
+        self.memberships
+            .range(..=index)
+            .next_back()
+            .map(|(_, members)| &**members)
     }
 
     fn summary(&self, index: Index) -> Option<&Summary> {
-        self.summaries.get(usize::try_from(index.0.checked_sub(1)?).ok()?)
+        self.summaries
+            .get(usize::try_from(index.0.checked_sub(1)?).ok()?)
     }
 }
 
@@ -118,7 +135,10 @@ impl AppliedHistory for AppliedLog {
 /// Returns an entry with a fingerprint in place of its payload. Two placeholders are equal only if the original entries
 /// are.
 fn placeholder(id: LogId, payload: u64) -> Entry {
-    Entry { id, payload: Payload::Command(Command::new(&payload.to_be_bytes())) }
+    Entry {
+        id,
+        payload: Payload::Command(Command::new(&payload.to_be_bytes())),
+    }
 }
 
 /// Returns the fingerprint of a value.

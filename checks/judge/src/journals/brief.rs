@@ -16,13 +16,19 @@ const WORD_CHARS_MAX: usize = 48;
 /// A long log becomes `[1@1 … 57@3]`.
 pub fn brief(text: &str) -> String {
     let decoded = readable(text.to_string());
-    shorten_lists(&decoded).split(' ').map(shorten_word).collect::<Vec<_>>().join(" ")
+    shorten_lists(&decoded)
+        .split(' ')
+        .map(shorten_word)
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 fn shorten_lists(mut text: &str) -> String {
     let mut result = String::new();
     while let Some((before, rest)) = text.split_once('[') {
-        let Some(end) = closing_bracket(rest) else { break };
+        let Some(end) = closing_bracket(rest) else {
+            break;
+        };
         result.extend([before, "[", &shorten_list(&rest[..end]), "]"]);
         text = &rest[end + 1..];
     }
@@ -49,7 +55,8 @@ fn shorten_list(list: &str) -> String {
         return list.to_string();
     }
 
-    let is_id = |word: &&str| word.contains('@') && word.starts_with(|first: char| first.is_ascii_digit());
+    let is_id =
+        |word: &&str| word.contains('@') && word.starts_with(|first: char| first.is_ascii_digit());
     let mut ids = list.split([' ', ',', '=']).filter(is_id);
     match (ids.next(), ids.next_back()) {
         (Some(oldest), Some(newest)) => format!("{oldest} … {newest}"),

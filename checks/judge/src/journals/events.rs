@@ -11,10 +11,14 @@ use std::ops::Range;
 
 use raftlab_checker::explain::{self, Reason};
 use raftlab_checker::stream;
-use raftlab_core::{AppendResult, Body, Command, Entry, Index, Input, NodeId, Payload, Raft, Stored, Timer};
+use raftlab_core::{
+    AppendResult, Body, Command, Entry, Index, Input, NodeId, Payload, Raft, Stored, Timer,
+};
 use raftlab_model::{self as model, StepOutput, Tick};
 use raftlab_node::kv::{self, Operation};
-use raftlab_viewer::stream::{EntryKind, Event, Kind, Mark, Message, ServerState, Stream, Violation};
+use raftlab_viewer::stream::{
+    EntryKind, Event, Kind, Mark, Message, ServerState, Stream, Violation,
+};
 
 use super::properties::Violated;
 use super::sent_messages::fingerprint_of;
@@ -108,7 +112,11 @@ pub enum Cause<'a> {
 impl Events {
     /// Creates an empty list for a run with faults at these times. If it `is_brief`, it keeps only key steps.
     pub fn new(is_brief: bool, faults: BTreeSet<u64>) -> Events {
-        Events { is_brief, faults, ..Events::default() }
+        Events {
+            is_brief,
+            faults,
+            ..Events::default()
+        }
     }
 
     /// Records a step of server `id` at the time `at`, in microseconds. `servers` are all servers after the step.
@@ -120,11 +128,18 @@ impl Events {
         servers: &BTreeMap<NodeId, Server>,
         done: &StepResult,
     ) {
-        let Some(server) = servers.get(&id) else { return };
+        let Some(server) = servers.get(&id) else {
+            return;
+        };
         self.now = at;
-        let started = done.restarts_timer.then(|| self.timers.insert(id, at)).flatten();
+        let started = done
+            .restarts_timer
+            .then(|| self.timers.insert(id, at))
+            .flatten();
         let fires = matches!(cause, Cause::Input(Input::Timeout(Timer::Election)));
-        let timeout = started.filter(|_| fires).map(|started| at.saturating_sub(started));
+        let timeout = started
+            .filter(|_| fires)
+            .map(|started| at.saturating_sub(started));
         let is_commit = server.raft().commit() > self.commit;
         self.commit = self.commit.max(server.raft().commit());
         let is_key = is_key(cause, server, done)
@@ -145,8 +160,10 @@ impl Events {
             Cause::Input(Input::Receive { from, message }) => self.arrive(*from, id, message),
             _ => None,
         };
-        let is_idle = matches!(cause, Cause::Input(Input::Timeout(Timer::Retry(_) | Timer::Quorum)))
-            && done.sent.is_empty()
+        let is_idle = matches!(
+            cause,
+            Cause::Input(Input::Timeout(Timer::Retry(_) | Timer::Quorum))
+        ) && done.sent.is_empty()
             && !is_key;
         if is_idle || (self.is_brief && !is_key && !(is_commit && self.is_commit_due)) {
             self.changed.insert(id);
@@ -170,14 +187,26 @@ impl Events {
         if has_new_role(server) && !matches!(event.kind, Kind::Truncate | Kind::Restart) {
             event.kind = Kind::Role;
         }
-        self.list.push(Event { sent, delivered, timeout, after, mark, ..event });
+        self.list.push(Event {
+            sent,
+            delivered,
+            timeout,
+            after,
+            mark,
+            ..event
+        });
     }
 
     /// Stores in `end` the final server states that no event shows yet. `servers` are all servers after the last step.
     pub fn finish(&mut self, servers: &BTreeMap<NodeId, Server>) {
         let after = self.changed_states(servers, None);
         let label = "the run ends".to_string();
-        let end = Event { at: self.left_out_at, label, after, ..Event::default() };
+        let end = Event {
+            at: self.left_out_at,
+            label,
+            after,
+            ..Event::default()
+        };
         self.end = Some(end).filter(|end| !end.after.is_empty());
     }
 
@@ -201,12 +230,26 @@ impl Events {
         let event = match self.last_commit.take() {
             Some((at, leader, index)) => {
                 let because = [Reason::of_unseen_commit()];
-                let event =
-                    event(at, leader, Kind::Commit, format!("{leader} commits index {index}"), &because);
-                Event { mark: Some(Mark::Commit), ..event }
+                let event = event(
+                    at,
+                    leader,
+                    Kind::Commit,
+                    format!("{leader} commits index {index}"),
+                    &because,
+                );
+                Event {
+                    mark: Some(Mark::Commit),
+                    ..event
+                }
             }
             None if after.is_empty() => return,
-            None => event(self.left_out_at, id, Kind::Other, "steps that are left out".to_string(), &[]),
+            None => event(
+                self.left_out_at,
+                id,
+                Kind::Other,
+                "steps that are left out".to_string(),
+                &[],
+            ),
         };
         self.list.push(Event { after, ..event });
     }
@@ -251,8 +294,15 @@ impl Events {
     ) -> BTreeMap<String, ServerState> {
         let changed = mem::take(&mut self.changed).into_iter().filter_map(|id| {
             let server = servers.get(&id)?;
-            let raft = if before == Some(id) { &server.before } else { server.raft() };
-            Some((id.to_string(), self.changed_state(id, server.in_model(raft))?))
+            let raft = if before == Some(id) {
+                &server.before
+            } else {
+                server.raft()
+            };
+            Some((
+                id.to_string(),
+                self.changed_state(id, server.in_model(raft))?,
+            ))
         });
         changed.collect()
     }
@@ -260,12 +310,18 @@ impl Events {
     /// Returns the state of a server for the viewer, or `None` if it has not changed since it was last shown.
     fn changed_state(&mut self, id: NodeId, server: model::Server) -> Option<ServerState> {
         // Most steps change nothing, and comparing servers is much faster than describing them.
-        if self.states.get(&id).is_some_and(|(shown, _)| *shown == server) {
+        if self
+            .states
+            .get(&id)
+            .is_some_and(|(shown, _)| *shown == server)
+        {
             return None;
         }
         let state = state_of(&server);
         let shown = self.states.insert(id, (server, state.clone()));
-        shown.is_none_or(|(_, shown)| shown != state).then_some(state)
+        shown
+            .is_none_or(|(_, shown)| shown != state)
+            .then_some(state)
     }
 
     fn send(&mut self, from: NodeId, sent: &[(NodeId, raftlab_core::Message)]) -> Vec<Message> {
@@ -289,17 +345,30 @@ impl Events {
 
     /// Removes an arriving message from those on their way, and returns its id. `None` if it is not one of them.
     fn arrive(&mut self, from: NodeId, to: NodeId, message: &raftlab_core::Message) -> Option<u64> {
-        let link = self.in_flight.get_mut(&(from, to)).filter(|link| !link.is_empty())?;
+        let link = self
+            .in_flight
+            .get_mut(&(from, to))
+            .filter(|link| !link.is_empty())?;
         let fingerprint = fingerprint_of(from, to, message);
         // A retry equals the message that was lost before it.
-        let equal = link.iter().enumerate().filter(|(_, (_, sent, _))| *sent == fingerprint);
-        let (place, _) = equal.min_by_key(|(_, (.., at))| self.outages.has_lost(from, to, *at..self.now))?;
+        let equal = link
+            .iter()
+            .enumerate()
+            .filter(|(_, (_, sent, _))| *sent == fingerprint);
+        let (place, _) =
+            equal.min_by_key(|(_, (.., at))| self.outages.has_lost(from, to, *at..self.now))?;
         link.remove(place).map(|(id, ..)| id)
     }
 }
 
 fn event(at: u64, id: NodeId, kind: Kind, label: String, because: &[Reason]) -> Event {
-    Event { at, kind, server: Some(id.to_string()), label, ..stream::explained(because) }
+    Event {
+        at,
+        kind,
+        server: Some(id.to_string()),
+        label,
+        ..stream::explained(because)
+    }
 }
 
 /// Returns whether a step has changed the role or the term.
@@ -311,12 +380,22 @@ fn has_new_role(server: &Server) -> bool {
 /// Returns whether a step is a key step: the events of a long run show only those.
 fn is_key(cause: Cause<'_>, server: &Server, done: &StepResult) -> bool {
     let (was, is) = (&server.before, server.raft());
-    let standing = |raft: &Raft| (raft.term(), raft.voted_for(), mem::discriminant(raft.role()));
-    let truncated = done.unchanged_to.is_some_and(|index| index < was.log().last().index);
+    let standing = |raft: &Raft| {
+        (
+            raft.term(),
+            raft.voted_for(),
+            mem::discriminant(raft.role()),
+        )
+    };
+    let truncated = done
+        .unchanged_to
+        .is_some_and(|index| index < was.log().last().index);
     let is_received =
         matches!(cause, Cause::Input(Input::Receive { message, .. }) if is_key_message(message));
-    matches!(cause, Cause::Start | Cause::Input(Input::Transfer(_) | Input::Reconfigure(_)))
-        || is_received
+    matches!(
+        cause,
+        Cause::Start | Cause::Input(Input::Transfer(_) | Input::Reconfigure(_))
+    ) || is_received
         || done
             .sent
             .iter()
@@ -333,7 +412,9 @@ fn changes_log(cause: Cause<'_>, server: &Server) -> bool {
     let matched = |raft: &Raft, peer| raft.progress(peer).map(|progress| progress.match_index);
     matches!(cause, Cause::Input(Input::Persisted(_)))
         || (was.log().last(), was.commit()) != (is.log().last(), is.commit())
-        || is.peers().any(|peer| matched(was, peer) != matched(is, peer))
+        || is
+            .peers()
+            .any(|peer| matched(was, peer) != matched(is, peer))
 }
 
 /// Returns whether a message belongs to an election, a transfer, or the repair of a log.
@@ -348,13 +429,19 @@ fn is_key_message(message: &raftlab_core::Message) -> bool {
 
 /// Returns whether a message replicates a client's write that is not from a load generator.
 fn has_named(message: &raftlab_core::Message) -> bool {
-    let Body::AppendEntries { entries, .. } = &message.body else { return false };
-    entries.iter().any(|entry| matches!(&entry.payload, Payload::Command(command) if is_named(command)))
+    let Body::AppendEntries { entries, .. } = &message.body else {
+        return false;
+    };
+    entries
+        .iter()
+        .any(|entry| matches!(&entry.payload, Payload::Command(command) if is_named(command)))
 }
 
 /// Returns whether a command is a client's write that is not from a load generator, judging by its key.
 fn is_named(command: &Command) -> bool {
-    let Ok(kv::Command::Execute { operation, .. }) = kv::Command::decode(command) else { return false };
+    let Ok(kv::Command::Execute { operation, .. }) = kv::Command::decode(command) else {
+        return false;
+    };
     !is_generated(&operation.key().0)
 }
 
@@ -374,7 +461,9 @@ fn describe(
     let told = |(kind, label, reason)| event(at, id, kind, label, &[reason]);
     let input = match cause {
         Cause::Start => return told((Kind::Restart, format!("{id} starts"), Reason::of_start())),
-        Cause::Input(Input::Reconfigure(change)) => return told(explain::change(id, change, done.answer)),
+        Cause::Input(Input::Reconfigure(change)) => {
+            return told(explain::change(id, change, done.answer));
+        }
         Cause::Input(Input::Transfer(to)) => return told(explain::transfer(id, *to, done.answer)),
         Cause::Input(input) => model_event(input),
     };
@@ -382,14 +471,23 @@ fn describe(
     // Most replies are sent only after fsync. Include those that still wait, to explain the step.
     let Ok(waiting) = server.unsynced().persist(|_| Ok::<(), Infallible>(()));
     let sent = done.sent.iter().cloned().chain(waiting.messages).collect();
-    let output = StepOutput { sent, written: Vec::new() };
+    let output = StepOutput {
+        sent,
+        written: Vec::new(),
+    };
     let because = explain::explain(&was, &input, is, &output);
     let (kind, label) = explain::describe(id, &input);
-    let removed = done.unchanged_to.map_or(&[][..], |index| was.raft().log().after(index, usize::MAX));
+    let removed = done
+        .unchanged_to
+        .map_or(&[][..], |index| was.raft().log().after(index, usize::MAX));
     let label = match removed {
         [only] => format!("{id} deletes an uncommitted entry{}", entry_text(only)),
         [first, rest @ ..] => {
-            format!("{id} deletes uncommitted entries{}, and {} more", entry_text(first), rest.len())
+            format!(
+                "{id} deletes uncommitted entries{}, and {} more",
+                entry_text(first),
+                rest.len()
+            )
         }
         [] => return event(at, id, kind, label, &because),
     };
@@ -400,7 +498,9 @@ fn describe(
 /// sessions and generated load.
 fn entry_text(entry: &Entry) -> String {
     let text = match &entry.payload {
-        Payload::Command(command) if is_named(command) => format!(": {}", describe_command(command).1),
+        Payload::Command(command) if is_named(command) => {
+            format!(": {}", describe_command(command).1)
+        }
         Payload::Membership(members) => format!(": {members}"),
         Payload::Noop | Payload::Command(_) => String::new(),
     };
@@ -411,7 +511,10 @@ fn entry_text(entry: &Entry) -> String {
 fn model_event(input: &Input) -> model::Event {
     model::Event::Tick(match input {
         Input::Receive { from, message } => {
-            return model::Event::Deliver { from: *from, message: message.clone() };
+            return model::Event::Deliver {
+                from: *from,
+                message: message.clone(),
+            };
         }
         Input::Timeout(Timer::Election) => Tick::Election,
         Input::Timeout(Timer::Heartbeat) => Tick::Heartbeat,
@@ -434,18 +537,38 @@ fn model_event(input: &Input) -> model::Event {
 /// Returns the state of a server, with its newest log entries.
 fn state_of(server: &model::Server) -> ServerState {
     let is_load = |entry: &Entry| {
-        let Payload::Command(command) = &entry.payload else { return false };
-        matches!(kv::Command::decode(command), Ok(kv::Command::Execute { .. })) && !is_named(command)
+        let Payload::Command(command) = &entry.payload else {
+            return false;
+        };
+        matches!(
+            kv::Command::decode(command),
+            Ok(kv::Command::Execute { .. })
+        ) && !is_named(command)
     };
-    let has_load = server.raft().log().entries().iter().rev().take(ENTRIES_MAX).any(is_load);
-    let entries_max = if has_load { LOADED_ENTRIES_MAX } else { ENTRIES_MAX };
+    let has_load = server
+        .raft()
+        .log()
+        .entries()
+        .iter()
+        .rev()
+        .take(ENTRIES_MAX)
+        .any(is_load);
+    let entries_max = if has_load {
+        LOADED_ENTRIES_MAX
+    } else {
+        ENTRIES_MAX
+    };
     let mut state = stream::recent_state(server, entries_max, describe_command);
     make_readable(&mut state);
     state
 }
 
 fn make_readable(state: &mut ServerState) {
-    state.unsynced.iter_mut().chain([&mut state.disk.log]).for_each(replace);
+    state
+        .unsynced
+        .iter_mut()
+        .chain([&mut state.disk.log])
+        .for_each(replace);
 }
 
 /// Replaces encoded commands by text in events that the model produced from the servers of a real run.
@@ -454,7 +577,10 @@ pub fn decode_commands(stream: &mut Stream) {
     for event in &mut stream.events {
         event.after.values_mut().for_each(make_readable);
         let messages = event.sent.iter_mut().map(|message| &mut message.text);
-        let texts = messages.chain([&mut event.label]).chain(&mut event.because).chain(&mut event.output);
+        let texts = messages
+            .chain([&mut event.label])
+            .chain(&mut event.because)
+            .chain(&mut event.output);
         texts.for_each(replace);
     }
 }
@@ -474,7 +600,9 @@ pub fn readable(text: String) -> String {
     let mut parts = text.split("0x");
     let mut result = parts.next().unwrap_or_default().to_string();
     for part in parts {
-        let end = part.find(|c: char| !c.is_ascii_hexdigit()).unwrap_or(part.len());
+        let end = part
+            .find(|c: char| !c.is_ascii_hexdigit())
+            .unwrap_or(part.len());
         let byte = |at: usize| u8::from_str_radix(part.get(at..at + 2)?, 16).ok();
         let bytes: Vec<u8> = (0..end / 2).filter_map(|at| byte(2 * at)).collect();
         match kv::Command::decode(&Command(bytes.into())) {
@@ -506,7 +634,8 @@ fn command_text(command: &kv::Command) -> String {
         kv::Command::Open => "session".to_string(),
         kv::Command::Probe(learner) => format!("probe-{learner}"),
         kv::Command::Found(_) => "founding-id".to_string(),
-        kv::Command::Note { server, .. } | kv::Command::Prepare(kv::MemberChange::Add(server, _)) => {
+        kv::Command::Note { server, .. }
+        | kv::Command::Prepare(kv::MemberChange::Add(server, _)) => {
             format!("address-of-{server}")
         }
         kv::Command::Prepare(kv::MemberChange::Remove(server)) => format!("retire-{server}"),
@@ -514,7 +643,11 @@ fn command_text(command: &kv::Command) -> String {
             Operation::Put { key, value } => format!("{}={}", text(key), text(value)),
             Operation::Delete { key } => format!("delete-{}", text(key)),
             Operation::CompareAndSwap { key, value, .. } => {
-                format!("{}={}", text(key), value.as_ref().map_or("nothing".to_string(), text))
+                format!(
+                    "{}={}",
+                    text(key),
+                    value.as_ref().map_or("nothing".to_string(), text)
+                )
             }
         },
     }

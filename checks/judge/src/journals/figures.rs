@@ -73,7 +73,11 @@ pub struct Commit {
 impl Commit {
     /// Returns whether a majority has the entry, and the entry is from the leader's term.
     pub fn follows_commit_rule(&self) -> bool {
-        let holders = self.matched.values().filter(|matched| **matched >= self.to).count() as u64;
+        let holders = self
+            .matched
+            .values()
+            .filter(|matched| **matched >= self.to)
+            .count() as u64;
         holders >= self.quorum && self.entry_term == self.term
     }
 }
@@ -104,7 +108,10 @@ impl std::fmt::Display for Digest {
 impl Figures {
     /// Creates empty figures for a run with faults at these times, in microseconds.
     pub fn new(faults: BTreeSet<u64>) -> Figures {
-        Figures { faults, ..Figures::default() }
+        Figures {
+            faults,
+            ..Figures::default()
+        }
     }
 
     /// Updates the numbers after a step or a restart of `server`, at the time `real` in microseconds.
@@ -122,11 +129,21 @@ impl Figures {
         }
     }
 
-    fn record_advance(&mut self, at_us: u64, id: NodeId, (from, to): (Index, Index), server: &Server) {
+    fn record_advance(
+        &mut self,
+        at_us: u64,
+        id: NodeId,
+        (from, to): (Index, Index),
+        server: &Server,
+    ) {
         let raft = server.raft();
         let voters = raft.membership().voters();
         let held = |voter: NodeId| {
-            if voter == id { server.disk.log.last().index } else { matched(raft, voter) }
+            if voter == id {
+                server.disk.log.last().index
+            } else {
+                matched(raft, voter)
+            }
         };
         let commit = Commit {
             at_us,
@@ -135,7 +152,10 @@ impl Figures {
             from: from.0,
             to: to.0,
             entry_term: raft.log().term_at(to).unwrap_or(Term(0)).0,
-            matched: voters.iter().map(|voter| (voter.to_string(), held(voter).0)).collect(),
+            matched: voters
+                .iter()
+                .map(|voter| (voter.to_string(), held(voter).0))
+                .collect(),
             quorum: voters.majority() as u64,
         };
         self.add(commit);
@@ -145,7 +165,10 @@ impl Figures {
     pub fn add(&mut self, commit: Commit) {
         self.advances += 1;
         self.unfounded += u64::from(!commit.follows_commit_rule());
-        let is_after_fault = self.faults.first().is_some_and(|fault| *fault < commit.at_us);
+        let is_after_fault = self
+            .faults
+            .first()
+            .is_some_and(|fault| *fault < commit.at_us);
         if is_after_fault {
             self.faults = self.faults.split_off(&commit.at_us);
         }
@@ -170,5 +193,6 @@ impl Figures {
 }
 
 fn matched(raft: &Raft, peer: NodeId) -> Index {
-    raft.progress(peer).map_or(Index(0), |progress| progress.match_index)
+    raft.progress(peer)
+        .map_or(Index(0), |progress| progress.match_index)
 }

@@ -8,7 +8,9 @@
 use std::collections::BTreeSet;
 
 use raftlab_core::{Index, NodeId, Raft};
-use raftlab_model::{Check, CheckResult, CoreStep, Observed, Property, STEP_RULES, restart_obeys_rules};
+use raftlab_model::{
+    Check, CheckResult, CoreStep, Observed, Property, STEP_RULES, restart_obeys_rules,
+};
 
 use super::applied_log::AppliedLog;
 use super::server::Server;
@@ -57,11 +59,17 @@ pub const MOMENTS: &[(&str, When)] = &[
     ("committed on a quorum", When::Committed),
     ("matchIndex is correct", When::MatchIndex),
     ("nextIndex above matchIndex", When::Step),
-    ("Linearizability of reads", When::Never("the clients' history is checked separately")),
+    (
+        "Linearizability of reads",
+        When::Never("the clients' history is checked separately"),
+    ),
     ("persistent state is on disk", When::Never(CORE_STEPS)),
     ("snapshots match the state machine", When::Snapshot),
     ("exactly once", When::Never(MODEL_STATE_MACHINE)),
-    ("state machines match their logs", When::Never(MODEL_STATE_MACHINE)),
+    (
+        "state machines match their logs",
+        When::Never(MODEL_STATE_MACHINE),
+    ),
 ];
 
 /// Returns the moment at which a property is checked, or the reason why it never is.
@@ -104,9 +112,11 @@ impl CheckedProperty {
         match (self.holds(), self.when) {
             (Some(true), _) => format!("evaluated {} times", self.times),
             // This name alone does not say which rule is broken.
-            (Some(false), _) if self.property.name == STEP_RULES => {
-                self.violation.as_deref().map(super::brief).unwrap_or_default()
-            }
+            (Some(false), _) if self.property.name == STEP_RULES => self
+                .violation
+                .as_deref()
+                .map(super::brief)
+                .unwrap_or_default(),
             (Some(false), _) => "violated".into(),
             (None, When::Never(why)) => why.into(),
             (None, _) => "never evaluated".into(),
@@ -138,8 +148,12 @@ pub struct Violated {
 
 impl Default for PropertyChecks {
     fn default() -> PropertyChecks {
-        let checked =
-            |property| CheckedProperty { property, when: when(property), times: 0, violation: None };
+        let checked = |property| CheckedProperty {
+            property,
+            when: when(property),
+            times: 0,
+            violation: None,
+        };
         PropertyChecks {
             all: Property::all().map(checked).collect(),
             new_violations: Vec::new(),
@@ -167,8 +181,10 @@ impl PropertyChecks {
         pairs: &(impl Iterator<Item = (Observed<'a>, Observed<'a>)> + Clone),
         mut check: impl FnMut(&'static Property) -> CheckResult,
     ) {
-        for checked in
-            self.all.iter_mut().filter(|checked| checked.when == when && checked.violation.is_none())
+        for checked in self
+            .all
+            .iter_mut()
+            .filter(|checked| checked.when == when && checked.violation.is_none())
         {
             checked.times += 1;
             let result = match checked.property.check {
@@ -176,10 +192,16 @@ impl PropertyChecks {
                 _ => check(checked.property),
             };
             if let Err(why) = result {
-                let pair = pairs.clone().find(|(a, b)| checked.property.check.is_violated_by_pair(*a, *b));
+                let pair = pairs
+                    .clone()
+                    .find(|(a, b)| checked.property.check.is_violated_by_pair(*a, *b));
                 let pair = pair.map(|(a, b)| [a.id(), b.id()]);
                 checked.violation = Some(why.clone());
-                self.new_violations.push(Violated { property: checked.property.name, why, pair });
+                self.new_violations.push(Violated {
+                    property: checked.property.name,
+                    why,
+                    pair,
+                });
             }
         }
     }
@@ -192,7 +214,11 @@ impl PropertyChecks {
     /// Reports a violation of a property that the model does not have, unless it was reported before.
     pub fn report(&mut self, property: &'static str, why: String) {
         if self.reported.insert(property) {
-            self.new_violations.push(Violated { property, why, pair: None });
+            self.new_violations.push(Violated {
+                property,
+                why,
+                pair: None,
+            });
         }
     }
 
@@ -206,12 +232,21 @@ impl PropertyChecks {
 
     /// Checks a crash and the restart after it against the rules of a step.
     pub(super) fn check_restart(&mut self, before: &Raft, after: &Raft) {
-        let rules = self.all.iter_mut().find(|checked| checked.property.name == STEP_RULES);
-        let Some(checked) = rules.filter(|checked| checked.violation.is_none()) else { return };
+        let rules = self
+            .all
+            .iter_mut()
+            .find(|checked| checked.property.name == STEP_RULES);
+        let Some(checked) = rules.filter(|checked| checked.violation.is_none()) else {
+            return;
+        };
         checked.times += 1;
         if let Err(why) = restart_obeys_rules(before, after) {
             checked.violation = Some(why.clone());
-            self.new_violations.push(Violated { property: STEP_RULES, why, pair: None });
+            self.new_violations.push(Violated {
+                property: STEP_RULES,
+                why,
+                pair: None,
+            });
         }
     }
 
@@ -225,10 +260,15 @@ impl PropertyChecks {
         applied_log: &AppliedLog,
     ) {
         let (was, is) = (server.before.log(), server.raft().log());
-        let unchanged_to = unchanged_to.unwrap_or(Index(u64::MAX)).min(was.last().index);
+        let unchanged_to = unchanged_to
+            .unwrap_or(Index(u64::MAX))
+            .min(was.last().index);
         let from = unchanged_to.max(was.base().index).max(is.base().index);
         let after = server.observed(from, applied_log);
-        let before = Observed { raft: &server.before, ..after };
+        let before = Observed {
+            raft: &server.before,
+            ..after
+        };
         self.check(When::Step, |property| match property.check {
             Check::One(judge) => judge(after),
             _ => property.holds_of_step(before, after, restarted),

@@ -68,7 +68,10 @@ impl Position {
 
 /// Returns the finding for a missing journal. `why` says why it must exist.
 pub fn missing((server, incarnation): IncarnationId, why: &str) -> ReplayFinding {
-    refused(format!("{} is missing: {why}", journal::name(server, incarnation)))
+    refused(format!(
+        "{} is missing: {why}",
+        journal::name(server, incarnation)
+    ))
 }
 
 /// Checks that the journals are complete, and opens them. Also returns the number of steps in all of them.
@@ -86,21 +89,38 @@ pub fn open<'a>(
         }
     }
     let start = |(id, sources)| {
-        let position = Position { id, incarnation: 1, step: 0 };
-        ServerJournals { sources, next: None, real: 0, position }
+        let position = Position {
+            id,
+            incarnation: 1,
+            step: 0,
+        };
+        ServerJournals {
+            sources,
+            next: None,
+            real: 0,
+            position,
+        }
     };
     Ok((sources.into_iter().map(start).collect(), steps))
 }
 
-fn in_memory(servers: &BTreeMap<NodeId, Vec<Vec<Record>>>) -> Result<(Sources<'_>, u64), ReplayFinding> {
+fn in_memory(
+    servers: &BTreeMap<NodeId, Vec<Vec<Record>>>,
+) -> Result<(Sources<'_>, u64), ReplayFinding> {
     let (mut sources, mut steps) = (Sources::new(), 0);
     for (server, incarnations) in servers {
         for (number, records) in (1..).zip(incarnations) {
             if !matches!(records.first(), Some(Record::CoreStart(_))) {
                 return Err(no_start(&journal::name(*server, number)));
             }
-            steps += records.iter().filter(|record| matches!(record, Record::Step(..))).count() as u64;
-            sources.entry(*server).or_default().push_back(Source::Memory(records.iter()));
+            steps += records
+                .iter()
+                .filter(|record| matches!(record, Record::Step(..)))
+                .count() as u64;
+            sources
+                .entry(*server)
+                .or_default()
+                .push_back(Source::Memory(records.iter()));
         }
     }
     Ok((sources, steps))
@@ -109,7 +129,9 @@ fn in_memory(servers: &BTreeMap<NodeId, Vec<Vec<Record>>>) -> Result<(Sources<'_
 /// Finds the journals in a directory and checks each of them. Those of `killed` incarnations have no end record.
 fn in_directory(
     dir: &Path,
-    Options { killed, is_running, .. }: &Options,
+    Options {
+        killed, is_running, ..
+    }: &Options,
 ) -> Result<(Sources<'static>, u64), ReplayFinding> {
     let files = list(dir)?;
     if let Some(id) = killed.iter().find(|id| !files.contains_key(id)) {
@@ -120,9 +142,15 @@ fn in_directory(
         let earlier = sources.entry(server).or_default();
         let expected = earlier.len() as u64 + 1;
         if number != expected {
-            return Err(missing((server, expected), "there is a journal of a later incarnation"));
+            return Err(missing(
+                (server, expected),
+                "there is a journal of a later incarnation",
+            ));
         }
-        let (reader, is_killed) = (Reader::open(&path)?, *is_running || killed.contains(&(server, number)));
+        let (reader, is_killed) = (
+            Reader::open(&path)?,
+            *is_running || killed.contains(&(server, number)),
+        );
         let (file, found) = (journal::name(server, number), reader.identity().cluster);
         steps += check_file(reader, (server, number), is_killed)?;
         let expected = *cluster.get_or_insert(found);
@@ -131,7 +159,11 @@ fn in_directory(
                 "{file} belongs to cluster {found:032x}, but other journals to {expected:032x}: check one cluster at a time"
             )));
         }
-        earlier.push_back(Source::File { path, reader: None, is_killed });
+        earlier.push_back(Source::File {
+            path,
+            reader: None,
+            is_killed,
+        });
     }
     Ok((sources, steps))
 }
@@ -161,8 +193,16 @@ fn list(dir: &Path) -> Result<BTreeMap<IncarnationId, PathBuf>, ReplayFinding> {
 }
 
 /// Checks that a file is complete and belongs to this incarnation. Returns its number of steps.
-fn check_file(mut reader: Reader, expected: IncarnationId, is_killed: bool) -> Result<u64, ReplayFinding> {
-    let (file, server, number) = (reader.file().to_string(), reader.identity().server, reader.incarnation());
+fn check_file(
+    mut reader: Reader,
+    expected: IncarnationId,
+    is_killed: bool,
+) -> Result<u64, ReplayFinding> {
+    let (file, server, number) = (
+        reader.file().to_string(),
+        reader.identity().server,
+        reader.incarnation(),
+    );
     if (server, number) != expected {
         return Err(refused(format!(
             "{file} contains the journal of {server}, incarnation {number}: give the file its original name"
@@ -190,7 +230,10 @@ fn no_start(file: &str) -> ReplayFinding {
 
 /// Takes an incomplete record of a killed process for the end of its journal. A process flushes its journal before it
 /// sends anything, so no other server has seen the effects of that record.
-fn up_to_cut<T>(next: Result<Option<T>, ReadError>, is_killed: bool) -> Result<Option<T>, ReadError> {
+fn up_to_cut<T>(
+    next: Result<Option<T>, ReadError>,
+    is_killed: bool,
+) -> Result<Option<T>, ReadError> {
     match next {
         Err(ReadError::Cut { .. }) if is_killed => Ok(None),
         next => next,
@@ -219,7 +262,9 @@ impl ServerJournals<'_> {
                 step.real_time
             }
             Some(Record::End { steps }) if *steps != self.position.step => {
-                return Err(self.position.contradiction("the end record has the wrong number of steps"));
+                return Err(self
+                    .position
+                    .contradiction("the end record has the wrong number of steps"));
             }
             Some(Record::Output | Record::End { .. }) | None => self.real,
         };
@@ -238,7 +283,11 @@ impl ServerJournals<'_> {
                 return Ok(record);
             }
             self.sources.pop_front();
-            self.position = Position { incarnation: self.position.incarnation + 1, step: 0, ..self.position };
+            self.position = Position {
+                incarnation: self.position.incarnation + 1,
+                step: 0,
+                ..self.position
+            };
         }
     }
 }
@@ -247,9 +296,11 @@ impl Source<'_> {
     fn next(&mut self) -> Result<Option<Record>, ReadError> {
         match self {
             Source::Memory(records) => Ok(records.next().cloned()),
-            Source::File { reader: Some(reader), is_killed, .. } => {
-                up_to_cut(reader.next_record(), *is_killed)
-            }
+            Source::File {
+                reader: Some(reader),
+                is_killed,
+                ..
+            } => up_to_cut(reader.next_record(), *is_killed),
             Source::File { path, reader, .. } => {
                 *reader = Some(Reader::open(path)?.into());
                 self.next()

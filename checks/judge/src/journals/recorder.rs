@@ -7,7 +7,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::{io, mem};
 
 use parking_lot::Mutex;
-use raftlab_core::{Body, Config, DiskIo, Durable, Effects, Input, Message, NodeId, Raft, Rule, Time};
+use raftlab_core::{
+    Body, Config, DiskIo, Durable, Effects, Input, Message, NodeId, Raft, Rule, Time,
+};
 use raftlab_node::journal::{CoreConfig, CoreStart, Journal, Record, Step};
 use raftlab_node::node::Observer;
 use raftlab_node::wal::Identity;
@@ -38,8 +40,17 @@ impl Recorder {
     /// Starts the journal of a server's next incarnation, and returns the observer for its core. `real` is the current
     /// time in microseconds, shared by all servers of the run.
     pub fn start(&self, server: NodeId, real: &Arc<AtomicU64>) -> Box<dyn Observer> {
-        self.0.lock().servers.entry(server).or_default().push(Vec::new());
-        Box::new(Incarnation { recorder: self.clone(), server, real: Arc::clone(real) })
+        self.0
+            .lock()
+            .servers
+            .entry(server)
+            .or_default()
+            .push(Vec::new());
+        Box::new(Incarnation {
+            recorder: self.clone(),
+            server,
+            real: Arc::clone(real),
+        })
     }
 
     /// Returns a copy of the journals so far.
@@ -63,27 +74,52 @@ impl Incarnation {
     fn edit(&self, size: usize, edit: impl FnOnce(&mut Vec<Record>)) {
         let mut recorded = self.recorder.0.lock();
         recorded.size += size as u64;
-        recorded.servers.get_mut(&self.server).and_then(|all| all.last_mut()).map(edit);
+        recorded
+            .servers
+            .get_mut(&self.server)
+            .and_then(|all| all.last_mut())
+            .map(edit);
     }
 }
 
 impl Observer for Incarnation {
     fn before_recovery(&mut self, config: &Config, disk_io: DiskIo, durable: &Durable) {
-        let (real_time, config) = (self.real.load(Ordering::Relaxed), CoreConfig::of(config, disk_io));
-        let start = CoreStart { real_time, config, durable: durable.clone(), outcome: None };
-        self.edit(durable.log.entries().len(), |records| records.push(Record::CoreStart(start.into())));
+        let (real_time, config) = (
+            self.real.load(Ordering::Relaxed),
+            CoreConfig::of(config, disk_io),
+        );
+        let start = CoreStart {
+            real_time,
+            config,
+            durable: durable.clone(),
+            outcome: None,
+        };
+        self.edit(durable.log.entries().len(), |records| {
+            records.push(Record::CoreStart(start.into()))
+        });
     }
 
     fn before_step(&mut self, now: Time, input: &Input) {
         let entries = match input {
-            Input::Receive { message: Message { body: Body::AppendEntries { entries, .. }, .. }, .. } => {
-                entries.len()
-            }
+            Input::Receive {
+                message:
+                    Message {
+                        body: Body::AppendEntries { entries, .. },
+                        ..
+                    },
+                ..
+            } => entries.len(),
             _ => 0,
         };
         // The step stays unfinished if the core panics in it.
-        let step = Step { real_time: self.real.load(Ordering::Relaxed), now, input: input.clone() };
-        self.edit(1 + entries, |records| records.push(Record::Unfinished(step)));
+        let step = Step {
+            real_time: self.real.load(Ordering::Relaxed),
+            now,
+            input: input.clone(),
+        };
+        self.edit(1 + entries, |records| {
+            records.push(Record::Unfinished(step))
+        });
     }
 
     fn after_step(&mut self, _: &Raft, _: &Effects) {
@@ -107,23 +143,43 @@ impl Journals {
     ///
     /// Fails if a file cannot be written.
     pub fn save(&self, dir: &Path, cluster: u128, without: Option<Rule>) -> io::Result<()> {
-        let Journals::Records(servers) = self else { return Ok(()) };
+        let Journals::Records(servers) = self else {
+            return Ok(());
+        };
         for (server, incarnations) in servers {
             for records in incarnations {
-                save(records, dir, Identity { cluster, server: *server }, without)?;
+                save(
+                    records,
+                    dir,
+                    Identity {
+                        cluster,
+                        server: *server,
+                    },
+                    without,
+                )?;
             }
         }
         Ok(())
     }
 }
 
-fn save(records: &[Record], dir: &Path, identity: Identity, without: Option<Rule>) -> io::Result<()> {
-    let [Record::CoreStart(start), records @ ..] = records else { return Ok(()) };
+fn save(
+    records: &[Record],
+    dir: &Path,
+    identity: Identity,
+    without: Option<Rule>,
+) -> io::Result<()> {
+    let [Record::CoreStart(start), records @ ..] = records else {
+        return Ok(());
+    };
     let real = Arc::new(AtomicU64::new(start.real_time));
     let clock = Arc::clone(&real);
     let (journal, mut observer) =
         Journal::create_with_clock(dir, identity, move || clock.load(Ordering::Relaxed))?;
-    let config = start.config.config(identity.server).map_err(io::Error::other)?;
+    let config = start
+        .config
+        .config(identity.server)
+        .map_err(io::Error::other)?;
     let config = without.into_iter().fold(config, Config::without);
     observer.before_recovery(&config, start.config.disk_io, &start.durable);
     let (mut raft, effects) = Raft::recover(config, start.durable.clone());

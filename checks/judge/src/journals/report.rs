@@ -96,7 +96,11 @@ impl Report {
 impl FindingKind {
     /// Returns the verdict on a run whose worst finding is of this kind.
     pub fn verdict(self) -> Verdict {
-        if self == FindingKind::Refused { Verdict::Error } else { Verdict::Violated }
+        if self == FindingKind::Refused {
+            Verdict::Error
+        } else {
+            Verdict::Violated
+        }
     }
 }
 
@@ -106,19 +110,37 @@ impl ReplayFinding {
         position: Option<Position>,
         message: impl AsRef<str>,
     ) -> ReplayFinding {
-        ReplayFinding { kind, position, property: None, message: brief(message.as_ref()), event: None }
+        ReplayFinding {
+            kind,
+            position,
+            property: None,
+            message: brief(message.as_ref()),
+            event: None,
+        }
     }
 
     /// Adds what the server was doing.
     pub(super) fn during(self, event: &str) -> ReplayFinding {
-        ReplayFinding { event: Some(brief(event)), ..self }
+        ReplayFinding {
+            event: Some(brief(event)),
+            ..self
+        }
     }
 
     /// Returns where the finding is in the journals, and what the server was doing there. `None` if it has no position.
     pub fn place(&self) -> Option<String> {
-        let Position { id, incarnation, step } = self.position?;
-        let event = self.event.as_ref().map_or(String::new(), |event| format!(", {event}"));
-        Some(format!("{id}, incarnation {incarnation}, step {step}{event}"))
+        let Position {
+            id,
+            incarnation,
+            step,
+        } = self.position?;
+        let event = self
+            .event
+            .as_ref()
+            .map_or(String::new(), |event| format!(", {event}"));
+        Some(format!(
+            "{id}, incarnation {incarnation}, step {step}{event}"
+        ))
     }
 }
 
@@ -137,12 +159,19 @@ impl fmt::Display for ReplayFinding {
         if let Some(property) = self.property {
             write!(f, " {property}")?;
         }
-        if let Some(Position { id, incarnation, step }) = self.position {
+        if let Some(Position {
+            id,
+            incarnation,
+            step,
+        }) = self.position
+        {
             write!(f, ": {id}, incarnation {incarnation}, step {step}")?;
         }
         write!(f, ": {}", self.message)?;
         // The event comes last, because a message with many entries is long.
-        self.event.as_ref().map_or(Ok(()), |event| write!(f, " ({event})"))
+        self.event
+            .as_ref()
+            .map_or(Ok(()), |event| write!(f, " ({event})"))
     }
 }
 

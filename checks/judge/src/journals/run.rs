@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Config, Driver, Durable, Entry, Index, Input, LogId, Membership, NodeId, Payload, Raft, Span, Voters,
+    Config, Driver, Durable, Entry, Index, Input, LogId, Membership, NodeId, Payload, Raft, Span,
+    Voters,
 };
 use raftlab_model::{self as model, Ghosts};
 use raftlab_node::journal::{CoreStart, Record, Step};
@@ -93,9 +94,16 @@ impl Run {
             self.recorded.push(journal.position.id);
             journal.advance()?;
         }
-        let Options { faults, all_events_from, is_verdict_only, .. } = &self.options;
-        let mut events =
-            Events::new(steps > STEPS_WITH_ALL_EVENTS || all_events_from.is_some(), faults.clone());
+        let Options {
+            faults,
+            all_events_from,
+            is_verdict_only,
+            ..
+        } = &self.options;
+        let mut events = Events::new(
+            steps > STEPS_WITH_ALL_EVENTS || all_events_from.is_some(),
+            faults.clone(),
+        );
         events.all_from = *all_events_from;
         events.outages = self.options.outages.clone();
         events.keeps_changes = self.options.keeps_changes;
@@ -111,7 +119,9 @@ impl Run {
                 self.run_full_check(journal.position);
             }
         }
-        if let Some(journal) = journals.iter().find(|journal| self.servers.contains_key(&journal.position.id))
+        if let Some(journal) = journals
+            .iter()
+            .find(|journal| self.servers.contains_key(&journal.position.id))
         {
             self.run_full_check(journal.position);
         }
@@ -119,29 +129,49 @@ impl Run {
         let mut initial_voters = self.initial_voters.iter().flat_map(Voters::iter);
         let is_missing =
             |id: &NodeId| !self.recorded.contains(id) && !self.options.never_started.contains(id);
-        initial_voters.find(is_missing).map_or(Ok(()), |id| Err(missing((id, 1), why)))
+        initial_voters
+            .find(is_missing)
+            .map_or(Ok(()), |id| Err(missing((id, 1), why)))
     }
 
     /// Returns the current state of each server in the form of the model. Unsynced writes count as written. A server
     /// that is not in `running` is returned as it is after a restart.
     pub fn model_servers(&self, running: &[NodeId]) -> Vec<model::Server> {
         let end = self.applied_log.end();
-        let term = self.servers.values().map(|server| server.raft().term()).max().unwrap_or_default();
+        let term = self
+            .servers
+            .values()
+            .map(|server| server.raft().term())
+            .max()
+            .unwrap_or_default();
         self.servers
             .iter()
             .map(|(id, server)| {
                 let applied = (1..=end.0.min(server.highest_applied.0)).map(Index);
-                let applied: Vec<_> = applied.filter_map(|index| self.applied_log.entry(index)).collect();
-                let ghosts =
-                    Ghosts { committed_in: vec![term; applied.len()], applied, ..server.ghosts.clone() };
+                let applied: Vec<_> = applied
+                    .filter_map(|index| self.applied_log.entry(index))
+                    .collect();
+                let ghosts = Ghosts {
+                    committed_in: vec![term; applied.len()],
+                    applied,
+                    ..server.ghosts.clone()
+                };
                 let (mut raft, mut disk, mut applied) =
                     (server.raft().clone(), server.disk.clone(), server.applied);
-                server.unsynced().writes().iter().for_each(|write| disk.apply(write));
+                server
+                    .unsynced()
+                    .writes()
+                    .iter()
+                    .for_each(|write| disk.apply(write));
                 if !running.contains(id) {
                     (raft, _) = Raft::recover(raft.config().clone(), disk.clone());
                     applied = raft.log().base().index;
                 }
-                model::Server { applied, ghosts, ..model::Server::new(Driver::resume(raft), disk) }
+                model::Server {
+                    applied,
+                    ghosts,
+                    ..model::Server::new(Driver::resume(raft), disk)
+                }
             })
             .collect()
     }
@@ -150,8 +180,16 @@ impl Run {
     pub fn report(mut self, stopped: Option<ReplayFinding>) -> Report {
         let writes = stopped.is_none().then_some(self.writes.list);
         self.findings.extend(stopped);
-        let leaders = self.servers.values().map(|server| server.ghosts.led_terms.len() as u64).sum();
-        let totals = Totals { applied: self.applied_log.end().0, leaders, ..self.totals };
+        let leaders = self
+            .servers
+            .values()
+            .map(|server| server.ghosts.led_terms.len() as u64)
+            .sum();
+        let totals = Totals {
+            applied: self.applied_log.end().0,
+            leaders,
+            ..self.totals
+        };
         if let Some((figures, events)) = &mut self.shown {
             figures.keep_last_advance();
             for (id, server) in &self.servers {
@@ -180,12 +218,25 @@ impl Run {
     ///
     /// Several records can have the same time. Causes must come before their effects: a finished write first, then
     /// other local events, then messages whose sending was already replayed.
-    fn earliest<'a, 'b>(&self, journals: &'a mut [ServerJournals<'b>]) -> Option<&'a mut ServerJournals<'b>> {
+    fn earliest<'a, 'b>(
+        &self,
+        journals: &'a mut [ServerJournals<'b>],
+    ) -> Option<&'a mut ServerJournals<'b>> {
         let rank = |journal: &ServerJournals| match &journal.next {
-            Some(Record::Step(Step { input: Input::Persisted(_), .. }, _)) => 0,
-            Some(Record::Step(Step { input: Input::Receive { from, message }, .. }, _)) => {
-                2 + u8::from(!self.sent.has(*from, journal.position.id, message))
-            }
+            Some(Record::Step(
+                Step {
+                    input: Input::Persisted(_),
+                    ..
+                },
+                _,
+            )) => 0,
+            Some(Record::Step(
+                Step {
+                    input: Input::Receive { from, message },
+                    ..
+                },
+                _,
+            )) => 2 + u8::from(!self.sent.has(*from, journal.position.id, message)),
             _ => 1,
         };
         let unfinished = journals.iter_mut().filter(|journal| journal.next.is_some());
@@ -206,7 +257,10 @@ impl Run {
             }
             let Violated { property, why, .. } = violated;
             let finding = at.finding(FindingKind::Violated, why);
-            self.findings.push(ReplayFinding { property: Some(property), ..finding.during(&event()) });
+            self.findings.push(ReplayFinding {
+                property: Some(property),
+                ..finding.during(&event())
+            });
         }
     }
 
@@ -214,15 +268,21 @@ impl Run {
     fn take(&mut self, journal: &mut ServerJournals) -> Replayed {
         let (at, id) = (journal.position, journal.position.id);
         self.now_us = journal.real;
-        let Some(record) = journal.advance()? else { return Ok(()) };
+        let Some(record) = journal.advance()? else {
+            return Ok(());
+        };
         match &record {
             Record::CoreStart(start) if self.has_lost_data_on_purpose(id, start) => {
                 self.held_back.insert(id, Vec::new());
             }
             Record::CoreStart(_) => _ = self.held_back.remove(&id),
-            Record::Step(Step { input: Input::Receive { from, message }, .. }, _)
-                if !self.held_back.is_empty() =>
-            {
+            Record::Step(
+                Step {
+                    input: Input::Receive { from, message },
+                    ..
+                },
+                _,
+            ) if !self.held_back.is_empty() => {
                 if !self.sent.has(*from, id, message) {
                     self.replay_held_back(*from)?;
                 }
@@ -230,8 +290,8 @@ impl Run {
             }
             _ => {}
         }
-        let has_output =
-            matches!(record, Record::Step(..) | Record::CoreStart(_)) && journal.next == Some(Record::Output);
+        let has_output = matches!(record, Record::Step(..) | Record::CoreStart(_))
+            && journal.next == Some(Record::Output);
         if has_output {
             journal.advance()?;
         }
@@ -244,12 +304,19 @@ impl Run {
 
     /// Returns whether a server starts from a disk that was replaced, and needs others to commit anything.
     fn has_lost_data_on_purpose(&self, id: NodeId, start: &CoreStart) -> bool {
-        let Some(server) = self.servers.get(&id).filter(|_| self.options.replaced_disks.contains(&id)) else {
+        let Some(server) = self
+            .servers
+            .get(&id)
+            .filter(|_| self.options.replaced_disks.contains(&id))
+        else {
             return false;
         };
         let (raft, _) = Raft::recover(server.raft().config().clone(), start.durable.clone());
         !server.can_contain_after_crash(&start.durable)
-            && !raft.membership().voters().majority_satisfies(|voter| voter == id)
+            && !raft
+                .membership()
+                .voters()
+                .majority_satisfies(|voter| voter == id)
     }
 
     fn replay_held_back(&mut self, id: NodeId) -> Replayed {
@@ -265,7 +332,9 @@ impl Run {
             Record::Step(taken, Some(outcome)) => {
                 self.step(at, taken, RecordedOutcome::Digest(&outcome), has_output)
             }
-            Record::Step(taken, None) => self.step(at, taken, RecordedOutcome::Unrecorded, has_output),
+            Record::Step(taken, None) => {
+                self.step(at, taken, RecordedOutcome::Unrecorded, has_output)
+            }
             Record::Unfinished(taken) => self.step(at, taken, RecordedOutcome::Panic, false),
             Record::Output => {
                 let mut result = StepResult::default();
@@ -289,11 +358,21 @@ impl Run {
                 at.file()
             )));
         }
-        let lost = if self.options.has_host_bugs { None } else { self.check_disk(at, start) };
-        let confirmed = self.servers.get(&id).map(|server| server.disk.log.last().index);
+        let lost = if self.options.has_host_bugs {
+            None
+        } else {
+            self.check_disk(at, start)
+        };
+        let confirmed = self
+            .servers
+            .get(&id)
+            .map(|server| server.disk.log.last().index);
         let found = start.durable.log.last().index;
-        let truncated_after = confirmed.filter(|confirmed| found < *confirmed).map(|_| found);
-        let diverged = |Divergence { why, .. }| at.finding(FindingKind::Diverged, format!("on start: {why}"));
+        let truncated_after = confirmed
+            .filter(|confirmed| found < *confirmed)
+            .map(|_| found);
+        let diverged =
+            |Divergence { why, .. }| at.finding(FindingKind::Diverged, format!("on start: {why}"));
         // The rules assume that a server keeps its first configuration.
         let crashed = self.servers.get(&id).filter(|server| {
             self.has_no_planted_bug()
@@ -306,27 +385,37 @@ impl Run {
         }
         self.record_event(id, start.real_time, Cause::Start, &result);
         if let (Some((_, events)), Some(why)) = (&mut self.shown, lost) {
-            let violated = Violated { property: "confirmed writes survive a restart", why, pair: None };
+            let violated = Violated {
+                property: "confirmed writes survive a restart",
+                why,
+                pair: None,
+            };
             events.violate(id, &violated, &self.servers);
         }
         if !is_first {
-            self.checks.check_step(&self.servers[&id], None, true, &self.applied_log);
+            self.checks
+                .check_step(&self.servers[&id], None, true, &self.applied_log);
         }
         if let Some(crashed) = crashed {
-            self.checks.check_restart(&crashed, self.servers[&id].raft());
+            self.checks
+                .check_restart(&crashed, self.servers[&id].raft());
         }
         if let Some(after) = truncated_after {
             self.check_committed(after);
         }
         self.check_cluster(Some(id));
         self.report_violations(at, || "on start".into());
-        self.servers.entry(id).and_modify(|server| server.before = server.raft().clone());
+        self.servers
+            .entry(id)
+            .and_modify(|server| server.before = server.raft().clone());
         Ok(())
     }
 
     /// Returns whether a disk holds only the backup from which the cluster was restored. The first such disk defines it.
     fn accept_backup(&mut self, durable: &Durable) -> bool {
-        let Some(snapshot) = durable.snapshot.as_deref() else { return false };
+        let Some(snapshot) = durable.snapshot.as_deref() else {
+            return false;
+        };
         if !self.options.is_restored || !durable.log.entries().is_empty() {
             return false;
         }
@@ -335,7 +424,10 @@ impl Run {
             // The entries behind the backup belong to another cluster. No-ops stand in for them.
             let LogId { term, index: last } = snapshot.last;
             for index in 1..=last.0 {
-                let entry = Entry { id: LogId::new(term, Index(index)), payload: Payload::Noop };
+                let entry = Entry {
+                    id: LogId::new(term, Index(index)),
+                    payload: Payload::Noop,
+                };
                 self.applied_log.push(&entry, term, NodeId(0));
             }
             self.snapshots_taken.add_backup(snapshot);
@@ -350,8 +442,11 @@ impl Run {
     /// Returns the settings with which a process started. All initial voters must agree on who they are.
     fn config(&mut self, at: Position, start: &CoreStart) -> Result<Arc<Config>, ReplayFinding> {
         let (file, voters) = (at.file(), &start.config.initial_voters);
-        let invalid =
-            |error| refused(format!("{file} records that its server started with invalid settings: {error}"));
+        let invalid = |error| {
+            refused(format!(
+                "{file} records that its server started with invalid settings: {error}"
+            ))
+        };
         let config = start.config.config(at.id).map_err(invalid)?;
         if voters.contains(at.id)
             && self.initial_voters.get_or_insert_with(|| voters.clone()) != voters
@@ -364,7 +459,12 @@ impl Run {
         if voters.len() >= self.initial.voters().len() {
             self.initial = config.initial_membership().clone();
         }
-        Ok(Arc::new(self.options.without.into_iter().fold(config, Config::without)))
+        Ok(Arc::new(
+            self.options
+                .without
+                .into_iter()
+                .fold(config, Config::without),
+        ))
     }
 
     fn recover(
@@ -390,7 +490,9 @@ impl Run {
             return None;
         }
         let short = |durable: &Durable| {
-            let vote = durable.voted_for.map_or("no vote".to_string(), |vote| format!("vote {vote}"));
+            let vote = durable
+                .voted_for
+                .map_or("no vote".to_string(), |vote| format!("vote {vote}"));
             let snapshot = durable
                 .snapshot
                 .as_ref()
@@ -399,15 +501,27 @@ impl Run {
                 Span(0) => String::new(),
                 promise => format!(", promise {promise} µs"),
             };
-            format!("term {}, {vote}, a log up to {}{snapshot}{promise}", durable.term, durable.log.last())
+            format!(
+                "term {}, {vote}, a log up to {}{snapshot}{promise}",
+                durable.term,
+                durable.log.last()
+            )
         };
-        let disk = if *found == Durable::default() { "an empty disk" } else { "a changed disk" };
+        let disk = if *found == Durable::default() {
+            "an empty disk"
+        } else {
+            "a changed disk"
+        };
         let (found, confirmed) = (short(found), short(&server.disk));
-        let lost = format!("{} restarted with {disk}: it had confirmed {confirmed}", at.id);
+        let lost = format!(
+            "{} restarted with {disk}: it had confirmed {confirmed}",
+            at.id
+        );
         let message = format!(
             "on start: the disk holds {found}, but in the previous incarnation it had confirmed {confirmed}"
         );
-        self.findings.push(at.finding(FindingKind::Diverged, message));
+        self.findings
+            .push(at.finding(FindingKind::Diverged, message));
         Some(lost)
     }
 
@@ -426,18 +540,30 @@ impl Run {
             && !self.sent.has(*from, id, message)
         {
             if !self.recorded.contains(from) {
-                return Err(missing((*from, 1), "another server received messages from it"));
+                return Err(missing(
+                    (*from, 1),
+                    "another server received messages from it",
+                ));
             }
-            let Position { incarnation, step, .. } = at;
+            let Position {
+                incarnation, step, ..
+            } = at;
             return Err(refused(format!(
                 "{id}, incarnation {incarnation}, step {step}: received {message:?} from {from}, but the journals of \
                  {from} do not contain it"
             )));
         }
         let is_correct = self.has_no_planted_bug();
-        let Some(server) = self.servers.get_mut(&id) else { return Ok(()) };
+        let Some(server) = self.servers.get_mut(&id) else {
+            return Ok(());
+        };
         let mut result = server
-            .step(&taken, recorded, &mut self.scratch, is_correct.then_some(&mut self.checks))
+            .step(
+                &taken,
+                recorded,
+                &mut self.scratch,
+                is_correct.then_some(&mut self.checks),
+            )
             .map_err(|divergence| self.diverged(at, &taken, recorded, &divergence))?;
         if has_output {
             self.take_output(id, &mut result);
@@ -445,7 +571,9 @@ impl Run {
         self.record_event(id, taken.real_time, Cause::Input(&taken.input), &result);
         self.check_step(id, &taken.input, &result);
         self.report_violations(at, || format!("on {:?}", taken.input));
-        self.servers.entry(id).and_modify(|server| server.catch_up(taken));
+        self.servers
+            .entry(id)
+            .and_modify(|server| server.catch_up(taken));
         Ok(())
     }
 
@@ -470,8 +598,15 @@ impl Run {
         let finding = |kind| at.finding(kind, why.clone()).during(&event);
         if matches!(recorded, RecordedOutcome::Panic) && *core_panicked {
             self.checks.record(When::Replay, &Err(why.clone()));
-            let property = self.checks.new_violations().first().map(|violated| violated.property);
-            return ReplayFinding { property, ..finding(FindingKind::Violated) };
+            let property = self
+                .checks
+                .new_violations()
+                .first()
+                .map(|violated| violated.property);
+            return ReplayFinding {
+                property,
+                ..finding(FindingKind::Violated)
+            };
         }
         finding(FindingKind::Diverged)
     }

@@ -31,12 +31,28 @@ impl SentMessages {
 /// snapshot, which are checked when it is complete.
 pub fn fingerprint_of(from: NodeId, to: NodeId, message: &Message) -> u64 {
     match &message.body {
-        Body::AppendEntries { prev, entries, commit, round } => {
-            fingerprint(&(from, to, message.term, prev, commit, round, entries.len()))
-        }
-        Body::InstallSnapshot(Chunk { last, membership, offset, length, data }) => {
-            fingerprint(&(from, to, message.term, last, membership, offset, length, data.len()))
-        }
+        Body::AppendEntries {
+            prev,
+            entries,
+            commit,
+            round,
+        } => fingerprint(&(from, to, message.term, prev, commit, round, entries.len())),
+        Body::InstallSnapshot(Chunk {
+            last,
+            membership,
+            offset,
+            length,
+            data,
+        }) => fingerprint(&(
+            from,
+            to,
+            message.term,
+            last,
+            membership,
+            offset,
+            length,
+            data.len(),
+        )),
         _ => fingerprint(&(from, to, message)),
     }
 }

@@ -8,10 +8,12 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Answer, Apply, Batch, Body, Config, Driver, Durable, Effects, Index, Input, Message, NodeId, Options,
-    Part, Raft, Snapshot, Time, Timer, Voters, Write,
+    Answer, Apply, Batch, Body, Config, Driver, Durable, Effects, Index, Input, Message, NodeId,
+    Options, Part, Raft, Snapshot, Time, Timer, Voters, Write,
 };
-use raftlab_model::{self as model, AppliedHistory, ConfigScan, CoreStep, Ghosts, Observed, panic_message};
+use raftlab_model::{
+    self as model, AppliedHistory, ConfigScan, CoreStep, Ghosts, Observed, panic_message,
+};
 use raftlab_node::journal::{CoreStart, Step, StepDigest};
 use raftlab_node::kv::Store;
 
@@ -85,7 +87,10 @@ pub struct StepResult {
 
 impl<S: Into<String>> From<S> for Divergence {
     fn from(why: S) -> Divergence {
-        Divergence { why: why.into(), core_panicked: false }
+        Divergence {
+            why: why.into(),
+            core_panicked: false,
+        }
     }
 }
 
@@ -132,7 +137,8 @@ impl Server {
         let (driver, result) = recover(&config, start)?;
         (self.before, _) = Raft::recover(config, self.disk.clone());
         (self.driver, self.disk) = (driver, start.durable.clone());
-        (self.writing, self.applied, self.state_machine) = (None, Index(0), StateMachine::new(store));
+        (self.writing, self.applied, self.state_machine) =
+            (None, Index(0), StateMachine::new(store));
         self.note_step();
         Ok(result)
     }
@@ -166,7 +172,11 @@ impl Server {
         let mut disk = self.disk.clone();
         let mut rest = self.writing.as_ref().map_or(&[][..], Batch::writes);
         while !rest.is_empty() {
-            let run = rest.iter().take_while(|write| !matches!(write, Write::Snapshot(_))).count().max(1);
+            let run = rest
+                .iter()
+                .take_while(|write| !matches!(write, Write::Snapshot(_)))
+                .count()
+                .max(1);
             rest[..run].iter().for_each(|write| disk.apply(write));
             if disk == *found {
                 return true;
@@ -182,13 +192,19 @@ impl Server {
         driver.raft_mut().clone_from(raft);
         // `raft` can be the core before the entries of the last step were applied.
         let (writing, applied) = (self.writing.clone(), self.applied.min(raft.commit()));
-        model::Server { writing, applied, ..model::Server::new(driver, self.disk.clone()) }
+        model::Server {
+            writing,
+            applied,
+            ..model::Server::new(driver, self.disk.clone())
+        }
     }
 
     /// Returns the writes that are not synced yet, and what waits for them, such as messages.
     pub fn unsynced(&self) -> Effects {
         let mut all = Effects::default();
-        self.driver.unsynced().for_each(|effects| all.merge(effects.clone()));
+        self.driver
+            .unsynced()
+            .for_each(|effects| all.merge(effects.clone()));
         all
     }
 
@@ -196,7 +212,8 @@ impl Server {
     pub fn take_output(&mut self, result: &mut StepResult, checks: &mut PropertyChecks) {
         let output = self.driver.output();
         if let Some(produced) = &mut self.produced {
-            let is_forged = |sent: &&(NodeId, Message)| is_never_joined(sent) && !produced.contains(*sent);
+            let is_forged =
+                |sent: &&(NodeId, Message)| is_never_joined(sent) && !produced.contains(*sent);
             if let Some((to, message)) = output.messages.iter().find(is_forged) {
                 checks.report(
                     DRIVER_IS_FAITHFUL,
@@ -211,11 +228,15 @@ impl Server {
             }
         }
         self.writing = output.batch.or(self.writing.take());
-        let chunks = output
-            .chunks_to_send
-            .iter()
-            .map(|chunk| (chunk.to, chunk.message((0..chunk.length).map(|_| 0).collect())));
-        result.sent.extend(output.messages.into_iter().chain(chunks));
+        let chunks = output.chunks_to_send.iter().map(|chunk| {
+            (
+                chunk.to,
+                chunk.message((0..chunk.length).map(|_| 0).collect()),
+            )
+        });
+        result
+            .sent
+            .extend(output.messages.into_iter().chain(chunks));
         result.apply.extend(output.apply);
     }
 
@@ -233,7 +254,10 @@ impl Server {
     ) -> Result<StepResult, Divergence> {
         let mut result = StepResult::default();
         if let Input::Persisted(_) = step.input {
-            let batch = self.writing.take().ok_or("the disk finished a write that never started")?;
+            let batch = self
+                .writing
+                .take()
+                .ok_or("the disk finished a write that never started")?;
             let Ok(confirmation) = batch.write(|writes| {
                 for write in writes {
                     result.record_truncation(write, &self.disk);
@@ -250,9 +274,14 @@ impl Server {
             result.record(effects);
             if let Some(checks) = checks {
                 let step = CoreStep::new(Some((&self.before, &step.input)), raft, effects);
-                let step = CoreStep { scan: Some(&self.config_scan), ..step };
+                let step = CoreStep {
+                    scan: Some(&self.config_scan),
+                    ..step
+                };
                 checks.check_core_step(&step);
-                self.produced.get_or_insert_default().extend(step.sent.into_iter().filter(is_never_joined));
+                self.produced
+                    .get_or_insert_default()
+                    .extend(step.sent.into_iter().filter(is_never_joined));
             }
             compared = match recorded {
                 RecordedOutcome::Panic => Err("the process panicked, but the core does not".into()),
@@ -260,7 +289,10 @@ impl Server {
                 RecordedOutcome::Unrecorded => Ok(()),
             };
         };
-        let core = || self.driver.step_observed(step.now, step.input.clone(), observer);
+        let core = || {
+            self.driver
+                .step_observed(step.now, step.input.clone(), observer)
+        };
         raftlab_model::catch_panic(core).map_err(|panic| Divergence {
             why: format!("the core panics: {}", panic_message(&*panic)),
             core_panicked: true,
@@ -276,7 +308,8 @@ impl Server {
 
     /// Records the configuration under which the last step has committed entries, unless it is the `initial` one.
     pub fn note_commit(&mut self, initial: &Voters) {
-        self.ghosts.note_commit(self.driver.raft(), self.before.commit(), initial);
+        self.ghosts
+            .note_commit(self.driver.raft(), self.before.commit(), initial);
     }
 
     fn note_step(&mut self) {
@@ -289,7 +322,16 @@ impl Server {
     pub fn observed<'a>(&'a self, after: Index, history: &'a dyn AppliedHistory) -> Observed<'a> {
         let (raft, disk, ghosts, applied) = (self.raft(), &self.disk, &self.ghosts, self.applied);
         let is_synced = self.driver.unsynced().next().is_none();
-        Observed { raft, disk, ghosts, applied, machine: None, after, is_synced, history: Some(history) }
+        Observed {
+            raft,
+            disk,
+            ghosts,
+            applied,
+            machine: None,
+            after,
+            is_synced,
+            history: Some(history),
+        }
     }
 }
 
@@ -301,7 +343,8 @@ impl StepResult {
         for write in effects.writes() {
             match write {
                 Write::Log { after, .. } => {
-                    self.unchanged_to = Some(self.unchanged_to.map_or(*after, |index| index.min(*after)));
+                    self.unchanged_to =
+                        Some(self.unchanged_to.map_or(*after, |index| index.min(*after)));
                 }
                 Write::Snapshot(snapshot) => self.snapshots.push(Arc::clone(snapshot)),
                 Write::Vote { .. } | Write::Promise(_) => {}
@@ -331,7 +374,10 @@ fn is_never_joined((_, message): &(NodeId, Message)) -> bool {
 /// Recovers a core from its disk, and compares the outcome with the recorded one.
 fn recover(config: &Arc<Config>, start: &CoreStart) -> Result<(Driver, StepResult), Divergence> {
     let (mut result, mut compared) = (StepResult::default(), Ok(()));
-    let options = Options { disk_io: start.config.disk_io, ..Options::default() };
+    let options = Options {
+        disk_io: start.config.disk_io,
+        ..Options::default()
+    };
     let driver = Driver::start_observed(
         Arc::clone(config),
         start.durable.clone(),
@@ -339,10 +385,9 @@ fn recover(config: &Arc<Config>, start: &CoreStart) -> Result<(Driver, StepResul
         Time(0),
         |raft, effects| {
             result.record(effects);
-            compared = start
-                .outcome
-                .as_ref()
-                .map_or(Ok(()), |recorded| compare(recorded, raft, effects, &mut Vec::new()));
+            compared = start.outcome.as_ref().map_or(Ok(()), |recorded| {
+                compare(recorded, raft, effects, &mut Vec::new())
+            });
         },
     );
     compared.map(|()| (driver, result))
@@ -356,21 +401,34 @@ fn compare(
     scratch: &mut Vec<u8>,
 ) -> Result<(), Divergence> {
     let found = StepDigest::of(raft, effects, scratch);
-    if found == *recorded { Ok(()) } else { Err(difference(&found, recorded, raft, effects).into()) }
+    if found == *recorded {
+        Ok(())
+    } else {
+        Err(difference(&found, recorded, raft, effects).into())
+    }
 }
 
 /// Describes how two outcomes differ, and what the core did instead.
 fn difference(found: &StepDigest, recorded: &StepDigest, raft: &Raft, effects: &Effects) -> String {
-    let parts = Part::ALL.into_iter().zip(found.parts.iter().zip(&recorded.parts));
+    let parts = Part::ALL
+        .into_iter()
+        .zip(found.parts.iter().zip(&recorded.parts));
     let mut differing: Vec<String> = Vec::new();
     for (part, _) in parts.filter(|(_, (found, recorded))| found != recorded) {
-        differing.push(format!("the {} differ: the core produced {:?}", part.name(), effects.part(part)));
+        differing.push(format!(
+            "the {} differ: the core produced {:?}",
+            part.name(),
+            effects.part(part)
+        ));
     }
     let state = |outcome: &StepDigest| (outcome.term, outcome.commit, outcome.last);
     if state(found) != state(recorded) {
-        let shown = |(term, commit, last)| format!("term {term}, commitIndex {commit}, a log up to {last}");
+        let shown =
+            |(term, commit, last)| format!("term {term}, commitIndex {commit}, a log up to {last}");
         let (core, process) = (shown(state(found)), shown(state(recorded)));
-        differing.push(format!("the states differ: the process had {process}, but the core has {core}"));
+        differing.push(format!(
+            "the states differ: the process had {process}, but the core has {core}"
+        ));
     }
     format!("{}; state of the core: {raft}", differing.join("; "))
 }

@@ -37,10 +37,17 @@ impl TakenSnapshots {
     /// Adds the snapshot that a state machine was just [checked](StateMachine::check_snapshot) against. `on_disks` are those
     /// that servers would restart from.
     pub fn add(&mut self, snapshot: &Snapshot, machine: &StateMachine, on_disks: &[LogId]) {
-        self.fingerprints.insert(snapshot.last, fingerprint(snapshot));
-        self.states.extend(machine.store.clone().map(|store| (snapshot.last, store)));
-        if let Some(old) =
-            self.states.keys().rev().filter(|last| !on_disks.contains(last)).nth(STATES_MAX).copied()
+        self.fingerprints
+            .insert(snapshot.last, fingerprint(snapshot));
+        self.states
+            .extend(machine.store.clone().map(|store| (snapshot.last, store)));
+        if let Some(old) = self
+            .states
+            .keys()
+            .rev()
+            .filter(|last| !on_disks.contains(last))
+            .nth(STATES_MAX)
+            .copied()
         {
             self.states.remove(&old);
         }
@@ -48,7 +55,8 @@ impl TakenSnapshots {
 
     /// Adds the snapshot with which a restored cluster begins. Its state is unknown.
     pub fn add_backup(&mut self, snapshot: &Snapshot) {
-        self.fingerprints.insert(snapshot.last, fingerprint(snapshot));
+        self.fingerprints
+            .insert(snapshot.last, fingerprint(snapshot));
     }
 
     /// Returns whether some server took this snapshot.
@@ -60,7 +68,11 @@ impl TakenSnapshots {
 impl StateMachine {
     /// Creates a state machine that starts from an empty `store`.
     pub fn new(store: Store) -> StateMachine {
-        StateMachine { store: Some(store), pending: VecDeque::new(), digest: Digest::default() }
+        StateMachine {
+            store: Some(store),
+            pending: VecDeque::new(),
+            digest: Digest::default(),
+        }
     }
 
     /// Queues an entry that the server's state machine applied.
@@ -81,8 +93,17 @@ impl StateMachine {
     /// # Errors
     ///
     /// Explains the difference.
-    pub fn check_snapshot(&mut self, id: NodeId, snapshot: &Snapshot, in_force: &Membership) -> CheckResult {
-        let covered = self.pending.iter().take_while(|entry| entry.id.index <= snapshot.last.index).count();
+    pub fn check_snapshot(
+        &mut self,
+        id: NodeId,
+        snapshot: &Snapshot,
+        in_force: &Membership,
+    ) -> CheckResult {
+        let covered = self
+            .pending
+            .iter()
+            .take_while(|entry| entry.id.index <= snapshot.last.index)
+            .count();
         let covered = self.pending.drain(..covered);
         if let Some(store) = &mut self.store {
             // An entry out of order was already reported as misapplied.
@@ -99,12 +120,16 @@ impl StateMachine {
             }
             let Summary { length, checksum } = store.summary();
             if (length, &checksum[..]) != (snapshot.length, &*snapshot.reference) {
-                return Err(format!("{id} has a snapshot {snapshot} that differs from its state machine"));
+                return Err(format!(
+                    "{id} has a snapshot {snapshot} that differs from its state machine"
+                ));
             }
         }
         if *snapshot.membership == *in_force {
             return Ok(());
         }
-        Err(format!("{id} has a snapshot {snapshot}, but the configuration in force there was {in_force}"))
+        Err(format!(
+            "{id} has a snapshot {snapshot}, but the configuration in force there was {in_force}"
+        ))
     }
 }

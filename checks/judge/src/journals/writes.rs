@@ -21,7 +21,11 @@ pub struct Writes {
 impl Writes {
     /// Creates an empty list for these keys. `store` is the servers' initial store.
     pub fn new(keys: BTreeSet<String>, store: Store) -> Writes {
-        Writes { keys, store, ..Writes::default() }
+        Writes {
+            keys,
+            store,
+            ..Writes::default()
+        }
     }
 
     /// Applies the next entry, which a server first applied at `at_us`. No read that ended before can have seen it, and
@@ -30,12 +34,19 @@ impl Writes {
         if self.keys.is_empty() {
             return;
         }
-        let (Applied::Done { response, is_repeated: false }, Payload::Command(command)) =
-            (self.store.apply(entry), &entry.payload)
+        let (
+            Applied::Done {
+                response,
+                is_repeated: false,
+            },
+            Payload::Command(command),
+        ) = (self.store.apply(entry), &entry.payload)
         else {
             return;
         };
-        let Ok(Command::Execute { request, operation }) = Command::decode(command) else { return };
+        let Ok(Command::Execute { request, operation }) = Command::decode(command) else {
+            return;
+        };
         let text = |bytes: &Bytes| String::from_utf8_lossy(&bytes.0).into_owned();
         let key = text(operation.key());
         if !self.keys.contains(&key)
@@ -49,6 +60,12 @@ impl Writes {
             Operation::CompareAndSwap { value, .. } => (value.as_ref().map(text), true),
         };
         let has_effect = Some(matches!(response, Response::Done { .. }));
-        self.list.push(LoggedWrite { key, value, is_conditional, has_effect, between_us: (at_us, at_us) });
+        self.list.push(LoggedWrite {
+            key,
+            value,
+            is_conditional,
+            has_effect,
+            between_us: (at_us, at_us),
+        });
     }
 }

@@ -46,7 +46,9 @@ impl Evidence {
     /// Finds a small subset of `operations` that is still not linearizable. `ops` are the same operations as
     /// `operations`, in the form for the search.
     pub(super) fn find(operations: &[&Operation], ops: &[Op]) -> Evidence {
-        let mut shrinker = Shrinker { tests_left: TESTS_MAX };
+        let mut shrinker = Shrinker {
+            tests_left: TESTS_MAX,
+        };
         let mut minimal = shrinker.shrink(ops);
         minimal.sort_by_key(|op| (op.start, op.end, op.id));
         let (why, is_stale_read) = explain(operations, ops, &minimal);
@@ -65,7 +67,10 @@ impl fmt::Display for Evidence {
         f.write_str(&picture::draw(&self.operations))?;
         match (self.is_minimal, self.operations.len()) {
             (true, 2..) => {
-                writeln!(f, "every operation is needed: without any one of them, the rest is linearizable")
+                writeln!(
+                    f,
+                    "every operation is needed: without any one of them, the rest is linearizable"
+                )
             }
             _ => Ok(()),
         }
@@ -84,7 +89,9 @@ impl Shrinker {
             _ => self.cut_end(ops),
         };
         loop {
-            ops = shrink_with(ops, |ops, part| without(ops, part).filter(|fewer| self.is_impossible(fewer)));
+            ops = shrink_with(ops, |ops, part| {
+                without(ops, part).filter(|fewer| self.is_impossible(fewer))
+            });
             if !self.drop_expected_values(&mut ops) {
                 return ops;
             }
@@ -92,14 +99,26 @@ impl Shrinker {
     }
 
     fn is_impossible(&mut self, ops: &[Op]) -> bool {
-        let Some(left) = self.tests_left.checked_sub(1) else { return false };
+        let Some(left) = self.tests_left.checked_sub(1) else {
+            return false;
+        };
         self.tests_left = left;
-        decide(ops, Budget { deadline: None, states_max: STATES_MAX }) == Decision::None
+        decide(
+            ops,
+            Budget {
+                deadline: None,
+                states_max: STATES_MAX,
+            },
+        ) == Decision::None
     }
 
     /// Returns the shortest prefix of the history that is not linearizable, by binary search over the end times.
     fn cut_end(&mut self, ops: &[Op]) -> Vec<Op> {
-        let mut ends: Vec<u64> = ops.iter().filter(|op| op.is_required).map(|op| op.end).collect();
+        let mut ends: Vec<u64> = ops
+            .iter()
+            .filter(|op| op.is_required)
+            .map(|op| op.end)
+            .collect();
         ends.sort_unstable();
         ends.dedup();
         let (mut possible, mut impossible) = (0, ends.len());
@@ -139,17 +158,28 @@ impl Shrinker {
 fn timing_conflict(ops: &[Op]) -> Option<Vec<Op>> {
     let failed = resolve(&mut ops.to_vec()).err()?;
     let observer = *ops.iter().find(|op| op.id == failed)?;
-    let writes = || ops.iter().filter(|op| op.writes == observer.observes && op.id != failed);
+    let writes = || {
+        ops.iter()
+            .filter(|op| op.writes == observer.observes && op.id != failed)
+    };
     let in_time = writes().filter(|op| op.start <= observer.end);
-    let closest = in_time.max_by_key(|op| op.end).or_else(|| writes().min_by_key(|op| op.start));
+    let closest = in_time
+        .max_by_key(|op| op.end)
+        .or_else(|| writes().min_by_key(|op| op.start));
     let is_between = |op: &&Op| {
         let is_behind = closest.is_none_or(|closest| op.start > closest.end);
         op.is_required && !op.is_read() && is_behind && op.end < observer.start
     };
     let between = ops.iter().filter(is_between).max_by_key(|op| op.end);
     // Treat a cas as a put. Dropping its condition cannot create a violation.
-    let without_expected = |op: &Op| Op { observes: None, ..*op };
-    let reader = Op { writes: None, ..observer };
+    let without_expected = |op: &Op| Op {
+        observes: None,
+        ..*op
+    };
+    let reader = Op {
+        writes: None,
+        ..observer
+    };
     Some(
         closest
             .map(without_expected)
@@ -167,7 +197,11 @@ fn cut_after(ops: &[Op], moment: u64) -> Vec<Op> {
         op if op.start > moment => None,
         op if op.end <= moment => Some(*op),
         op if op.is_read() => None,
-        op => Some(Op { end: NEVER, is_required: false, ..*op }),
+        op => Some(Op {
+            end: NEVER,
+            is_required: false,
+            ..*op
+        }),
     };
     ops.iter().filter_map(known).collect()
 }
@@ -176,11 +210,17 @@ fn cut_after(ops: &[Op], moment: u64) -> Vec<Op> {
 fn without(ops: &[Op], chunk: Range<usize>) -> Option<Vec<Op>> {
     let mut is_removed: Vec<bool> = (0..ops.len()).map(|at| chunk.contains(&at)).collect();
     loop {
-        let kept_ops: Vec<Op> =
-            ops.iter().zip(&is_removed).filter(|(_, is_removed)| !**is_removed).map(|(op, _)| *op).collect();
+        let kept_ops: Vec<Op> = ops
+            .iter()
+            .zip(&is_removed)
+            .filter(|(_, is_removed)| !**is_removed)
+            .map(|(op, _)| *op)
+            .collect();
         let kept = Kept::new(&kept_ops);
-        let needed: Vec<usize> =
-            chunk.clone().filter(|at| is_removed[*at] && kept.must_keep(&ops[*at])).collect();
+        let needed: Vec<usize> = chunk
+            .clone()
+            .filter(|at| is_removed[*at] && kept.must_keep(&ops[*at]))
+            .collect();
         if needed.is_empty() {
             return (kept_ops.len() < ops.len()).then_some(kept_ops);
         }
@@ -199,7 +239,8 @@ struct Kept<'a> {
 
 impl<'a> Kept<'a> {
     fn new(kept_ops: &'a [Op]) -> Kept<'a> {
-        let (mut observers, mut writers) = (HashMap::<_, Vec<_>>::new(), HashMap::<_, Vec<_>>::new());
+        let (mut observers, mut writers) =
+            (HashMap::<_, Vec<_>>::new(), HashMap::<_, Vec<_>>::new());
         for op in kept_ops {
             if let Some(value) = op.observes {
                 observers.entry(value).or_default().push(op);
@@ -208,13 +249,19 @@ impl<'a> Kept<'a> {
                 writers.entry(value).or_default().push(op);
             }
         }
-        Kept { overwrites: Overwrites::new(kept_ops), observers, writers }
+        Kept {
+            overwrites: Overwrites::new(kept_ops),
+            observers,
+            writers,
+        }
     }
 
     /// Returns whether the evidence needs this write: a remaining operation can have observed it, or no other write of
     /// the same value is as close in time to an operation that observed the value.
     fn must_keep(&self, write: &Op) -> bool {
-        let Some(value) = write.writes else { return false };
+        let Some(value) = write.writes else {
+            return false;
+        };
         let mut observers = self.observers.get(&value).into_iter().flatten();
         let others = self.writers.get(&value).map_or(&[][..], Vec::as_slice);
         let is_closer = |other: &Op, observer: &Op| {
@@ -224,9 +271,11 @@ impl<'a> Kept<'a> {
                 other.start <= write.start
             }
         };
-        let is_explained =
-            |observer: &Op| value == ABSENT || others.iter().any(|other| is_closer(other, observer));
-        observers.any(|observer| self.overwrites.can_be_seen(write, observer) || !is_explained(observer))
+        let is_explained = |observer: &Op| {
+            value == ABSENT || others.iter().any(|other| is_closer(other, observer))
+        };
+        observers
+            .any(|observer| self.overwrites.can_be_seen(write, observer) || !is_explained(observer))
     }
 }
 
@@ -237,7 +286,10 @@ fn explain(operations: &[&Operation], all: &[Op], minimal: &[Op]) -> (String, bo
     let observer = resolve(&mut minimal.to_vec()).err();
     let observer = observer.and_then(|id| all.iter().find(|op| op.id == id));
     let Some((observer, value)) = observer.and_then(|op| Some((op, op.observes?))) else {
-        return ("no order of these operations explains all responses".into(), false);
+        return (
+            "no order of these operations explains all responses".into(),
+            false,
+        );
     };
     let operation = operations[observer.id];
     let is_contradiction = matches!((&operation.action, &operation.outcome),
@@ -253,5 +305,8 @@ fn explain(operations: &[&Operation], all: &[Op], minimal: &[Op]) -> (String, bo
         STALE
     };
     let is_stale_read = reason == STALE && operation.action == Action::Get;
-    (format!("c{}'s {operation}: {reason}", operation.client), is_stale_read)
+    (
+        format!("c{}'s {operation}: {reason}", operation.client),
+        is_stale_read,
+    )
 }

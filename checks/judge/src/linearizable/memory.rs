@@ -27,7 +27,9 @@ impl DeadEnds {
     /// Returns whether a state is known to be a dead end. `key` is the hash of the state without its optional
     /// operations, and `used` tells which of those have been used.
     pub fn contains(&self, key: u128, used: &[u64]) -> bool {
-        self.dead.get(&key).is_some_and(|known| known.iter().any(|subset| is_subset(subset, used)))
+        self.dead
+            .get(&key)
+            .is_some_and(|known| known.iter().any(|subset| is_subset(subset, used)))
     }
 
     /// Stores a dead end.
@@ -44,5 +46,8 @@ impl DeadEnds {
 }
 
 fn is_subset(subset: &[u64], superset: &[u64]) -> bool {
-    subset.iter().zip(superset).all(|(subset, superset)| subset & !superset == 0)
+    subset
+        .iter()
+        .zip(superset)
+        .all(|(subset, superset)| subset & !superset == 0)
 }

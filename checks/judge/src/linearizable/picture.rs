@@ -23,14 +23,26 @@ pub fn draw(operations: &[Operation]) -> String {
     let mut picture = String::new();
     let mut lanes: BTreeMap<u64, Vec<Vec<Bar>>> = BTreeMap::new();
     for (operation, (from, to)) in operations.iter().zip(columns(operations)) {
-        let bar = Bar { from, to, text: bar(operation, to - from) };
+        let bar = Bar {
+            from,
+            to,
+            text: bar(operation, to - from),
+        };
         let of_client = lanes.entry(operation.client).or_default();
-        match of_client.iter_mut().find(|lane| lane.last().is_none_or(|last| last.to < bar.from)) {
+        match of_client
+            .iter_mut()
+            .find(|lane| lane.last().is_none_or(|last| last.to < bar.from))
+        {
             Some(lane) => lane.push(bar),
             None => of_client.push(vec![bar]),
         }
     }
-    let width = lanes.keys().map(|client| client.to_string().len()).max().unwrap_or(0) + 1;
+    let width = lanes
+        .keys()
+        .map(|client| client.to_string().len())
+        .max()
+        .unwrap_or(0)
+        + 1;
     for (client, lanes) in &lanes {
         for lane in lanes {
             let mut line = format!("  {:width$}  ", format!("c{client}"));
@@ -61,7 +73,14 @@ fn columns(operations: &[Operation]) -> Vec<(usize, usize)> {
     let mut moments: Vec<(u64, bool, usize)> = Vec::new();
     for (at, operation) in operations.iter().enumerate() {
         moments.push((operation.start_us, false, at));
-        moments.push((operation.end_us.filter(|_| operation.is_done()).unwrap_or(u64::MAX), true, at));
+        moments.push((
+            operation
+                .end_us
+                .filter(|_| operation.is_done())
+                .unwrap_or(u64::MAX),
+            true,
+            at,
+        ));
     }
     moments.sort_unstable();
     let mut columns = vec![(0, 0); operations.len()];
@@ -91,5 +110,9 @@ fn label(operation: &Operation) -> String {
     if whole.chars().count() <= LABEL_CHARS_MAX {
         return whole;
     }
-    whole.chars().take(LABEL_CHARS_MAX - 1).chain(['…']).collect()
+    whole
+        .chars()
+        .take(LABEL_CHARS_MAX - 1)
+        .chain(['…'])
+        .collect()
 }

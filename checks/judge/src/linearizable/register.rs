@@ -62,10 +62,19 @@ pub fn ops(operations: &[&Operation]) -> Vec<Op> {
     let mut numbers = ValueNumbers::default();
     let mut ops = Vec::with_capacity(operations.len());
     for (id, operation) in operations.iter().enumerate() {
-        let Some((observes, writes)) = numbers.effect(operation) else { continue };
+        let Some((observes, writes)) = numbers.effect(operation) else {
+            continue;
+        };
         let is_required = operation.is_done();
         let end = operation.end_us.filter(|_| is_required).unwrap_or(NEVER);
-        ops.push(Op { id, observes, writes, start: operation.start_us, end, is_required });
+        ops.push(Op {
+            id,
+            observes,
+            writes,
+            start: operation.start_us,
+            end,
+            is_required,
+        });
     }
     ops
 }
@@ -99,9 +108,15 @@ impl<'a> ValueNumbers<'a> {
             (Action::Delete, _) => Some((None, Some(ABSENT))),
             (Action::Get, _) => Some((None, None)),
             (Action::Cas { expected, value }, _) => {
-                let (expected, value) = (self.value(expected.as_deref()), self.value(value.as_deref()));
+                let (expected, value) = (
+                    self.value(expected.as_deref()),
+                    self.value(value.as_deref()),
+                );
                 // A cas that writes the value it expects is a read.
-                Some((Some(expected), Some(value).filter(|value| *value != expected)))
+                Some((
+                    Some(expected),
+                    Some(value).filter(|value| *value != expected),
+                ))
             }
         }
     }

@@ -78,7 +78,10 @@ pub fn decide(ops: &[Op], budget: Budget) -> Decision {
     }
     let decision = Search::new(&resolved).run(budget);
     if let Decision::Order(order) = &decision {
-        assert!(is_valid_order(ops, order), "the search found an invalid order");
+        assert!(
+            is_valid_order(ops, order),
+            "the search found an invalid order"
+        );
     }
     decision
 }
@@ -89,7 +92,9 @@ fn is_valid_order(ops: &[Op], order: &[usize]) -> bool {
     let mut remaining: HashMap<usize, &Op> = ops.iter().map(|op| (op.id, op)).collect();
     let (mut value, mut latest_start) = (ABSENT, 0);
     for id in order {
-        let Some(op) = remaining.remove(id) else { return false };
+        let Some(op) = remaining.remove(id) else {
+            return false;
+        };
         latest_start = op.start.max(latest_start);
         if op.end < latest_start || op.observes.is_some_and(|observed| observed != value) {
             return false;
@@ -205,7 +210,8 @@ impl<'a> Search<'a> {
             if self.required_remaining == 0 {
                 return Decision::Order(self.taken.iter().map(|at| self.ops[*at].id).collect());
             }
-            if step % STATES_PER_CLOCK_CHECK == 0 && budget.deadline.is_some_and(|end| Instant::now() >= end)
+            if step % STATES_PER_CLOCK_CHECK == 0
+                && budget.deadline.is_some_and(|end| Instant::now() >= end)
             {
                 return Decision::OutOfTime;
             }
@@ -213,9 +219,19 @@ impl<'a> Search<'a> {
                 return Decision::OutOfStates;
             }
             let key = self.key ^ self.value_keys[self.value.index()];
-            let choices = if self.dead_ends.contains(key, &self.used) { Vec::new() } else { self.choices() };
+            let choices = if self.dead_ends.contains(key, &self.used) {
+                Vec::new()
+            } else {
+                self.choices()
+            };
             let (taken, value, used) = (self.taken.len(), self.value, self.used.clone());
-            path.push(State { taken, value, key, used, choices });
+            path.push(State {
+                taken,
+                value,
+                key,
+                used,
+                choices,
+            });
             if !self.take_next_choice(&mut path) {
                 return Decision::None;
             }
@@ -298,7 +314,13 @@ impl<'a> Search<'a> {
     }
 
     fn count(&mut self, op: &Op, is_remaining: bool) {
-        let change = |number: &mut usize| if is_remaining { *number += 1 } else { *number -= 1 };
+        let change = |number: &mut usize| {
+            if is_remaining {
+                *number += 1
+            } else {
+                *number -= 1
+            }
+        };
         if op.is_required {
             change(&mut self.required_remaining);
         }
@@ -327,14 +349,16 @@ impl<'a> Search<'a> {
         let is_swap_possible = candidates.iter().any(|(_, op)| replaces_current(op));
         // No remaining operation writes the current value again, and at least one must still observe it.
         let is_stuck = here.writers == 0 && here.observers > 0;
-        let may_leave = |op: &Op| !is_stuck || here.observers == 1 && op.is_required && replaces_current(op);
+        let may_leave =
+            |op: &Op| !is_stuck || here.observers == 1 && op.is_required && replaces_current(op);
         let writes = candidates.iter().filter(|(_, op)| !op.is_read());
         let possible = writes.filter(|(_, op)| op.observes.is_none() || replaces_current(op));
         let possible: Vec<_> = possible.filter(|(_, op)| may_leave(op)).copied().collect();
         let mut choices: Vec<Choice> = Vec::new();
         for (at, op) in possible {
-            let is_awaited =
-                |(_, other): &(usize, &Op)| other.observes.is_some_and(|value| op.writes == Some(value));
+            let is_awaited = |(_, other): &(usize, &Op)| {
+                other.observes.is_some_and(|value| op.writes == Some(value))
+            };
             if !op.is_required && !candidates.iter().any(is_awaited) {
                 continue;
             }
@@ -343,7 +367,10 @@ impl<'a> Search<'a> {
                 return vec![at];
             }
             if block.is_possible {
-                let waiting = candidates.iter().filter(|other| is_awaited(other)).map(|(_, other)| other.end);
+                let waiting = candidates
+                    .iter()
+                    .filter(|other| is_awaited(other))
+                    .map(|(_, other)| other.end);
                 let urgency = waiting.min().unwrap_or(NEVER).min(op.end);
                 add(&mut choices, self.ops, (!op.is_required, urgency, at));
             }
@@ -370,7 +397,9 @@ impl<'a> Search<'a> {
         self.block_number += 1;
         let (mut last, mut latest_start) = (first, self.ops[first].start);
         let is_complete = loop {
-            let Some(value) = self.ops[last].writes else { break true };
+            let Some(value) = self.ops[last].writes else {
+                break true;
+            };
             let remaining = self.remaining_without(first, value);
             if remaining.observers == 0 && remaining.optional_swaps == 0 {
                 break true;
@@ -379,14 +408,21 @@ impl<'a> Search<'a> {
                 break false;
             }
             if remaining.swaps > 1 {
-                return Block { is_complete: true, is_possible: false };
+                return Block {
+                    is_complete: true,
+                    is_possible: false,
+                };
             }
             self.last_block[value.index()] = self.block_number;
             let observers = self.observers[value.index()].iter().rev();
             let is_remaining = |at: &&usize| !self.is_taken[**at] && **at != first;
-            let mut required = observers.filter(is_remaining).filter(|at| self.ops[**at].is_required);
+            let mut required = observers
+                .filter(is_remaining)
+                .filter(|at| self.ops[**at].is_required);
             let swap = required.clone().find(|at| !self.ops[**at].is_read());
-            latest_start = required.next().map_or(latest_start, |at| self.ops[*at].start.max(latest_start));
+            latest_start = required
+                .next()
+                .map_or(latest_start, |at| self.ops[*at].start.max(latest_start));
             match swap {
                 _ if remaining.optional_swaps > 0 => break false,
                 Some(swap) => last = *swap,
@@ -395,10 +431,14 @@ impl<'a> Search<'a> {
         };
         let belongs = |at: &usize| {
             let observed = self.ops[*at].observes;
-            *at == first || observed.is_some_and(|value| self.last_block[value.index()] == self.block_number)
+            *at == first
+                || observed.is_some_and(|value| self.last_block[value.index()] == self.block_number)
         };
         let other = self.by_end.iter().find(|at| !belongs(at));
-        Block { is_complete, is_possible: other.is_none_or(|at| self.ops[at].end >= latest_start) }
+        Block {
+            is_complete,
+            is_possible: other.is_none_or(|at| self.ops[at].end >= latest_start),
+        }
     }
 }
 
@@ -408,7 +448,9 @@ type Choice = (bool, u64, usize);
 
 /// Adds a choice. Of two operations with the same effect, only the one that ends first is kept.
 fn add(choices: &mut Vec<Choice>, ops: &[Op], choice: Choice) {
-    let same = choices.iter_mut().find(|(.., at)| ops[*at].effect() == ops[choice.2].effect());
+    let same = choices
+        .iter_mut()
+        .find(|(.., at)| ops[*at].effect() == ops[choice.2].effect());
     match same {
         Some(known) if ops[known.2].end <= ops[choice.2].end => {}
         Some(known) => *known = choice,

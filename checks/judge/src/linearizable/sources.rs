@@ -46,8 +46,11 @@ pub enum Source {
 impl Overwrites {
     pub fn new(ops: &[Op]) -> Overwrites {
         let is_required_write = |op: &&Op| op.is_required && !op.is_read();
-        let mut required: Vec<(u64, u64)> =
-            ops.iter().filter(is_required_write).map(|op| (op.start, op.end)).collect();
+        let mut required: Vec<(u64, u64)> = ops
+            .iter()
+            .filter(is_required_write)
+            .map(|op| (op.start, op.end))
+            .collect();
         required.sort_unstable();
         let starts = required.iter().map(|(start, _)| *start).collect();
         let mut ends: Vec<u64> = required.iter().map(|(_, end)| *end).collect();
@@ -88,7 +91,10 @@ impl Sources {
         for writes in &mut by_value {
             suffix_min(&mut writes.starts);
         }
-        Sources { overwrites: Overwrites::new(ops), writes: by_value }
+        Sources {
+            overwrites: Overwrites::new(ops),
+            writes: by_value,
+        }
     }
 
     /// Returns the possible sources of `value` for this observer.
@@ -101,10 +107,18 @@ impl Sources {
         let initial = value == ABSENT && observer.start <= self.overwrites.initial_visible_until();
         let writes = &self.writes[value.index()];
         // Writes are sorted by end. Skip those that were overwritten before the observer started.
-        let first = writes.ends.partition_point(|end| self.overwrites.visible_until(*end) < observer.start);
-        let rest = (first..writes.ops.len()).take_while(move |at| writes.starts[*at] <= observer.end);
-        let in_time = rest.map(|at| writes.ops[at]).filter(move |at| ops[*at].start <= observer.end);
-        initial.then_some(Source::Initial).into_iter().chain(in_time.map(Source::Op))
+        let first = writes
+            .ends
+            .partition_point(|end| self.overwrites.visible_until(*end) < observer.start);
+        let rest =
+            (first..writes.ops.len()).take_while(move |at| writes.starts[*at] <= observer.end);
+        let in_time = rest
+            .map(|at| writes.ops[at])
+            .filter(move |at| ops[*at].start <= observer.end);
+        initial
+            .then_some(Source::Initial)
+            .into_iter()
+            .chain(in_time.map(Source::Op))
     }
 }
 
@@ -119,7 +133,9 @@ pub fn resolve(ops: &mut Vec<Op>) -> Result<(), usize> {
         let mut is_changed = drop_unseen(ops);
         let sources = Sources::new(ops);
         for at in 0..ops.len() {
-            let (observer, Some(value)) = (ops[at], ops[at].observes) else { continue };
+            let (observer, Some(value)) = (ops[at], ops[at].observes) else {
+                continue;
+            };
             if !observer.is_required {
                 continue;
             }
@@ -156,7 +172,11 @@ fn split_values(ops: &mut Vec<Op>) {
     for (at, op) in ops.iter().enumerate() {
         let Some(value) = op.observes else { continue };
         for source in sources.possible(ops, *op, value) {
-            let source = if let Source::Op(source) = source { source } else { initial };
+            let source = if let Source::Op(source) = source {
+                source
+            } else {
+                initial
+            };
             groups.union(*observes[at].get_or_insert(source), source);
         }
     }
@@ -173,7 +193,10 @@ fn split_values(ops: &mut Vec<Op>) {
         ops[at].writes = ops[at].writes.map(|_| number_of(at));
         // A cas with an unknown outcome did not take effect if it cannot have seen its expected value.
         let has_no_source = ops[at].observes.is_some() && observes[at].is_none();
-        debug_assert!(!has_no_source || !ops[at].is_required, "a required operation has a possible source");
+        debug_assert!(
+            !has_no_source || !ops[at].is_required,
+            "a required operation has a possible source"
+        );
         ops[at].observes = observes[at].map(&mut number_of);
         ops[at].end = if has_no_source { 0 } else { ops[at].end };
     }

@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use raftlab_core::{Config, Durable, Features, Input, Message, NodeId, ReadId, Time, Timer, Voters};
+use raftlab_core::{
+    Config, Durable, Features, Input, Message, NodeId, ReadId, Time, Timer, Voters,
+};
 use raftlab_judge::journals::{Journals, Options, judge};
 use raftlab_node::journal::Reader;
 use raftlab_node::kv::{Command, Operation};
@@ -34,13 +36,20 @@ pub fn run(input: &[u8], reached: &mut Reached) {
     let is_forged = !source.byte().is_multiple_of(4);
     let at = source.below(files.len());
     if let Some(bytes) = files.values_mut().nth(at) {
-        if is_forged { forge(&mut source, bytes) } else { source.mutate(bytes) }
+        if is_forged {
+            forge(&mut source, bytes)
+        } else {
+            source.mutate(bytes)
+        }
     }
     let directory = Directory::of(&files);
     for name in files.keys() {
         read(&directory.0.join(name), reached);
     }
-    let report = judge(&Journals::Directory(directory.0.clone()), &Options::default());
+    let report = judge(
+        &Journals::Directory(directory.0.clone()),
+        &Options::default(),
+    );
     reached.note(match report.verdict {
         Verdict::Verified => "verified runs",
         Verdict::Violated | Verdict::ViolatedAsExpected | Verdict::Unexpected => "violated runs",
@@ -51,7 +60,9 @@ pub fn run(input: &[u8], reached: &mut Reached) {
 
 /// Reads records until the end or the first error.
 fn read(path: &Path, reached: &mut Reached) {
-    let Ok(mut reader) = Reader::open(path) else { return reached.note("unreadable journals") };
+    let Ok(mut reader) = Reader::open(path) else {
+        return reached.note("unreadable journals");
+    };
     loop {
         match reader.next_record() {
             Ok(Some(_)) => reached.note("records"),
@@ -78,7 +89,11 @@ fn forge(source: &mut Source, bytes: &mut Vec<u8>) {
         3 => _ = records.remove(source.below(records.len())),
         kind => {
             // The first record holds the state at startup. It is changed as often as all others together.
-            let at = if kind == 4 { 0 } else { source.below(records.len()) };
+            let at = if kind == 4 {
+                0
+            } else {
+                source.below(records.len())
+            };
             source.mutate(&mut records[at]);
         }
     }
@@ -87,9 +102,13 @@ fn forge(source: &mut Source, bytes: &mut Vec<u8>) {
     let seed = crc32c::crc32c(&head);
     *bytes = head;
     for (number, payload) in (0_u64..).zip(records) {
-        let mut frame = u32::try_from(payload.len()).unwrap_or(0).to_le_bytes().to_vec();
+        let mut frame = u32::try_from(payload.len())
+            .unwrap_or(0)
+            .to_le_bytes()
+            .to_vec();
         frame.extend(crc32c::crc32c(&payload).to_le_bytes());
-        let check = crc32c::crc32c_append(crc32c::crc32c_append(seed, &number.to_le_bytes()), &frame);
+        let check =
+            crc32c::crc32c_append(crc32c::crc32c_append(seed, &number.to_le_bytes()), &frame);
         frame.extend(check.to_le_bytes());
         bytes.extend(frame);
         bytes.extend(payload);
@@ -114,7 +133,8 @@ impl Directory {
     fn new() -> Directory {
         static NUMBER: AtomicU64 = AtomicU64::new(0);
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
-        let path = std::env::temp_dir().join(format!("raftlab-fuzz-{}-{number}", std::process::id()));
+        let path =
+            std::env::temp_dir().join(format!("raftlab-fuzz-{}-{number}", std::process::id()));
         fs::create_dir_all(&path).expect("a directory for journals can be made");
         Directory(path)
     }
@@ -140,12 +160,23 @@ fn recorded() -> &'static Files {
     RECORDED.get_or_init(|| {
         let directory = Directory::new();
         record(&directory.0);
-        let report = judge(&Journals::Directory(directory.0.clone()), &Options::default());
-        assert_eq!(report.verdict, Verdict::Verified, "the unchanged journals are valid: {report:?}");
+        let report = judge(
+            &Journals::Directory(directory.0.clone()),
+            &Options::default(),
+        );
+        assert_eq!(
+            report.verdict,
+            Verdict::Verified,
+            "the unchanged journals are valid: {report:?}"
+        );
         let files = fs::read_dir(&directory.0).expect("it was made");
         let read = |file: std::io::Result<fs::DirEntry>| {
             let path = file.expect("it can be listed").path();
-            let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+            let name = path
+                .file_name()
+                .unwrap_or_default()
+                .to_string_lossy()
+                .into_owned();
             (name, fs::read(path).expect("a journal can be read"))
         };
         files.map(read).collect()
@@ -164,8 +195,12 @@ fn record(directory: &Path) {
     let clock = std::sync::Arc::new(AtomicU64::new(1));
     for id in [1, 2, 3].map(NodeId) {
         let clock = std::sync::Arc::clone(&clock);
-        let config = Config::new(id, Voters::new([1, 2, 3].map(NodeId))).expect("the server is a voter");
-        let config = config.with(Features { check_quorum: true, ..Features::default() });
+        let config =
+            Config::new(id, Voters::new([1, 2, 3].map(NodeId))).expect("the server is a voter");
+        let config = config.with(Features {
+            check_quorum: true,
+            ..Features::default()
+        });
         let clock = move || clock.fetch_add(1, Ordering::Relaxed);
         servers.push(RecordedDriver::start(
             directory,
@@ -175,10 +210,23 @@ fn record(directory: &Path) {
             clock,
         ));
     }
-    let mut cluster = Cluster { servers, in_flight: Vec::new(), now: Time(0) };
+    let mut cluster = Cluster {
+        servers,
+        in_flight: Vec::new(),
+        now: Time(0),
+    };
     let put = |value: &str| {
-        let operation = Operation::Put { key: "k".into(), value: value.into() };
-        Input::Propose(Command::Execute { request: None, operation }.encode())
+        let operation = Operation::Put {
+            key: "k".into(),
+            value: value.into(),
+        };
+        Input::Propose(
+            Command::Execute {
+                request: None,
+                operation,
+            }
+            .encode(),
+        )
     };
     let inputs = [
         (0, Input::Timeout(Timer::Election)),
@@ -214,8 +262,15 @@ impl Cluster {
         while let Some(input) = next {
             self.servers[server].step(self.now, input);
             let output = self.servers[server].output();
-            self.in_flight.extend(output.messages.into_iter().map(|(to, message)| (from, to, message)));
-            next = output.batch.and_then(|batch| batch.write(|_| Ok::<(), ()>(())).ok());
+            self.in_flight.extend(
+                output
+                    .messages
+                    .into_iter()
+                    .map(|(to, message)| (from, to, message)),
+            );
+            next = output
+                .batch
+                .and_then(|batch| batch.write(|_| Ok::<(), ()>(())).ok());
         }
     }
 }

@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 
 use raftlab_core::{
-    Config, DiskIo, Durable, Entry, Index, LogId, Membership, NodeId, Payload, Raft, Snapshot, Term, Voters,
+    Config, DiskIo, Durable, Entry, Index, LogId, Membership, NodeId, Payload, Raft, Snapshot,
+    Term, Voters,
 };
 use raftlab_judge::journals::run::Run;
 use raftlab_judge::journals::{Journals, Options};
@@ -28,7 +29,10 @@ fn run() -> Run {
     };
     let journals = BTreeMap::from([(N1, vec![vec![Record::CoreStart(start.into())]])]);
     let mut run = Run::new(&Options::default());
-    assert!(run.replay(&Journals::Records(journals)).is_err(), "the others have no journals");
+    assert!(
+        run.replay(&Journals::Records(journals)).is_err(),
+        "the others have no journals"
+    );
     run
 }
 
@@ -37,7 +41,12 @@ fn initial_membership() -> Membership {
 }
 
 fn entries() -> Vec<Entry> {
-    (1..=3).map(|at| Entry { id: LogId::new(Term(1), Index(at)), payload: Payload::Noop }).collect()
+    (1..=3)
+        .map(|at| Entry {
+            id: LogId::new(Term(1), Index(at)),
+            payload: Payload::Noop,
+        })
+        .collect()
 }
 
 /// Returns the snapshot of a state machine that applied all [`entries`].
@@ -48,7 +57,12 @@ fn snapshot() -> Snapshot {
     }
     let (last, membership) = (store.applied(), initial_membership().into());
     let Summary { length, checksum } = store.summary();
-    Snapshot { last, membership, length, reference: checksum.into() }
+    Snapshot {
+        last,
+        membership,
+        length,
+        reference: checksum.into(),
+    }
 }
 
 #[test]
@@ -57,13 +71,22 @@ fn a_snapshot_must_match_the_state_machine_and_the_configuration() {
     run.apply(N1, &entries());
     assert_eq!(run.check_snapshot(N1, &snapshot(), true), Ok(()));
     let other = Membership::of(Voters::new([1, 2].map(NodeId)));
-    let wrong = Snapshot { membership: other.into(), ..snapshot() };
+    let wrong = Snapshot {
+        membership: other.into(),
+        ..snapshot()
+    };
     let why = run.check_snapshot(N1, &wrong, true).unwrap_err();
     wording(&why);
-    let early = Snapshot { last: LogId::new(Term(1), Index(2)), ..snapshot() };
+    let early = Snapshot {
+        last: LogId::new(Term(1), Index(2)),
+        ..snapshot()
+    };
     let why = run.check_snapshot(N1, &early, true).unwrap_err();
     wording(&why);
-    let wrong = Snapshot { reference: vec![1].into(), ..snapshot() };
+    let wrong = Snapshot {
+        reference: vec![1].into(),
+        ..snapshot()
+    };
     assert!(run.check_snapshot(N1, &wrong, true).is_err());
 }
 
@@ -75,7 +98,10 @@ fn a_received_snapshot_must_have_been_taken_by_a_server() {
     run.apply(N1, &entries());
     assert_eq!(run.check_snapshot(N1, &snapshot(), true), Ok(()));
     assert_eq!(run.check_snapshot(N1, &snapshot(), false), Ok(()));
-    let other = Snapshot { reference: vec![1].into(), ..snapshot() };
+    let other = Snapshot {
+        reference: vec![1].into(),
+        ..snapshot()
+    };
     assert!(run.check_snapshot(N1, &other, false).is_err());
 }
 
@@ -83,15 +109,26 @@ fn a_received_snapshot_must_have_been_taken_by_a_server() {
 fn violations(steps: impl FnOnce(&mut Run)) -> Vec<&'static str> {
     let mut run = run();
     steps(&mut run);
-    run.checks.new_violations().into_iter().map(|violated| violated.property).collect()
+    run.checks
+        .new_violations()
+        .into_iter()
+        .map(|violated| violated.property)
+        .collect()
 }
 
 #[test]
 fn state_machines_apply_the_same_entries_in_order_and_once() {
     const SAFETY: &str = "State Machine Safety";
-    let other = Entry { id: LogId::new(Term(2), Index(3)), payload: Payload::Noop };
+    let other = Entry {
+        id: LogId::new(Term(2), Index(3)),
+        payload: Payload::Noop,
+    };
     assert_eq!(violations(|run| run.apply(N1, &entries())), [""; 0]);
-    assert_eq!(violations(|run| run.apply(N1, &entries()[1..])), [SAFETY], "a gap");
+    assert_eq!(
+        violations(|run| run.apply(N1, &entries()[1..])),
+        [SAFETY],
+        "a gap"
+    );
     let twice = |run: &mut Run| {
         run.apply(N1, &entries()[..2]);
         run.apply(N1, &entries()[1..]);
@@ -99,12 +136,18 @@ fn state_machines_apply_the_same_entries_in_order_and_once() {
     assert_eq!(violations(twice), [SAFETY], "twice");
     let restarted = |run: &mut Run, again: &[Entry]| {
         run.apply(N1, &entries());
-        run.servers.entry(N1).and_modify(|server| server.applied = Index(0));
+        run.servers
+            .entry(N1)
+            .and_modify(|server| server.applied = Index(0));
         run.apply(N1, again);
     };
     assert_eq!(violations(|run| restarted(run, &entries())), [""; 0]);
     let changed = [&entries()[..2], &[other]].concat();
-    assert_eq!(violations(|run| restarted(run, &changed)), [SAFETY], "another entry in the next incarnation");
+    assert_eq!(
+        violations(|run| restarted(run, &changed)),
+        [SAFETY],
+        "another entry in the next incarnation"
+    );
 }
 
 #[test]
@@ -120,8 +163,15 @@ fn a_restored_snapshot_must_cover_applied_entries() {
         })
     };
     assert_eq!(after(&entries()), [""; 0]);
-    assert_eq!(after(&entries()[..2]), ["State Machine Safety"], "no server has applied these entries");
-    let broken = Snapshot { reference: vec![9].into(), ..snapshot() };
+    assert_eq!(
+        after(&entries()[..2]),
+        ["State Machine Safety"],
+        "no server has applied these entries"
+    );
+    let broken = Snapshot {
+        reference: vec![9].into(),
+        ..snapshot()
+    };
     let broken = |run: &mut Run| {
         run.apply(N1, &entries());
         run.restore(N1, &broken);

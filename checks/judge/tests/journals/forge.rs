@@ -25,7 +25,10 @@ impl Forged {
             payloads.push(rest[HEAD..HEAD + len].to_vec());
             rest = &rest[HEAD + len..];
         }
-        Forged { head: head.to_vec(), payloads }
+        Forged {
+            head: head.to_vec(),
+            payloads,
+        }
     }
 
     /// Writes the journal with valid checksums.
@@ -38,7 +41,8 @@ impl Forged {
             let mut head = Vec::new();
             head.extend(u32::try_from(payload.len()).unwrap().to_le_bytes());
             head.extend(crc32c::crc32c(payload).to_le_bytes());
-            let check = crc32c::crc32c_append(crc32c::crc32c_append(seed, &number.to_le_bytes()), &head);
+            let check =
+                crc32c::crc32c_append(crc32c::crc32c_append(seed, &number.to_le_bytes()), &head);
             head.extend(check.to_le_bytes());
             bytes.extend(head);
             bytes.extend(payload);
@@ -53,12 +57,19 @@ impl Forged {
         let (mut step, rest) = postcard::take_from_bytes::<Step>(&payload[1..]).unwrap();
         let mut outcome = postcard::from_bytes::<StepDigest>(rest).unwrap();
         edit(&mut step, &mut outcome);
-        *payload = postcard::to_extend(&outcome, postcard::to_extend(&step, vec![2]).unwrap()).unwrap();
+        *payload =
+            postcard::to_extend(&outcome, postcard::to_extend(&step, vec![2]).unwrap()).unwrap();
     }
 
     /// Returns the records that are steps, with their inputs.
     pub fn steps(&self) -> Vec<(usize, Step)> {
-        let steps = self.payloads.iter().enumerate().filter(|(_, payload)| payload[0] == 2);
-        steps.map(|(at, payload)| (at, postcard::take_from_bytes(&payload[1..]).unwrap().0)).collect()
+        let steps = self
+            .payloads
+            .iter()
+            .enumerate()
+            .filter(|(_, payload)| payload[0] == 2);
+        steps
+            .map(|(at, payload)| (at, postcard::take_from_bytes(&payload[1..]).unwrap().0))
+            .collect()
     }
 }

@@ -46,7 +46,9 @@ impl ManualCluster {
         let mut cluster = ManualCluster {
             dir: dir.to_path_buf(),
             killed: BTreeSet::new(),
-            disks: (1..=initial_voters).map(|id| (id, Durable::default())).collect(),
+            disks: (1..=initial_voters)
+                .map(|id| (id, Durable::default()))
+                .collect(),
             messages: Vec::new(),
             files: BTreeMap::new(),
             without,
@@ -65,25 +67,53 @@ impl ManualCluster {
     pub fn start(&mut self, id: u64) {
         let voters = Voters::new((1..=self.initial_voters).map(NodeId));
         let config = Config::new(NodeId(id), voters).unwrap();
-        let config = config.with_limits(Limits { message_entries: 1, ..Limits::default() }).unwrap();
-        let config = self.without.iter().fold(config, |config, rule| config.without(*rule));
+        let config = config
+            .with_limits(Limits {
+                message_entries: 1,
+                ..Limits::default()
+            })
+            .unwrap();
+        let config = self
+            .without
+            .iter()
+            .fold(config, |config, rule| config.without(*rule));
         let timing = Timing::new(Span(10 * MS), Span(100 * MS)).unwrap();
-        let settings = Settings { timing, seed: id, disk_io: DiskIo::Parallel, compaction: None };
-        let identity = Identity { cluster: 7, server: NodeId(id) };
+        let settings = Settings {
+            timing,
+            seed: id,
+            disk_io: DiskIo::Parallel,
+            compaction: None,
+        };
+        let identity = Identity {
+            cluster: 7,
+            server: NodeId(id),
+        };
         let (now, clock) = (self.tick(), Arc::clone(&self.now));
         let true_time = move || clock.load(Ordering::Relaxed);
-        let (journal, recorder) = Journal::create_with_clock(&self.dir, identity, true_time).unwrap();
+        let (journal, recorder) =
+            Journal::create_with_clock(&self.dir, identity, true_time).unwrap();
         let observer = Some(Box::new(recorder) as _);
-        let (disk, files) = (self.disks[&id].clone(), self.files.entry(id).or_default().clone());
+        let (disk, files) = (
+            self.disks[&id].clone(),
+            self.files.entry(id).or_default().clone(),
+        );
         let store = snapshots::load(&files, disk.snapshot.as_deref()).unwrap();
         let node = Node::recover(config, disk, store, settings, now, observer);
-        self.processes.insert(id, Process { node, journal, snapshots: Snapshots::new(files) });
+        self.processes.insert(
+            id,
+            Process {
+                node,
+                journal,
+                snapshots: Snapshots::new(files),
+            },
+        );
         self.carry_out(id);
     }
 
     pub fn kill(&mut self, id: u64) {
         let process = self.processes.remove(&id).unwrap();
-        self.killed.insert((NodeId(id), process.journal.incarnation()));
+        self.killed
+            .insert((NodeId(id), process.journal.incarnation()));
     }
 
     /// Stops all servers and validates their journals.
@@ -100,19 +130,39 @@ impl ManualCluster {
 
     /// Validates the journals as if all running servers had just been killed.
     pub fn validate_as_killed(&self) -> Report {
-        let running = self.processes.iter().map(|(id, process)| (NodeId(*id), process.journal.incarnation()));
+        let running = self
+            .processes
+            .iter()
+            .map(|(id, process)| (NodeId(*id), process.journal.incarnation()));
         let killed = self.killed.iter().copied().chain(running).collect();
-        validate(&self.dir, &Options { killed, ..Options::default() })
+        validate(
+            &self.dir,
+            &Options {
+                killed,
+                ..Options::default()
+            },
+        )
     }
 
     pub fn validate(&self, without: Option<Rule>) -> Report {
-        validate(&self.dir, &Options { killed: self.killed.clone(), without, ..Options::default() })
+        validate(
+            &self.dir,
+            &Options {
+                killed: self.killed.clone(),
+                without,
+                ..Options::default()
+            },
+        )
     }
 
     fn carry_out(&mut self, id: u64) {
         loop {
             let now = self.tick();
-            let Process { node, journal, snapshots } = self.processes.get_mut(&id).unwrap();
+            let Process {
+                node,
+                journal,
+                snapshots,
+            } = self.processes.get_mut(&id).unwrap();
             let (mut output, disk) = (node.output(), self.disks.get_mut(&id).unwrap());
             journal.flush().unwrap();
             let written = output.batch.map(|batch| {
@@ -127,7 +177,12 @@ impl ManualCluster {
                     Done::Nothing => {}
                 }
             }
-            self.messages.extend(output.messages.into_iter().map(|(to, message)| (id, to.0, message)));
+            self.messages.extend(
+                output
+                    .messages
+                    .into_iter()
+                    .map(|(to, message)| (id, to.0, message)),
+            );
             if inputs.is_empty() {
                 return;
             }
@@ -195,8 +250,9 @@ impl ManualCluster {
 
     /// Delivers all messages from `from` to `to`, but not the replies.
     pub fn deliver(&mut self, from: u64, to: u64) {
-        let (now, later): (Vec<_>, Vec<_>) =
-            std::mem::take(&mut self.messages).into_iter().partition(|(a, b, _)| (*a, *b) == (from, to));
+        let (now, later): (Vec<_>, Vec<_>) = std::mem::take(&mut self.messages)
+            .into_iter()
+            .partition(|(a, b, _)| (*a, *b) == (from, to));
         self.messages = later;
         assert!(!now.is_empty(), "n{from} has sent nothing to n{to}");
         for (from, to, message) in now {
@@ -207,7 +263,11 @@ impl ManualCluster {
     /// Delivers all messages between two servers, until none are left.
     pub fn deliver_all(&mut self, a: u64, b: u64) {
         loop {
-            match self.messages.iter().find(|(from, to, _)| [(a, b), (b, a)].contains(&(*from, *to))) {
+            match self
+                .messages
+                .iter()
+                .find(|(from, to, _)| [(a, b), (b, a)].contains(&(*from, *to)))
+            {
                 Some((from, to, _)) => self.deliver(*from, *to),
                 None => return,
             }
@@ -224,7 +284,9 @@ impl ManualCluster {
 
     /// Writes a snapshot file, and returns the input that reports it.
     pub fn snapshot(&mut self, id: u64) -> NodeInput {
-        let Process { node, snapshots, .. } = self.processes.get_mut(&id).unwrap();
+        let Process {
+            node, snapshots, ..
+        } = self.processes.get_mut(&id).unwrap();
         let Ok(Done::Input(input)) = snapshots.run(Job::Take(node.store().clone())) else {
             panic!("no snapshot")
         };
@@ -233,7 +295,10 @@ impl ManualCluster {
 }
 
 pub fn receive(from: u64, message: Message) -> NodeInput {
-    NodeInput::Core(Input::Receive { from: NodeId(from), message })
+    NodeInput::Core(Input::Receive {
+        from: NodeId(from),
+        message,
+    })
 }
 
 /// Returns a cluster of one server, which is leader and has committed an entry.

@@ -9,7 +9,9 @@ use raftlab_judge::journals::{self, Options, Recorder, Report, judge};
 use raftlab_node::journal::{Reader, Record, named};
 
 use super::manual_cluster::ManualCluster;
-use super::world::{DIVERGED, REFUSED, VACUOUS, VERIFIED, VIOLATED, findings, grade, put, scratch, validate};
+use super::world::{
+    DIVERGED, REFUSED, VACUOUS, VERIFIED, VIOLATED, findings, grade, put, scratch, validate,
+};
 use crate::wording::wording;
 
 type Journals = BTreeMap<NodeId, Vec<Vec<Record>>>;
@@ -20,9 +22,12 @@ fn replay(records: Journals, options: &Options) -> Report {
 
 /// Returns the records of all journals in a directory.
 fn read(dir: &Path) -> Journals {
-    let files =
-        std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    let mut found: Vec<_> = files.filter_map(|name| Some((named(&name)?, name))).collect();
+    let files = std::fs::read_dir(dir)
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let mut found: Vec<_> = files
+        .filter_map(|name| Some((named(&name)?, name)))
+        .collect();
     found.sort();
     let mut journals = Journals::new();
     for ((server, _), name) in found {
@@ -72,24 +77,48 @@ fn run(name: &str, without: Option<Rule>) -> ManualCluster {
 
 #[test]
 fn journals_in_memory_give_the_same_report_as_files() {
-    for (name, rule) in [("memory-whole", None), ("memory-broken", Some(Rule::OneVotePerTerm))] {
+    for (name, rule) in [
+        ("memory-whole", None),
+        ("memory-broken", Some(Rule::OneVotePerTerm)),
+    ] {
         let mut cluster = run(name, rule);
         cluster.stop();
         let (files, journals) = (cluster.validate(rule), read(&cluster.dir));
-        let options = Options { without: rule, ..Options::default() };
-        assert_eq!(comparable(&replay(journals.clone(), &options)), comparable(&files), "{name}");
-        assert_eq!(comparable(&replay(without_outcomes(journals), &options)), comparable(&files), "{name}");
-        assert_eq!(grade(&files), if rule.is_some() { VIOLATED } else { VERIFIED }, "{}", findings(&files));
+        let options = Options {
+            without: rule,
+            ..Options::default()
+        };
+        assert_eq!(
+            comparable(&replay(journals.clone(), &options)),
+            comparable(&files),
+            "{name}"
+        );
+        assert_eq!(
+            comparable(&replay(without_outcomes(journals), &options)),
+            comparable(&files),
+            "{name}"
+        );
+        assert_eq!(
+            grade(&files),
+            if rule.is_some() { VIOLATED } else { VERIFIED },
+            "{}",
+            findings(&files)
+        );
     }
 }
 
 #[test]
 fn saved_journals_have_the_outcomes_that_the_servers_recorded() {
-    for (name, rule) in [("saved-whole", None), ("saved-broken", Some(Rule::OneVotePerTerm))] {
+    for (name, rule) in [
+        ("saved-whole", None),
+        ("saved-broken", Some(Rule::OneVotePerTerm)),
+    ] {
         let mut cluster = run(name, rule);
         cluster.stop();
         let (recorded, dir) = (read(&cluster.dir), scratch(&format!("{name}-again")));
-        journals::Journals::Records(without_outcomes(recorded.clone())).save(&dir, 7, rule).unwrap();
+        journals::Journals::Records(without_outcomes(recorded.clone()))
+            .save(&dir, 7, rule)
+            .unwrap();
         let steps = |mut journals: Journals| {
             journals
                 .values_mut()
@@ -98,8 +127,18 @@ fn saved_journals_have_the_outcomes_that_the_servers_recorded() {
             journals
         };
         assert_eq!(steps(read(&dir)), steps(recorded), "{name}");
-        let saved = validate(&dir, &Options { without: rule, ..Options::default() });
-        assert_eq!(comparable(&saved), comparable(&cluster.validate(rule)), "{name}");
+        let saved = validate(
+            &dir,
+            &Options {
+                without: rule,
+                ..Options::default()
+            },
+        );
+        assert_eq!(
+            comparable(&saved),
+            comparable(&cluster.validate(rule)),
+            "{name}"
+        );
     }
 }
 
@@ -110,14 +149,20 @@ fn outcomes_reveal_a_different_core_one_step_earlier_than_its_disk() {
     let journals = read(&cluster.dir);
     let report = replay(journals.clone(), &Options::default());
     assert_eq!(
-        (grade(&report), findings(&report).contains("DIVERGED: n3, incarnation 1, step 3")),
+        (
+            grade(&report),
+            findings(&report).contains("DIVERGED: n3, incarnation 1, step 3")
+        ),
         (DIVERGED, true),
         "{}",
         findings(&report)
     );
     let report = replay(without_outcomes(journals), &Options::default());
     assert_eq!(
-        (grade(&report), findings(&report).contains("DIVERGED: n3, incarnation 1, step 4")),
+        (
+            grade(&report),
+            findings(&report).contains("DIVERGED: n3, incarnation 1, step 4")
+        ),
         (DIVERGED, true),
         "{}",
         findings(&report)
@@ -160,7 +205,9 @@ fn a_recorder_keeps_the_input_on_which_the_core_panicked() {
     };
     drop(step(Input::Timeout(Timer::Election)));
     observer.before_step(Time(0), &Input::Timeout(Timer::Heartbeat));
-    let journals::Journals::Records(kept) = recorder.take() else { panic!("the records are in memory") };
+    let journals::Journals::Records(kept) = recorder.take() else {
+        panic!("the records are in memory")
+    };
     let kept = &kept[&NodeId(1)][0];
     let kinds = kept.iter().map(|record| match record {
         Record::CoreStart(start) => start.outcome.is_none().into(),
@@ -169,5 +216,8 @@ fn a_recorder_keeps_the_input_on_which_the_core_panicked() {
         _ => 99,
     });
     assert_eq!(kinds.collect::<Vec<u8>>(), [1, 11, 2]);
-    assert_eq!(recorder.take(), journals::Journals::Records(Journals::new()));
+    assert_eq!(
+        recorder.take(),
+        journals::Journals::Records(Journals::new())
+    );
 }

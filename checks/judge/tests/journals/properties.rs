@@ -1,8 +1,8 @@
 //! Properties, and the moments at which they are checked.
 
 use raftlab_core::{
-    Command, Config, DiskIo, Durable, Entry, Index, Input, LogId, NodeId, Payload, Raft, Snapshot, Term,
-    Time, Timer, Voters, Write,
+    Command, Config, DiskIo, Durable, Entry, Index, Input, LogId, NodeId, Payload, Raft, Snapshot,
+    Term, Time, Timer, Voters, Write,
 };
 use raftlab_judge::journals::applied_log::AppliedLog;
 use raftlab_judge::journals::properties::{CheckedProperty, MOMENTS, PropertyChecks, When};
@@ -16,7 +16,10 @@ use crate::wording::wording;
 #[test]
 fn every_listed_moment_is_that_of_a_property() {
     for (name, _) in MOMENTS {
-        assert!(Property::named(name).is_some_and(|property| !property.is_liveness()), "{name}");
+        assert!(
+            Property::named(name).is_some_and(|property| !property.is_liveness()),
+            "{name}"
+        );
     }
 }
 
@@ -31,7 +34,9 @@ fn single_server() -> Server {
         durable: Durable::default(),
         outcome,
     };
-    Server::start(&config.into(), &start, Store::default()).unwrap().0
+    Server::start(&config.into(), &start, Store::default())
+        .unwrap()
+        .0
 }
 
 /// No rule makes a leader do this if it is disabled, so the test truncates the log itself.
@@ -39,12 +44,23 @@ fn single_server() -> Server {
 fn a_leader_that_truncates_its_log_is_found() {
     let mut server = single_server();
     let mut token = None;
-    for input in [Input::Timeout(Timer::Election), Input::Propose(Command::new(b"a"))] {
+    for input in [
+        Input::Timeout(Timer::Election),
+        Input::Propose(Command::new(b"a")),
+    ] {
         let effects = server.driver.raft_mut().step(Time(0), input);
         token = token.or(effects.persist(|_| Ok::<(), ()>(())).unwrap().persisted);
-        drop(server.driver.raft_mut().step(Time(0), Input::Persisted(token.unwrap())));
+        drop(
+            server
+                .driver
+                .raft_mut()
+                .step(Time(0), Input::Persisted(token.unwrap())),
+        );
     }
-    assert_eq!((server.raft().is_leader(), server.raft().log().last().index), (true, Index(2)));
+    assert_eq!(
+        (server.raft().is_leader(), server.raft().log().last().index),
+        (true, Index(2))
+    );
     server.before = server.raft().clone();
     let (mut checks, applied_log) = (PropertyChecks::default(), AppliedLog::default());
     checks.check_step(&server, None, false, &applied_log);
@@ -53,7 +69,10 @@ fn a_leader_that_truncates_its_log_is_found() {
     checks.check_step(&server, Some(Index(1)), false, &applied_log);
     let violations = checks.new_violations();
     assert_eq!(
-        violations.iter().map(|violated| violated.property).collect::<Vec<_>>(),
+        violations
+            .iter()
+            .map(|violated| violated.property)
+            .collect::<Vec<_>>(),
         ["Leader Append-Only"]
     );
     wording(&violations[0].why);
@@ -73,25 +92,51 @@ fn entries_in_a_snapshot_are_compared_with_the_applied_log() {
     let mut server = single_server();
     let last = LogId::new(Term(1), Index(3));
     let membership = server.raft().config().initial_membership().clone().into();
-    let snapshot = Snapshot { last, membership, length: 64, reference: vec![0; 4].into() };
+    let snapshot = Snapshot {
+        last,
+        membership,
+        length: 64,
+        reference: vec![0; 4].into(),
+    };
     server.disk.apply(&Write::Snapshot(snapshot.into()));
-    let entry = Entry { id: LogId::new(Term(1), Index(2)), payload: Payload::Noop };
+    let entry = Entry {
+        id: LogId::new(Term(1), Index(2)),
+        payload: Payload::Noop,
+    };
     for holds in [true, false] {
         let history = FakeHistory(holds);
-        assert_eq!(server.observed(Index(3), &history).has_durable(&entry), holds);
+        assert_eq!(
+            server.observed(Index(3), &history).has_durable(&entry),
+            holds
+        );
     }
-    let later = Entry { id: LogId::new(Term(1), Index(4)), payload: Payload::Noop };
-    assert!(!server.observed(Index(3), &FakeHistory(true)).has_durable(&later));
+    let later = Entry {
+        id: LogId::new(Term(1), Index(4)),
+        payload: Payload::Noop,
+    };
+    assert!(
+        !server
+            .observed(Index(3), &FakeHistory(true))
+            .has_durable(&later)
+    );
 }
 
 #[test]
 fn every_property_can_be_checked_at_its_moment() {
     for CheckedProperty { property, when, .. } in PropertyChecks::default().all {
         let fits = match when {
-            When::Step => matches!(property.check, Check::One(_) | Check::Step(_) | Check::Recovery(_)),
+            When::Step => matches!(
+                property.check,
+                Check::One(_) | Check::Step(_) | Check::Recovery(_)
+            ),
             When::Leader | When::MatchIndex => matches!(property.check, Check::Pair(_)),
-            When::Applied | When::Committed | When::Snapshot => matches!(property.check, Check::All(_)),
-            When::Change => matches!(property.check, Check::One(_) | Check::Pair(_) | Check::All(_)),
+            When::Applied | When::Committed | When::Snapshot => {
+                matches!(property.check, Check::All(_))
+            }
+            When::Change => matches!(
+                property.check,
+                Check::One(_) | Check::Pair(_) | Check::All(_)
+            ),
             When::Replay => matches!(property.check, Check::NoPanic),
             When::CoreStep => matches!(property.check, Check::Core(_)),
             When::Never(_) => true,

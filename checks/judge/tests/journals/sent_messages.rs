@@ -5,7 +5,10 @@ use raftlab_judge::journals::sent_messages::SentMessages;
 
 fn entry(index: u64, value: &str) -> Entry {
     let payload = Payload::Command(Command::new(value.as_bytes()));
-    Entry { id: LogId::new(Term(1), Index(index)), payload }
+    Entry {
+        id: LogId::new(Term(1), Index(index)),
+        payload,
+    }
 }
 
 #[test]
@@ -13,14 +16,33 @@ fn a_sent_append_entries_neither_loses_nor_gains_entries() {
     let (n1, n2) = (NodeId(1), NodeId(2));
     let append = |entries: &[Entry], commit| {
         let (prev, round) = (LogId::ZERO, raftlab_core::Round(0));
-        let body = Body::AppendEntries { prev, entries: entries.to_vec(), commit: Index(commit), round };
-        Message { term: Term(1), body }
+        let body = Body::AppendEntries {
+            prev,
+            entries: entries.to_vec(),
+            commit: Index(commit),
+            round,
+        };
+        Message {
+            term: Term(1),
+            body,
+        }
     };
     let entries = [entry(1, "a"), entry(2, "b"), entry(3, "c")];
     let mut sent = SentMessages::default();
     sent.record(n1, n2, &append(&entries[..2], 0));
-    assert!(sent.has(n1, n2, &append(&entries[..2], 0)) && !sent.has(n1, n2, &append(&entries[..1], 0)));
-    assert!(!sent.has(n1, n2, &append(&entries, 0)), "more entries than were sent");
-    assert!(!sent.has(n1, n2, &append(&entries[..2], 1)), "another commitIndex");
-    assert!(!sent.has(n2, n1, &append(&entries[..2], 0)), "the opposite direction");
+    assert!(
+        sent.has(n1, n2, &append(&entries[..2], 0)) && !sent.has(n1, n2, &append(&entries[..1], 0))
+    );
+    assert!(
+        !sent.has(n1, n2, &append(&entries, 0)),
+        "more entries than were sent"
+    );
+    assert!(
+        !sent.has(n1, n2, &append(&entries[..2], 1)),
+        "another commitIndex"
+    );
+    assert!(
+        !sent.has(n2, n1, &append(&entries[..2], 0)),
+        "the opposite direction"
+    );
 }

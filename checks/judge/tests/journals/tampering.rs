@@ -12,7 +12,8 @@ use raftlab_node::snapshots::SnapshotInput;
 use super::forge::Forged;
 use super::manual_cluster::{ManualCluster, receive, single_server, three_servers};
 use super::world::{
-    DIVERGED, REFUSED, VACUOUS, VERIFIED, VIOLATED, assert_finding, findings, grade, put, scratch, validate,
+    DIVERGED, REFUSED, VACUOUS, VERIFIED, VIOLATED, assert_finding, findings, grade, put, scratch,
+    validate,
 };
 
 /// Records the journal of a single server. Returns it with its path and bytes.
@@ -27,7 +28,13 @@ fn small(name: &str) -> (ManualCluster, PathBuf, Vec<u8>) {
 }
 
 fn killed(dir: &Path) -> Report {
-    validate(dir, &Options { killed: [(NodeId(1), 1)].into(), ..Options::default() })
+    validate(
+        dir,
+        &Options {
+            killed: [(NodeId(1), 1)].into(),
+            ..Options::default()
+        },
+    )
 }
 
 #[test]
@@ -36,7 +43,12 @@ fn a_truncated_journal_is_refused() {
     for len in 0..bytes.len() {
         fs::write(&path, &bytes[..len]).unwrap();
         let report = cluster.validate(None);
-        assert_eq!(grade(&report), REFUSED, "cut to {len} bytes: {}", findings(&report));
+        assert_eq!(
+            grade(&report),
+            REFUSED,
+            "cut to {len} bytes: {}",
+            findings(&report)
+        );
         let words = if len == 0 {
             "is empty"
         } else if len < 72 {
@@ -57,7 +69,11 @@ fn the_journal_of_a_killed_process_may_be_truncated() {
     for len in 72..bytes.len() {
         fs::write(&path, &bytes[..len]).unwrap();
         let report = killed(&cluster.dir);
-        assert!([VERIFIED, VACUOUS].contains(&grade(&report)), "cut to {len} bytes: {}", findings(&report));
+        assert!(
+            [VERIFIED, VACUOUS].contains(&grade(&report)),
+            "cut to {len} bytes: {}",
+            findings(&report)
+        );
         assert!(report.totals.steps >= last && report.totals.steps <= original);
         last = report.totals.steps;
     }
@@ -77,7 +93,11 @@ fn every_flipped_bit_is_found() {
             let is_named = ["damaged", "use the version that recorded it"]
                 .iter()
                 .any(|text| findings(&report).contains(text));
-            assert!(grade(&report) == REFUSED && is_named, "bit {bit}: {}", findings(&report));
+            assert!(
+                grade(&report) == REFUSED && is_named,
+                "bit {bit}: {}",
+                findings(&report)
+            );
         }
     }
 }
@@ -85,7 +105,11 @@ fn every_flipped_bit_is_found() {
 #[test]
 fn a_removed_or_duplicated_record_is_found() {
     let (cluster, path, bytes) = small("removed");
-    let lens: Vec<usize> = Forged::read(&path).payloads.iter().map(|payload| 12 + payload.len()).collect();
+    let lens: Vec<usize> = Forged::read(&path)
+        .payloads
+        .iter()
+        .map(|payload| 12 + payload.len())
+        .collect();
     let mut at = 72;
     for (number, len) in lens.iter().enumerate() {
         let (record, is_last) = (&bytes[at..at + len], number + 1 == lens.len());
@@ -94,11 +118,19 @@ fn a_removed_or_duplicated_record_is_found() {
         assert_finding(
             &cluster.validate(None),
             REFUSED,
-            if is_last { "has no end record" } else { "is damaged" },
+            if is_last {
+                "has no end record"
+            } else {
+                "is damaged"
+            },
         );
         let doubled = [&bytes[..at + len], record, &bytes[at + len..]].concat();
         fs::write(&path, doubled).unwrap();
-        assert_finding(&cluster.validate(None), REFUSED, "does not match its checksum, its position");
+        assert_finding(
+            &cluster.validate(None),
+            REFUSED,
+            "does not match its checksum, its position",
+        );
         at += len;
     }
 }
@@ -110,14 +142,20 @@ fn a_removed_step_is_found_despite_valid_checksums() {
     let original = Forged::read(&path);
     // The last step may go unnoticed: the process could have stopped before it.
     let steps = original.steps();
-    let [steps @ .., _] = steps.as_slice() else { panic!("no steps") };
+    let [steps @ .., _] = steps.as_slice() else {
+        panic!("no steps")
+    };
     assert!(steps.len() >= 3, "{steps:?}");
     for (record, step) in steps {
         let mut forged = Forged::read(&path);
         forged.payloads.remove(*record);
         let steps = forged.steps().len() as u64;
         forged.write(&path);
-        assert!([DIVERGED, REFUSED].contains(&grade(&cluster.validate(None))), "without {:?}", step.input);
+        assert!(
+            [DIVERGED, REFUSED].contains(&grade(&cluster.validate(None))),
+            "without {:?}",
+            step.input
+        );
         *forged.payloads.last_mut().unwrap() = postcard::to_extend(&steps, vec![4]).unwrap();
         forged.write(&path);
         let report = cluster.validate(None);
@@ -129,7 +167,11 @@ fn a_removed_step_is_found_despite_valid_checksums() {
         );
         original.write(&path);
     }
-    assert_eq!(grade(&cluster.validate(None)), VERIFIED, "the original journal is valid again");
+    assert_eq!(
+        grade(&cluster.validate(None)),
+        VERIFIED,
+        "the original journal is valid again"
+    );
 }
 
 #[test]
@@ -146,7 +188,11 @@ fn a_changed_outcome_is_reported_with_its_step_and_part() {
         forged.edit_step(record, |_, outcome| outcome.parts[part as usize] ^= 1);
         forged.write(&path);
         let report = cluster.validate(None);
-        assert_finding(&report, DIVERGED, &format!("the {} differ: the core produced", part.name()));
+        assert_finding(
+            &report,
+            DIVERGED,
+            &format!("the {} differ: the core produced", part.name()),
+        );
         assert_finding(&report, DIVERGED, "n2, incarnation 1, step 2: ");
         assert_finding(&report, DIVERGED, &event);
         original.write(&path);
@@ -154,7 +200,11 @@ fn a_changed_outcome_is_reported_with_its_step_and_part() {
     let mut forged = Forged::read(&path);
     forged.edit_step(record, |_, outcome| outcome.term = Term(9));
     forged.write(&path);
-    assert_finding(&cluster.validate(None), DIVERGED, "the process had term 9, commitIndex 0");
+    assert_finding(
+        &cluster.validate(None),
+        DIVERGED,
+        "the process had term 9, commitIndex 0",
+    );
 }
 
 /// A follower's core does nothing when its disk is done, so the outcomes do not show this.
@@ -166,8 +216,14 @@ fn a_write_that_never_started_cannot_finish() {
     let path = dir.join("n3-1.journal");
     let mut forged = Forged::read(&path);
     let is_disk = |input: &Input| matches!(input, Input::Persisted(_));
-    let disk: Vec<_> = forged.steps().into_iter().filter(|(_, step)| is_disk(&step.input)).collect();
-    let [(first, _), .., (_, other)] = disk.as_slice() else { panic!("{disk:?}") };
+    let disk: Vec<_> = forged
+        .steps()
+        .into_iter()
+        .filter(|(_, step)| is_disk(&step.input))
+        .collect();
+    let [(first, _), .., (_, other)] = disk.as_slice() else {
+        panic!("{disk:?}")
+    };
     forged.edit_step(*first, |step, _| step.input = other.input.clone());
     forged.write(&path);
     assert_finding(
@@ -178,7 +234,11 @@ fn a_write_that_never_started_cannot_finish() {
     let mut forged = Forged::read(&path);
     forged.payloads.retain(|payload| payload[0] != 3);
     forged.write(&path);
-    assert_finding(&cluster.validate(None), DIVERGED, "the disk finished a write that never started");
+    assert_finding(
+        &cluster.validate(None),
+        DIVERGED,
+        "the disk finished a write that never started",
+    );
 }
 
 #[test]
@@ -190,7 +250,9 @@ fn a_changed_message_was_never_sent() {
     let mut forged = Forged::read(&path);
     let (record, _) = forged.steps().swap_remove(0);
     forged.edit_step(record, |step, _| {
-        let Input::Receive { message, .. } = &mut step.input else { panic!("{step:?}") };
+        let Input::Receive { message, .. } = &mut step.input else {
+            panic!("{step:?}")
+        };
         message.term = Term(7);
     });
     forged.write(&path);
@@ -207,7 +269,10 @@ fn a_forged_vote_is_found() {
     let dir = scratch("forged-vote");
     let mut cluster = ManualCluster::new(&dir, 3, None);
     cluster.election_timeout(1);
-    let message = Message { term: Term(1), body: Body::VoteReply { granted: true } };
+    let message = Message {
+        term: Term(1),
+        body: Body::VoteReply { granted: true },
+    };
     cluster.event(1, receive(3, message));
     assert!(cluster.is_leader(1));
     let report = cluster.end();
@@ -231,16 +296,27 @@ fn swapped_files_are_found() {
         fs::rename(&b, &a).unwrap();
         fs::rename(&aside, &b).unwrap();
     };
-    for (a, b) in [("n1-1.journal", "n2-1.journal"), ("n3-1.journal", "n3-2.journal")] {
+    for (a, b) in [
+        ("n1-1.journal", "n2-1.journal"),
+        ("n3-1.journal", "n3-2.journal"),
+    ] {
         exchange(a, b);
-        assert_finding(&cluster.validate(None), REFUSED, "give the file its original name");
+        assert_finding(
+            &cluster.validate(None),
+            REFUSED,
+            "give the file its original name",
+        );
         exchange(a, b);
     }
     let (first, second) = (dir.join("n3-1.journal"), dir.join("n3-2.journal"));
     let mut forged = Forged::read(&second);
     forged.head[40] = 1;
     forged.write(&first);
-    assert_finding(&cluster.validate(None), REFUSED, "the journals of n3 do not contain it");
+    assert_finding(
+        &cluster.validate(None),
+        REFUSED,
+        "the journals of n3 do not contain it",
+    );
 }
 
 #[test]
@@ -293,24 +369,45 @@ fn with_start(name: &str, edit: impl FnOnce(&mut CoreConfig, &mut Durable)) -> R
 #[test]
 fn a_forgotten_vote_is_found() {
     let report = with_disk("forgotten-vote", |disk| disk.voted_for = None);
-    assert_finding(&report, VIOLATED, "n3, incarnation 2, step 0: on start: the disk holds term 1, no vote");
-    assert_finding(&report, VIOLATED, "in the previous incarnation it had confirmed term 1, vote n1");
-    assert_finding(&report, VIOLATED, "VIOLATED one vote per term: n3, incarnation 2");
+    assert_finding(
+        &report,
+        VIOLATED,
+        "n3, incarnation 2, step 0: on start: the disk holds term 1, no vote",
+    );
+    assert_finding(
+        &report,
+        VIOLATED,
+        "in the previous incarnation it had confirmed term 1, vote n1",
+    );
+    assert_finding(
+        &report,
+        VIOLATED,
+        "VIOLATED one vote per term: n3, incarnation 2",
+    );
 }
 
 #[test]
 fn a_promise_that_was_never_written_is_found() {
-    let lease = Lease { promise: Span(500_000), drift: Span(50_000) };
+    let lease = Lease {
+        promise: Span(500_000),
+        drift: Span(50_000),
+    };
     let report = with_start("first-lease", |config, disk| {
         config.features.reads = ReadMode::Lease(lease);
         disk.promise = lease.promise;
     });
-    assert_finding(&report, DIVERGED, "in the previous incarnation it had confirmed");
+    assert_finding(
+        &report,
+        DIVERGED,
+        "in the previous incarnation it had confirmed",
+    );
 }
 
 #[test]
 fn a_forgotten_term_is_found() {
-    let report = with_disk("forgotten-term", |disk| (disk.term, disk.voted_for) = (Term(0), None));
+    let report = with_disk("forgotten-term", |disk| {
+        (disk.term, disk.voted_for) = (Term(0), None)
+    });
     assert_finding(
         &report,
         VIOLATED,
@@ -320,8 +417,14 @@ fn a_forgotten_term_is_found() {
 
 #[test]
 fn forgotten_entries_are_found() {
-    let report = with_disk("forgotten-entries", |disk| disk.log = raftlab_core::Log::default());
-    assert_finding(&report, VIOLATED, "DIVERGED: n3, incarnation 2, step 0: on start: the disk holds");
+    let report = with_disk("forgotten-entries", |disk| {
+        disk.log = raftlab_core::Log::default()
+    });
+    assert_finding(
+        &report,
+        VIOLATED,
+        "DIVERGED: n3, incarnation 2, step 0: on start: the disk holds",
+    );
     assert_finding(&report, VIOLATED, "n1 has matchIndex 2 for n3");
     assert_finding(&report, VIOLATED, "`crash-keeps-log` is broken");
 }
@@ -335,7 +438,12 @@ fn losing_committed_entries_on_a_majority_is_found() {
         cluster.disks.get_mut(&id).unwrap().log = raftlab_core::Log::default();
         cluster.start(id);
         let report = cluster.validate_as_killed();
-        assert_eq!(findings(&report).contains("committed on a quorum"), !holds, "{}", findings(&report));
+        assert_eq!(
+            findings(&report).contains("committed on a quorum"),
+            !holds,
+            "{}",
+            findings(&report)
+        );
     }
     assert_finding(
         &cluster.end(),
@@ -354,14 +462,26 @@ fn a_decreasing_time_is_found() {
     let (record, _) = forged.steps().swap_remove(4);
     forged.edit_step(record, |step, _| step.real_time = 0);
     forged.write(&path);
-    assert_finding(&cluster.validate(None), REFUSED, "n2-1.journal, step 5: the time decreases");
+    assert_finding(
+        &cluster.validate(None),
+        REFUSED,
+        "n2-1.journal, step 5: the time decreases",
+    );
 }
 
 #[test]
 fn the_error_names_what_is_missing() {
     let dir = scratch("missing");
-    assert_finding(&validate(&dir, &Options::default()), REFUSED, "contains no journals");
-    assert_finding(&validate(&dir.join("nowhere"), &Options::default()), REFUSED, "nowhere: ");
+    assert_finding(
+        &validate(&dir, &Options::default()),
+        REFUSED,
+        "contains no journals",
+    );
+    assert_finding(
+        &validate(&dir.join("nowhere"), &Options::default()),
+        REFUSED,
+        "nowhere: ",
+    );
     let mut cluster = three_servers(&dir);
     cluster.kill(3);
     cluster.start(3);
@@ -391,7 +511,11 @@ fn the_error_names_what_is_missing() {
     assert_finding(&cluster.validate(None), REFUSED, "n2-5.journal is missing");
     cluster.killed.remove(&(NodeId(2), 5));
     fs::write(dir.join("n03-1.journal"), "").unwrap();
-    assert_finding(&cluster.validate(None), REFUSED, "n03-1.journal is not a valid name for a journal");
+    assert_finding(
+        &cluster.validate(None),
+        REFUSED,
+        "n03-1.journal is not a valid name for a journal",
+    );
     fs::remove_file(dir.join("n03-1.journal")).unwrap();
     assert_eq!(grade(&cluster.validate(None)), VERIFIED);
 }
@@ -432,7 +556,11 @@ fn journals_of_different_clusters_are_refused() {
     let mut two = ManualCluster::new(&other, 2, None);
     two.stop();
     fs::copy(other.join("n2-1.journal"), &path).unwrap();
-    assert_finding(&cluster.validate(None), REFUSED, "n2-1.journal has other initial voters");
+    assert_finding(
+        &cluster.validate(None),
+        REFUSED,
+        "n2-1.journal has other initial voters",
+    );
 }
 
 #[test]
@@ -448,20 +576,31 @@ fn a_snapshot_that_differs_from_the_state_machine_is_found() {
     let dir = scratch("snapshot");
     let mut cluster = three_servers(&dir);
     let mut snapshot = cluster.snapshot(1);
-    let NodeInput::Snapshot(SnapshotInput::Finished(raftlab_core::Input::Compact { reference, .. }, _)) =
-        &mut snapshot
+    let NodeInput::Snapshot(SnapshotInput::Finished(
+        raftlab_core::Input::Compact { reference, .. },
+        _,
+    )) = &mut snapshot
     else {
         panic!("no snapshot")
     };
     *reference = reference.iter().map(|byte| byte ^ 1).collect();
     cluster.event(1, snapshot);
     let report = cluster.end();
-    assert_finding(&report, VIOLATED, "VIOLATED snapshots match the state machine: n1, incarnation 1");
+    assert_finding(
+        &report,
+        VIOLATED,
+        "VIOLATED snapshots match the state machine: n1, incarnation 1",
+    );
     let dir = scratch("snapshot-true");
     let mut cluster = three_servers(&dir);
     let snapshot = cluster.snapshot(1);
     cluster.event(1, snapshot);
     cluster.request(1, put("b", 2));
     let report = cluster.end();
-    assert_eq!((grade(&report), report.totals.snapshots), (VERIFIED, 1), "{}", findings(&report));
+    assert_eq!(
+        (grade(&report), report.totals.snapshots),
+        (VERIFIED, 1),
+        "{}",
+        findings(&report)
+    );
 }

@@ -8,7 +8,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use raftlab_checker::execution::{self, Execution};
 use raftlab_checker::gallery;
 use raftlab_checker::trace::Trace;
-use raftlab_core::{Batch, Command, DiskIo, Durable, Input, NodeId, ReadId, Rule, Snapshot, Time, Timer};
+use raftlab_core::{
+    Batch, Command, DiskIo, Durable, Input, NodeId, ReadId, Rule, Snapshot, Time, Timer,
+};
 use raftlab_judge::journals::{IncarnationId, Options, When, when};
 use raftlab_model::{Bounds, Disk, Event, Fault, Group, Received, Server, Tick, Weakening};
 
@@ -35,11 +37,18 @@ struct Process {
 
 impl RecordedReplay {
     fn start(&mut self, id: NodeId, disk: Durable) {
-        let (clock, config) = (Arc::clone(&self.clock), self.bounds.config(id, Some(self.rule)));
+        let (clock, config) = (
+            Arc::clone(&self.clock),
+            self.bounds.config(id, Some(self.rule)),
+        );
         let server = RecordedDriver::start(&self.dir, config, disk, DiskIo::Parallel, move || {
             clock.load(Ordering::Relaxed)
         });
-        let mut process = Process { server, writing: None, received: Received::default() };
+        let mut process = Process {
+            server,
+            writing: None,
+            received: Received::default(),
+        };
         process.carry_out(self.bounds.disk);
         self.running.insert(id, process);
     }
@@ -48,7 +57,15 @@ impl RecordedReplay {
     fn replay_event(&mut self, id: NodeId, event: &Event, before: &Server, after: &Server) {
         self.clock.fetch_add(1, Ordering::Relaxed);
         if let Event::Fault(Fault::Crash { .. }) = event {
-            self.killed.insert((id, self.running.remove(&id).unwrap().server.journal.incarnation()));
+            self.killed.insert((
+                id,
+                self.running
+                    .remove(&id)
+                    .unwrap()
+                    .server
+                    .journal
+                    .incarnation(),
+            ));
             return self.start(id, after.disk.clone());
         }
         let process = self.running.get_mut(&id).unwrap();
@@ -71,7 +88,11 @@ impl RecordedReplay {
         if after.group == Group::None {
             process.carry_out(self.bounds.disk);
         }
-        assert_eq!(process.server.driver.raft(), after.raft(), "{event:?} at {id}");
+        assert_eq!(
+            process.server.driver.raft(),
+            after.raft(),
+            "{event:?} at {id}"
+        );
     }
 }
 
@@ -100,7 +121,10 @@ impl Process {
 fn input(id: NodeId, event: &Event, before: &Server, after: &Server) -> Input {
     let letter = char::from(b'a' + u8::try_from(id.0 - 1).unwrap());
     match event {
-        Event::Deliver { from, message } => Input::Receive { from: *from, message: message.clone() },
+        Event::Deliver { from, message } => Input::Receive {
+            from: *from,
+            message: message.clone(),
+        },
         Event::Tick(Tick::Election) => Input::Timeout(Timer::Election),
         Event::Tick(Tick::Heartbeat) => Input::Timeout(Timer::Heartbeat),
         Event::Tick(Tick::Announce) => Input::Timeout(Timer::Commit),
@@ -109,13 +133,19 @@ fn input(id: NodeId, event: &Event, before: &Server, after: &Server) -> Input {
         Event::Tick(Tick::Abandon) => Input::Timeout(Timer::Transfer),
         Event::Tick(Tick::Transfer(to)) => Input::Transfer(*to),
         Event::Tick(Tick::Change(request)) => Input::Reconfigure(request.change()),
-        Event::Tick(Tick::Propose) => {
-            Input::Propose(Command::new(format!("{letter}{}", before.proposed + 1).as_bytes()))
-        }
+        Event::Tick(Tick::Propose) => Input::Propose(Command::new(
+            format!("{letter}{}", before.proposed + 1).as_bytes(),
+        )),
         Event::Tick(Tick::Read(known)) => Input::Read(ReadId(known.0)),
         Event::Tick(Tick::Compact) => {
-            let Snapshot { length, reference, .. } = Snapshot::clone(after.raft().snapshot().unwrap());
-            Input::Compact { through: before.saving.unwrap_or(before.applied), length, reference }
+            let Snapshot {
+                length, reference, ..
+            } = Snapshot::clone(after.raft().snapshot().unwrap());
+            Input::Compact {
+                through: before.saving.unwrap_or(before.applied),
+                length,
+                reference,
+            }
         }
         other => panic!("{other:?} is not an input of the core"),
     }
@@ -137,15 +167,23 @@ fn record(name: &str, execution: &Execution, bounds: &Bounds, rule: Rule) -> (Pa
     }
     for (at, step) in execution.steps.iter().enumerate() {
         if let Some((id, event)) = &step.at {
-            let (before, after) =
-                (execution::server(execution.before(at), *id), execution::server(&step.after, *id));
+            let (before, after) = (
+                execution::server(execution.before(at), *id),
+                execution::server(&step.after, *id),
+            );
             replay.replay_event(*id, event, before, after);
         }
     }
     for process in replay.running.into_values() {
         process.server.journal.close().unwrap();
     }
-    (dir, Options { killed: replay.killed, ..Options::default() })
+    (
+        dir,
+        Options {
+            killed: replay.killed,
+            ..Options::default()
+        },
+    )
 }
 
 #[test]
@@ -154,10 +192,14 @@ fn violations_found_by_the_checker_are_found_in_journals() {
     for gallery::Counterexample { name, trace, .. } in gallery::all() {
         let trace = Trace::parse(trace).unwrap();
         let setup = trace.setup().unwrap();
-        let (Some(Weakening::Rule(rule)), Some(property)) = (setup.weakening, setup.focus) else { continue };
+        let (Some(Weakening::Rule(rule)), Some(property)) = (setup.weakening, setup.focus) else {
+            continue;
+        };
         // Skip worlds with leases, which need the model's clocks, and properties that validation does not
         // check.
-        if matches!(when(property), When::Never(_) | When::CoreStep) || setup.bounds.lease().is_some() {
+        if matches!(when(property), When::Never(_) | When::CoreStep)
+            || setup.bounds.lease().is_some()
+        {
             continue;
         }
         // The state machine of recorded servers is not durable by itself.
@@ -167,9 +209,24 @@ fn violations_found_by_the_checker_are_found_in_journals() {
         let execution = trace.replay().unwrap();
         let (dir, options) = record(name, &execution, &setup.bounds, rule);
         let on = validate(&dir, &options);
-        let off = validate(&dir, &Options { without: Some(rule), ..options });
-        let found: Vec<_> = off.findings.iter().filter_map(|finding| finding.property).collect();
-        assert!(found.contains(&property.name), "{name}: {} is not among {}", property.name, findings(&off));
+        let off = validate(
+            &dir,
+            &Options {
+                without: Some(rule),
+                ..options
+            },
+        );
+        let found: Vec<_> = off
+            .findings
+            .iter()
+            .filter_map(|finding| finding.property)
+            .collect();
+        assert!(
+            found.contains(&property.name),
+            "{name}: {} is not among {}",
+            property.name,
+            findings(&off)
+        );
         assert_eq!(grade(&off), VIOLATED, "{name}");
         match grade(&on) {
             DIVERGED => {}
@@ -180,8 +237,14 @@ fn violations_found_by_the_checker_are_found_in_journals() {
         }
         *counts.entry(property.name).or_insert(0) += 1;
     }
-    assert_eq!(silent, [""; 0], "a journal shows that the rule was disabled");
+    assert_eq!(
+        silent, [""; 0],
+        "a journal shows that the rule was disabled"
+    );
     let names: Vec<_> = counts.keys().copied().collect();
     let count: u32 = counts.values().sum();
-    assert!(count >= 30 && names.len() >= 12, "{count} traces violate {names:?}");
+    assert!(
+        count >= 30 && names.len() >= 12,
+        "{count} traces violate {names:?}"
+    );
 }

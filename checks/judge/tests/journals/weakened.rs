@@ -30,9 +30,17 @@ fn a_lost_vote_elects_two_leaders() {
     cluster.deliver(3, 2);
     assert!(cluster.is_leader(2));
     let report = cluster.end();
-    assert_finding(&report, VIOLATED, "VIOLATED Election Safety: n2, incarnation 1");
+    assert_finding(
+        &report,
+        VIOLATED,
+        "VIOLATED Election Safety: n2, incarnation 1",
+    );
     assert_finding(&report, VIOLATED, "n2 and n1 both led term 1");
-    assert_finding(&report, VIOLATED, "VIOLATED one vote per term: n3, incarnation 2");
+    assert_finding(
+        &report,
+        VIOLATED,
+        "VIOLATED one vote per term: n3, incarnation 2",
+    );
     assert_finding(
         &report,
         VIOLATED,
@@ -48,11 +56,19 @@ fn a_second_vote_in_a_term_is_found() {
     cluster.deliver(3, 2);
     assert!(cluster.is_leader(2));
     let report = cluster.end();
-    assert_finding(&report, DIVERGED, "DIVERGED: n3, incarnation 1, step 3: the ");
+    assert_finding(
+        &report,
+        DIVERGED,
+        "DIVERGED: n3, incarnation 1, step 3: the ",
+    );
     assert_finding(&report, DIVERGED, "the writes differ: the core produced []");
     let report = cluster.validate(Some(rule));
     assert_finding(&report, VIOLATED, "VIOLATED Election Safety");
-    assert_finding(&report, VIOLATED, "VIOLATED one vote per term: n3, incarnation 1, step 3");
+    assert_finding(
+        &report,
+        VIOLATED,
+        "VIOLATED one vote per term: n3, incarnation 1, step 3",
+    );
 }
 
 /// The first part of Figure 8: a leader commits an entry from an earlier term by counting replicas.
@@ -75,7 +91,11 @@ fn committing_an_entry_from_an_earlier_term_is_found() {
         cluster.deliver(1, 2);
         cluster.deliver(2, 1);
     }
-    assert_eq!(cluster.commit(1), 1, "only the entry from term 1 is committed");
+    assert_eq!(
+        cluster.commit(1),
+        1,
+        "only the entry from term 1 is committed"
+    );
     let report = cluster.end();
     assert_finding(
         &report,
@@ -84,7 +104,11 @@ fn committing_an_entry_from_an_earlier_term_is_found() {
     );
     let report = cluster.validate(Some(rule));
     assert_finding(&report, VIOLATED, "VIOLATED commit rule: n1, incarnation 2");
-    assert_finding(&report, VIOLATED, "n1@2 advanced commitIndex from 0 to 1: 2 of 3 voters match");
+    assert_finding(
+        &report,
+        VIOLATED,
+        "n1@2 advanced commitIndex from 0 to 1: 2 of 3 voters match",
+    );
 }
 
 #[test]
@@ -109,7 +133,9 @@ fn applying_a_replaced_entry_is_found() {
     let rule = Rule::CommitWithinMatch;
     let mut cluster = ManualCluster::new(&scratch("leftover"), 5, Some(rule));
     cluster.election_timeout(1);
-    (2..=5).chain([2]).for_each(|other| cluster.deliver_all(1, other));
+    (2..=5)
+        .chain([2])
+        .for_each(|other| cluster.deliver_all(1, other));
     cluster.request(1, put("a", 1));
     cluster.deliver(1, 2);
     cluster.messages.clear();
@@ -122,13 +148,19 @@ fn applying_a_replaced_entry_is_found() {
     let is_heartbeat = |message: &Message| matches!(&message.body, Body::AppendEntries { entries, .. } if entries.is_empty());
     while cluster.messages.is_empty() {
         cluster.fire_timers(3);
-        cluster.messages.retain(|(_, to, message)| *to == 2 && is_heartbeat(message));
+        cluster
+            .messages
+            .retain(|(_, to, message)| *to == 2 && is_heartbeat(message));
     }
     cluster.deliver(3, 2);
     assert_eq!(cluster.commit(2), 2);
     assert_eq!(grade(&cluster.end()), DIVERGED);
     let report = cluster.validate(Some(rule));
-    assert_finding(&report, VIOLATED, "VIOLATED State Machine Safety: n2, incarnation 1");
+    assert_finding(
+        &report,
+        VIOLATED,
+        "VIOLATED State Machine Safety: n2, incarnation 1",
+    );
     assert_finding(&report, VIOLATED, "at index 2");
 }
 
@@ -138,7 +170,9 @@ fn a_wrong_acknowledgement_is_found() {
     let rule = Rule::PrevEntryMatches;
     let mut cluster = ManualCluster::new(&scratch("prev"), 5, Some(rule));
     cluster.election_timeout(1);
-    (2..=5).chain([2]).for_each(|other| cluster.deliver_all(1, other));
+    (2..=5)
+        .chain([2])
+        .for_each(|other| cluster.deliver_all(1, other));
     cluster.request(1, put("a", 1));
     cluster.deliver(1, 2);
     cluster.messages.clear();
@@ -178,7 +212,11 @@ fn a_vote_for_an_outdated_log_loses_committed_entries() {
     assert!(cluster.is_leader(3));
     assert_eq!(grade(&cluster.end()), DIVERGED);
     let report = cluster.validate(Some(rule));
-    assert_finding(&report, VIOLATED, "VIOLATED Leader Completeness: n3, incarnation 1");
+    assert_finding(
+        &report,
+        VIOLATED,
+        "VIOLATED Leader Completeness: n3, incarnation 1",
+    );
     assert_finding(&report, VIOLATED, "considered 1@1 committed in term 1");
 }
 
@@ -189,8 +227,12 @@ fn a_panic_is_a_violation_only_if_the_core_panics_too() {
     cluster.election_timeout(1);
     cluster.deliver(1, 2);
     cluster.deliver(2, 1);
-    let late: Vec<_> =
-        cluster.messages.iter().filter(|(from, to, _)| (*from, *to) == (1, 2)).cloned().collect();
+    let late: Vec<_> = cluster
+        .messages
+        .iter()
+        .filter(|(from, to, _)| (*from, *to) == (1, 2))
+        .cloned()
+        .collect();
     cluster.deliver_all(1, 2);
     cluster.request(1, put("a", 1));
     cluster.deliver_all(1, 2);
@@ -202,7 +244,11 @@ fn a_panic_is_a_violation_only_if_the_core_panics_too() {
     let (_, _, message) = late[0].clone();
     cluster.panic_on(2, receive(1, message));
     let report = cluster.end();
-    assert_finding(&report, DIVERGED, "the process panicked, but the core does not");
+    assert_finding(
+        &report,
+        DIVERGED,
+        "the process panicked, but the core does not",
+    );
     let report = cluster.validate(Some(rule));
     assert_finding(&report, VIOLATED, "VIOLATED no panic: n2, incarnation 1");
 }
@@ -223,7 +269,10 @@ fn a_disabled_rule_is_found_on_an_unreliable_network() {
         world.stop();
         let options = world.options();
         let on = validate(&dir, &options);
-        let options = Options { without: Some(rule), ..options };
+        let options = Options {
+            without: Some(rule),
+            ..options
+        };
         let off = validate(&dir, &options);
         if grade(&on) == DIVERGED {
             assert_finding(&off, VIOLATED, "VIOLATED matchIndex monotone");
@@ -238,5 +287,8 @@ fn a_disabled_rule_is_found_on_an_unreliable_network() {
             );
         }
     }
-    assert!(found >= 3, "only {found} of 6 runs had a late acknowledgement");
+    assert!(
+        found >= 3,
+        "only {found} of 6 runs had a late acknowledgement"
+    );
 }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_core::{
-    Batch, Change, Compaction, Config, DiskIo, Features, Input, Limits, Message, NodeId, Rule, Span, Time,
-    Timing, Voters,
+    Batch, Change, Compaction, Config, DiskIo, Features, Input, Limits, Message, NodeId, Rule,
+    Span, Time, Timing, Voters,
 };
 use raftlab_judge::journals::{FindingKind, IncarnationId, Journals, Options, Report, judge};
 use raftlab_node::disk::MemoryDisk;
@@ -24,7 +24,9 @@ pub const MS: u64 = 1000;
 
 /// Creates an empty directory for a test.
 pub fn scratch(name: &str) -> PathBuf {
-    let dir = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("validate").join(name);
+    let dir = PathBuf::from(env!("CARGO_TARGET_TMPDIR"))
+        .join("validate")
+        .join(name);
     let _ = std::fs::remove_dir_all(&dir);
     std::fs::create_dir_all(&dir).expect("a scratch directory");
     dir
@@ -32,7 +34,12 @@ pub fn scratch(name: &str) -> PathBuf {
 
 /// Returns all findings, one per line.
 pub fn findings(report: &Report) -> String {
-    report.findings.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
+    report
+        .findings
+        .iter()
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 /// The verdict of a report, and the kind of its worst finding.
@@ -56,12 +63,21 @@ pub fn validate(dir: &Path, options: &Options) -> Report {
 /// Checks the grade, and that a finding contains this text.
 pub fn assert_finding(report: &Report, expected: Grade, text: &str) {
     let (found, findings) = (grade(report), findings(report));
-    assert!(found == expected && findings.contains(text), "{found:?}, expected {text}: {findings}");
+    assert!(
+        found == expected && findings.contains(text),
+        "{found:?}, expected {text}: {findings}"
+    );
 }
 
 pub fn put(key: &str, value: u64) -> Request {
-    let operation = Operation::Put { key: key.into(), value: value.to_string().as_str().into() };
-    Request::Execute(Command::Execute { request: None, operation })
+    let operation = Operation::Put {
+        key: key.into(),
+        value: value.to_string().as_str().into(),
+    };
+    Request::Execute(Command::Execute {
+        request: None,
+        operation,
+    })
 }
 
 struct Process {
@@ -103,7 +119,9 @@ impl World {
             now: Time(0),
             true_time: Arc::default(),
             rng: ChaCha8Rng::seed_from_u64(seed),
-            disks: (1..=4).map(|id| (NodeId(id), MemoryDisk::default())).collect(),
+            disks: (1..=4)
+                .map(|id| (NodeId(id), MemoryDisk::default()))
+                .collect(),
             processes: BTreeMap::new(),
             network: Vec::new(),
             replies: BTreeMap::new(),
@@ -112,7 +130,10 @@ impl World {
     }
 
     pub fn options(&self) -> Options {
-        Options { killed: self.killed.clone(), ..Options::default() }
+        Options {
+            killed: self.killed.clone(),
+            ..Options::default()
+        }
     }
 
     pub fn below(&mut self, limit: u64) -> u64 {
@@ -121,9 +142,21 @@ impl World {
 
     pub fn start(&mut self, id: u64) {
         let (id, seed) = (NodeId(id), self.rng.next_u64());
-        let identity = Identity { cluster: 7, server: id };
-        let opened = Wal::open(self.disks[&id].clone(), identity, self.snapshot_entries << 8).unwrap();
-        let features = Features { pre_vote: true, check_quorum: true, ..Features::default() };
+        let identity = Identity {
+            cluster: 7,
+            server: id,
+        };
+        let opened = Wal::open(
+            self.disks[&id].clone(),
+            identity,
+            self.snapshot_entries << 8,
+        )
+        .unwrap();
+        let features = Features {
+            pre_vote: true,
+            check_quorum: true,
+            ..Features::default()
+        };
         let entries = if self.snapshot_entries > 1000 { 64 } else { 8 };
         let config = if id == NodeId(4) {
             Config::joining(id)
@@ -132,9 +165,16 @@ impl World {
         };
         let config = config
             .with(features)
-            .with_limits(Limits { message_entries: entries, chunk_bytes: 300, ..Limits::default() })
+            .with_limits(Limits {
+                message_entries: entries,
+                chunk_bytes: 300,
+                ..Limits::default()
+            })
             .unwrap();
-        let config = self.without.iter().fold(config, |config, rule| config.without(*rule));
+        let config = self
+            .without
+            .iter()
+            .fold(config, |config, rule| config.without(*rule));
         let timing = Timing::new(Span(10 * MS), Span(100 * MS)).unwrap();
         let settings = Settings {
             timing,
@@ -144,7 +184,8 @@ impl World {
         };
         let clock = Arc::clone(&self.true_time);
         let true_time = move || clock.load(Ordering::Relaxed);
-        let (journal, recorder) = Journal::create_with_clock(&self.dir, identity, true_time).unwrap();
+        let (journal, recorder) =
+            Journal::create_with_clock(&self.dir, identity, true_time).unwrap();
         let observer = Some(Box::new(recorder) as _);
         let store = snapshots::load(&self.disks[&id], opened.durable.snapshot.as_deref()).unwrap();
         let node = Node::recover(config, opened.durable, store, settings, self.now, observer);
@@ -162,7 +203,15 @@ impl World {
     /// Crashes a server. Its disk loses any part of what was not synced.
     pub fn crash(&mut self, id: u64) {
         let (id, mut bits) = (NodeId(id), self.rng.next_u64());
-        let Some(Process { mut wal, writing, journal, .. }) = self.processes.remove(&id) else { return };
+        let Some(Process {
+            mut wal,
+            writing,
+            journal,
+            ..
+        }) = self.processes.remove(&id)
+        else {
+            return;
+        };
         self.killed.insert((id, journal.incarnation()));
         if let Some((_, batch)) = writing
             && bits & 1 == 0
@@ -184,11 +233,24 @@ impl World {
     }
 
     fn carry_out(&mut self, id: NodeId) {
-        let write_time = if self.is_healthy { MS } else { 1 + self.below(30 * MS) };
-        let Process { node, journal, snapshots, writing, .. } = self.processes.get_mut(&id).unwrap();
+        let write_time = if self.is_healthy {
+            MS
+        } else {
+            1 + self.below(30 * MS)
+        };
+        let Process {
+            node,
+            journal,
+            snapshots,
+            writing,
+            ..
+        } = self.processes.get_mut(&id).unwrap();
         let (mut output, mut inputs) = (node.output(), Vec::new());
         journal.flush().unwrap();
-        *writing = output.batch.map(|batch| (self.now.after(Span(write_time)), batch)).or(writing.take());
+        *writing = output
+            .batch
+            .map(|batch| (self.now.after(Span(write_time)), batch))
+            .or(writing.take());
         for job in output.jobs {
             match snapshots.run(job).unwrap() {
                 Done::Message(to, message) => output.messages.push((to, message)),
@@ -197,11 +259,19 @@ impl World {
             }
         }
         for (to, message) in output.messages {
-            let (is_lost, copies) =
-                if self.is_healthy { (false, 1) } else { (self.below(10) == 0, 1 + self.below(10) / 9) };
+            let (is_lost, copies) = if self.is_healthy {
+                (false, 1)
+            } else {
+                (self.below(10) == 0, 1 + self.below(10) / 9)
+            };
             for _ in 0..if is_lost { 0 } else { copies } {
-                let delay = if self.is_healthy { 500 } else { self.below(20 * MS) };
-                self.network.push((self.now.after(Span(delay)), id, to, message.clone()));
+                let delay = if self.is_healthy {
+                    500
+                } else {
+                    self.below(20 * MS)
+                };
+                self.network
+                    .push((self.now.after(Span(delay)), id, to, message.clone()));
             }
         }
         self.replies.extend(output.replies);
@@ -212,7 +282,9 @@ impl World {
 
     fn step(&mut self, id: NodeId, event: NodeInput) {
         let now = self.now;
-        let Some(process) = self.processes.get_mut(&id) else { return };
+        let Some(process) = self.processes.get_mut(&id) else {
+            return;
+        };
         process.node.step(now, event);
         self.carry_out(id);
     }
@@ -221,26 +293,51 @@ impl World {
     fn next(&mut self, until: Time) -> bool {
         let message = (0..self.network.len()).min_by_key(|at| self.network[*at].0);
         let message_at = message.map(|at| self.network[at].0);
-        let disk = self.processes.iter().filter_map(|(id, p)| Some((p.writing.as_ref()?.0, *id))).min();
+        let disk = self
+            .processes
+            .iter()
+            .filter_map(|(id, p)| Some((p.writing.as_ref()?.0, *id)))
+            .min();
         let is_free = |process: &Process| process.node.driver().accepts_input();
-        let free = self.processes.iter().filter(|(_, process)| is_free(process));
-        let timer = free.filter_map(|(id, process)| Some((process.node.next_due()?, *id))).min();
-        let due = [message_at, disk.map(|disk| disk.0), timer.map(|timer| timer.0)];
+        let free = self
+            .processes
+            .iter()
+            .filter(|(_, process)| is_free(process));
+        let timer = free
+            .filter_map(|(id, process)| Some((process.node.next_due()?, *id)))
+            .min();
+        let due = [
+            message_at,
+            disk.map(|disk| disk.0),
+            timer.map(|timer| timer.0),
+        ];
         let at = due.into_iter().flatten().min().filter(|at| *at <= until);
         self.now = at.unwrap_or(until).max(self.now);
         self.true_time.store(self.now.0, Ordering::Relaxed);
         let Some(at) = at else { return false };
         match (message, disk, timer) {
             (_, Some((done, id)), _) if done == at => {
-                let Process { node, wal, writing, .. } = self.processes.get_mut(&id).unwrap();
-                let written = writing.take().unwrap().1.write(|writes| wal.write(writes)).unwrap();
+                let Process {
+                    node, wal, writing, ..
+                } = self.processes.get_mut(&id).unwrap();
+                let written = writing
+                    .take()
+                    .unwrap()
+                    .1
+                    .write(|writes| wal.write(writes))
+                    .unwrap();
                 node.step(self.now, NodeInput::Core(written));
                 self.carry_out(id);
             }
             (Some(next), ..) if message_at == Some(at) => {
                 let (_, from, to, message) = self.network.swap_remove(next);
-                if self.processes.get(&to).is_some_and(|process| !is_free(process)) {
-                    self.network.push((self.now.after(Span(MS)), from, to, message));
+                if self
+                    .processes
+                    .get(&to)
+                    .is_some_and(|process| !is_free(process))
+                {
+                    self.network
+                        .push((self.now.after(Span(MS)), from, to, message));
                 } else {
                     self.step(to, NodeInput::Core(Input::Receive { from, message }));
                 }

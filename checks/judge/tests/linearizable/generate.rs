@@ -23,7 +23,13 @@ pub struct Mix {
 impl Mix {
     /// Returns a mix of all operations, in which each value is written only once.
     pub fn all(clients: u64, keys: u64) -> Mix {
-        Mix { clients, keys, values: 0, unknown_percent: 4, has_deletes: true }
+        Mix {
+            clients,
+            keys,
+            values: 0,
+            unknown_percent: 4,
+            has_deletes: true,
+        }
     }
 }
 
@@ -37,7 +43,12 @@ pub struct Run {
 
 impl Run {
     pub fn new(seed: u64, mix: Mix) -> Run {
-        Run { rng: ChaCha8Rng::seed_from_u64(seed), mix, values: BTreeMap::new(), written: 0 }
+        Run {
+            rng: ChaCha8Rng::seed_from_u64(seed),
+            mix,
+            values: BTreeMap::new(),
+            written: 0,
+        }
     }
 
     /// Returns a history of this length. Each client has one operation at a time. Operations without a response take
@@ -69,7 +80,11 @@ impl Run {
             let late = if is_unknown { self.below(20_000) } else { 0 };
             if is_unknown && self.below(2) == 0 || is_failed {
                 let action = self.action(&operation.key);
-                done.push(Operation { action, end_us: None, ..operation });
+                done.push(Operation {
+                    action,
+                    end_us: None,
+                    ..operation
+                });
             } else {
                 moments.insert((takes_effect + late, number), operation);
             }
@@ -106,9 +121,17 @@ impl Run {
             Action::Cas { .. } => Outcome::Unequal(before),
         };
         if operation.outcome == Outcome::Unknown {
-            return Operation { action, end_us: None, ..operation };
+            return Operation {
+                action,
+                end_us: None,
+                ..operation
+            };
         }
-        Operation { action, outcome, ..operation }
+        Operation {
+            action,
+            outcome,
+            ..operation
+        }
     }
 
     /// Returns a random operation for this key. A cas mostly expects the current value.

@@ -8,7 +8,13 @@ use super::stories::op;
 
 fn logged(value: Option<&str>, at_us: u64) -> LoggedWrite {
     let (key, value) = ("k".into(), value.map(String::from));
-    LoggedWrite { key, value, is_conditional: false, has_effect: Some(true), between_us: (at_us, at_us) }
+    LoggedWrite {
+        key,
+        value,
+        is_conditional: false,
+        has_effect: Some(true),
+        between_us: (at_us, at_us),
+    }
 }
 
 fn put(value: &str, at: u64, outcome: Outcome) -> Operation {
@@ -16,7 +22,13 @@ fn put(value: &str, at: u64, outcome: Outcome) -> Operation {
 }
 
 fn get(value: Option<&str>, at: u64) -> Operation {
-    op(2, at - 1, at + 1, Action::Get, Outcome::Read(value.map(String::from)))
+    op(
+        2,
+        at - 1,
+        at + 1,
+        Action::Get,
+        Outcome::Read(value.map(String::from)),
+    )
 }
 
 fn is_linearizable(operations: Vec<Operation>, log: &[LoggedWrite], are_unique: bool) -> bool {
@@ -29,8 +41,13 @@ fn is_linearizable(operations: Vec<Operation>, log: &[LoggedWrite], are_unique: 
 fn a_read_must_see_the_write_of_another_client() {
     for newer in [Some("b"), None] {
         let log = [logged(Some("a"), 10), logged(newer, 20)];
-        let reads =
-            |value, at| is_linearizable(vec![put("a", 10, Outcome::Done), get(value, at)], &log, false);
+        let reads = |value, at| {
+            is_linearizable(
+                vec![put("a", 10, Outcome::Done), get(value, at)],
+                &log,
+                false,
+            )
+        };
         assert!(reads(newer, 30) && reads(Some("a"), 15));
         assert!(!reads(Some("a"), 30) && !reads(newer, 15));
     }
@@ -39,14 +56,26 @@ fn a_read_must_see_the_write_of_another_client() {
 #[test]
 fn a_write_with_an_unknown_outcome_takes_effect_once() {
     let log = [logged(Some("a"), 10), logged(Some("b"), 20)];
-    assert!(!is_linearizable(vec![put("a", 10, Outcome::Unknown), get(Some("a"), 30)], &log, false));
+    assert!(!is_linearizable(
+        vec![put("a", 10, Outcome::Unknown), get(Some("a"), 30)],
+        &log,
+        false
+    ));
 }
 
 #[test]
 fn a_failed_write_that_took_effect_is_not_blamed_on_another_client() {
     let operations = || vec![put("a", 10, Outcome::Failed), get(Some("a"), 30)];
-    assert!(!is_linearizable(operations(), &[logged(Some("a"), 10)], true));
-    assert!(is_linearizable(operations(), &[logged(Some("a"), 20)], false));
+    assert!(!is_linearizable(
+        operations(),
+        &[logged(Some("a"), 10)],
+        true
+    ));
+    assert!(is_linearizable(
+        operations(),
+        &[logged(Some("a"), 20)],
+        false
+    ));
 }
 
 proptest! {

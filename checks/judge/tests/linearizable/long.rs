@@ -7,7 +7,10 @@ use super::brute;
 use super::generate::{Mix, Run};
 
 fn assert_linearizable(history: &History) {
-    assert_eq!(judge(history, Limits::default()), Linearizability::Linearizable);
+    assert_eq!(
+        judge(history, Limits::default()),
+        Linearizability::Linearizable
+    );
 }
 
 /// Swaps the responses of two reads of the same key that are far apart.
@@ -15,7 +18,9 @@ fn with_two_reads_swapped(history: &History) -> History {
     let mut operations = history.operations().to_vec();
     let middle = operations.len() / 2;
     let is_read = |operation: &Operation| matches!(operation.outcome, Outcome::Read(Some(_)));
-    let first = (middle..operations.len()).find(|at| is_read(&operations[*at])).unwrap();
+    let first = (middle..operations.len())
+        .find(|at| is_read(&operations[*at]))
+        .unwrap();
     let far = operations[first].end_us.unwrap() + 1000;
     let second = (first..operations.len()).find(|at| {
         let other = &operations[*at];
@@ -32,15 +37,24 @@ fn with_two_reads_swapped(history: &History) -> History {
 
 fn assert_wrong_read_is_found(history: &History) {
     let verdict = judge(&with_two_reads_swapped(history), Limits::default());
-    let Linearizability::NotLinearizable { evidence, .. } = &verdict else { panic!("{verdict}") };
-    assert!(evidence.is_minimal && evidence.operations.len() <= 6, "{verdict}");
+    let Linearizability::NotLinearizable { evidence, .. } = &verdict else {
+        panic!("{verdict}")
+    };
+    assert!(
+        evidence.is_minimal && evidence.operations.len() <= 6,
+        "{verdict}"
+    );
     assert!(!brute::has_order(&evidence.operations), "{verdict}");
 }
 
 #[test]
 fn fifty_thousand_operations_on_many_keys() {
     let history = Run::new(1, Mix::all(64, 32)).history(50_000);
-    let unknown = history.operations().iter().filter(|op| op.outcome == Outcome::Unknown).count();
+    let unknown = history
+        .operations()
+        .iter()
+        .filter(|op| op.outcome == Outcome::Unknown)
+        .count();
     assert!(unknown > 1000, "{unknown}");
     assert_linearizable(&history);
     assert_wrong_read_is_found(&history);
@@ -55,14 +69,24 @@ fn all_clients_on_one_key() {
 
 #[test]
 fn five_hundred_clients_on_one_key() {
-    let history = Run::new(3, Mix { has_deletes: false, ..Mix::all(500, 1) }).history(20_000);
+    let history = Run::new(
+        3,
+        Mix {
+            has_deletes: false,
+            ..Mix::all(500, 1)
+        },
+    )
+    .history(20_000);
     assert_linearizable(&history);
     assert_wrong_read_is_found(&history);
 }
 
 #[test]
 fn values_that_are_written_repeatedly() {
-    let mix = Mix { values: 200, ..Mix::all(16, 4) };
+    let mix = Mix {
+        values: 200,
+        ..Mix::all(16, 4)
+    };
     let history = Run::new(4, mix).history(8_000);
     assert_linearizable(&history);
 }

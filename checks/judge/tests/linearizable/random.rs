@@ -12,7 +12,11 @@ use super::brute;
 
 /// Generates one of `values` values, or no value.
 fn value(values: u8) -> impl Strategy<Value = Option<String>> + Clone {
-    (0..=values).prop_map(|value| value.checked_sub(1).map(|value| char::from(b'a' + value).to_string()))
+    (0..=values).prop_map(|value| {
+        value
+            .checked_sub(1)
+            .map(|value| char::from(b'a' + value).to_string())
+    })
 }
 
 fn action(values: u8) -> impl Strategy<Value = Action> {
@@ -25,8 +29,14 @@ fn action(values: u8) -> impl Strategy<Value = Action> {
 
 /// Generates an operation with a random outcome, which may be impossible.
 fn operation(values: u8, length: u64) -> impl Strategy<Value = Operation> {
-    (action(values), 0..24_u64, 0..length, value(values), 0..10_u8).prop_map(
-        |(action, start, duration, seen, chance)| {
+    (
+        action(values),
+        0..24_u64,
+        0..length,
+        value(values),
+        0..10_u8,
+    )
+        .prop_map(|(action, start, duration, seen, chance)| {
             let outcome = match (&action, chance) {
                 (_, 0) => Outcome::Failed,
                 (_, 1 | 2) => Outcome::Unknown,
@@ -37,20 +47,31 @@ fn operation(values: u8, length: u64) -> impl Strategy<Value = Operation> {
             };
             Operation {
                 end_us: Some(start + duration),
-                ..Operation::new(start % 3, "k".into(), action, (start, start + duration), outcome)
+                ..Operation::new(
+                    start % 3,
+                    "k".into(),
+                    action,
+                    (start, start + duration),
+                    outcome,
+                )
             }
-        },
-    )
+        })
 }
 
 /// Generates a linearizable history, and sometimes changes the response of one read.
 fn register_history(values: u8, length: u64) -> impl Strategy<Value = Vec<Operation>> {
     let moments = vec((operation(values, length), 0..length, any::<bool>()), 3..9);
-    (moments, any::<prop::sample::Index>(), value(values), any::<bool>()).prop_map(
-        |(moments, at, seen, is_wrong)| {
+    (
+        moments,
+        any::<prop::sample::Index>(),
+        value(values),
+        any::<bool>(),
+    )
+        .prop_map(|(moments, at, seen, is_wrong)| {
             let mut moments = moments;
-            moments
-                .sort_by_key(|(operation, after, _)| operation.start_us + after.min(&length_of(operation)));
+            moments.sort_by_key(|(operation, after, _)| {
+                operation.start_us + after.min(&length_of(operation))
+            });
             let mut current: Option<String> = None;
             let mut operations: Vec<Operation> = Vec::new();
             for (mut operation, _, takes_effect) in moments {
@@ -61,14 +82,14 @@ fn register_history(values: u8, length: u64) -> impl Strategy<Value = Vec<Operat
                 }
                 operations.push(operation);
             }
-            let is_read = |operation: &&mut Operation| matches!(operation.outcome, Outcome::Read(_));
+            let is_read =
+                |operation: &&mut Operation| matches!(operation.outcome, Outcome::Read(_));
             let mut reads: Vec<_> = operations.iter_mut().filter(is_read).collect();
             if is_wrong && !reads.is_empty() {
                 at.get_mut(&mut reads).outcome = Outcome::Read(seen);
             }
             operations
-        },
-    )
+        })
 }
 
 fn length_of(operation: &Operation) -> u64 {
@@ -95,7 +116,10 @@ fn with_unique_values(mut operations: Vec<Operation>) -> Vec<Operation> {
     let unique = |at: usize| char::from(b'a' + u8::try_from(at).unwrap_or(25)).to_string();
     for (at, operation) in operations.iter_mut().enumerate() {
         match &mut operation.action {
-            Action::Put(value) | Action::Cas { value: Some(value), .. } => *value = unique(at),
+            Action::Put(value)
+            | Action::Cas {
+                value: Some(value), ..
+            } => *value = unique(at),
             _ => {}
         }
     }
@@ -105,9 +129,14 @@ fn with_unique_values(mut operations: Vec<Operation>) -> Vec<Operation> {
 /// Compares the two checkers on random histories. Both verdicts must be frequent.
 fn compare(strategy: impl Strategy<Value = Vec<Operation>>, cases: u32) {
     let (possible, impossible) = (Cell::new(0), Cell::new(0));
-    let config =
-        Config { cases, failure_persistence: None, max_global_rejects: u32::MAX, ..Config::default() };
-    let mut runner = TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
+    let config = Config {
+        cases,
+        failure_persistence: None,
+        max_global_rejects: u32::MAX,
+        ..Config::default()
+    };
+    let mut runner =
+        TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
     let result = runner.run(&strategy, |operations| {
         let Ok(history) = History::new(operations.clone()) else {
             return Err(TestCaseError::reject("no operation is done"));
@@ -127,7 +156,10 @@ fn compare(strategy: impl Strategy<Value = Vec<Operation>>, cases: u32) {
     });
     result.unwrap_or_else(|error| panic!("{error}"));
     let (possible, impossible) = (possible.get(), impossible.get());
-    assert!(possible > cases / 5 && impossible > cases / 5, "{possible} possible, {impossible} impossible");
+    assert!(
+        possible > cases / 5 && impossible > cases / 5,
+        "{possible} possible, {impossible} impossible"
+    );
 }
 
 #[test]
@@ -142,5 +174,8 @@ fn almost_correct_histories_get_the_brute_force_verdict() {
 
 #[test]
 fn histories_with_unique_values_get_the_brute_force_verdict() {
-    compare(vec(operation(3, 16), 1..7).prop_map(with_unique_values), 10_000);
+    compare(
+        vec(operation(3, 16), 1..7).prop_map(with_unique_values),
+        10_000,
+    );
 }

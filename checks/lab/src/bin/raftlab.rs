@@ -19,7 +19,9 @@ fn main() -> ExitCode {
         Some("server") => raftlab_server::program::main(renamed(arguments)),
         // These two have command lines of their own.
         Some("check") => raftlab_check::main(renamed(arguments)),
-        Some("client") => raftlab_client::commands::run(renamed(arguments), commands::live::endpoints),
+        Some("client") => {
+            raftlab_client::commands::run(renamed(arguments), commands::live::endpoints)
+        }
         _ => ExitCode::from(commands::main().unwrap_or_else(|failure| {
             console::print_error(&failure.message);
             if failure.exit == exit::USAGE {

@@ -33,12 +33,22 @@ pub struct AssignmentArgs {
     #[arg(long, conflicts_with = "on")]
     check: bool,
     /// Systems whose evidence is shown side by side: sim,etcd,hashicorp
-    #[arg(long, value_enum, value_name = "WHERE", value_delimiter = ',', default_value = "sim")]
+    #[arg(
+        long,
+        value_enum,
+        value_name = "WHERE",
+        value_delimiter = ',',
+        default_value = "sim"
+    )]
     on: Vec<BackendKind>,
 }
 
 /// Writes the example, or checks a hand-in.
-pub fn assignment(args: &AssignmentArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+pub fn assignment(
+    args: &AssignmentArgs,
+    common: &Common,
+    console: &Console,
+) -> Result<u8, Failure> {
     if args.check {
         return if args.home.is_dir() {
             check_example(&args.home, common.seed, console)
@@ -51,12 +61,27 @@ pub fn assignment(args: &AssignmentArgs, common: &Common, console: &Console) -> 
         // Fail early if a program is not installed: `slow-disk` needs all that any scenario needs.
         start(*on, "slow-disk", None)?.check()?;
     }
-    let dir = &start::directory(&Common { out: Some(args.home.clone()), ..common.clone() }, "assignment")?;
-    let others = || scenarios().into_iter().filter(|scenario| *scenario != READS);
+    let dir = &start::directory(
+        &Common {
+            out: Some(args.home.clone()),
+            ..common.clone()
+        },
+        "assignment",
+    )?;
+    let others = || {
+        scenarios()
+            .into_iter()
+            .filter(|scenario| *scenario != READS)
+    };
     let mut runs = BTreeMap::new();
     // Runs on real systems mostly wait, so the systems run in parallel.
     std::thread::scope(|scope| {
-        let spawn = |&on| (on, scope.spawn(move || play(on, others(), dir, common.seed)));
+        let spawn = |&on| {
+            (
+                on,
+                scope.spawn(move || play(on, others(), dir, common.seed)),
+            )
+        };
         for (on, thread) in systems.iter().map(spawn).collect::<Vec<_>>() {
             runs.insert(on, thread.join().expect("errors are returned")?);
         }
@@ -68,20 +93,34 @@ pub fn assignment(args: &AssignmentArgs, common: &Common, console: &Console) -> 
     fs::write(dir.join(PAGE), page(&runs))?;
     console.print(&format!("page    {}\n", dir.join(PAGE).display()));
     let reports = runs.values().flat_map(Runs::values).flatten();
-    Ok(reports.map(|report| report.verdict.verdict).fold(Verdict::Verified, Verdict::worse).exit())
+    Ok(reports
+        .map(|report| report.verdict.verdict)
+        .fold(Verdict::Verified, Verdict::worse)
+        .exit())
 }
 
 fn scenarios() -> BTreeSet<&'static str> {
-    BEHAVIOURS.iter().map(|behaviour| behaviour.scenario).collect()
+    BEHAVIOURS
+        .iter()
+        .map(|behaviour| behaviour.scenario)
+        .collect()
 }
 
 fn start(on: BackendKind, scenario: &str, seed: Option<u64>) -> Result<Start, Failure> {
-    Variant { on, set: Vec::new() }.named(scenario, seed)
+    Variant {
+        on,
+        set: Vec::new(),
+    }
+    .named(scenario, seed)
 }
 
 /// Returns the directory of a run, relative to the page.
 fn path(on: BackendKind, scenario: &str) -> String {
-    if on == BackendKind::Sim { scenario.into() } else { format!("{on}/{scenario}") }
+    if on == BackendKind::Sim {
+        scenario.into()
+    } else {
+        format!("{on}/{scenario}")
+    }
 }
 
 /// Runs the scenarios that a system supports, each in its directory below `dir`.
@@ -118,10 +157,14 @@ fn play(
 /// Repeats the sessions of a hand-in, and prints what each one shows.
 fn check(file: &Path, console: &Console) -> Result<u8, Failure> {
     let page = fs::read(file)?;
-    let solutions = hand_in::solutions(&String::from_utf8_lossy(&page)).filter(|all| !all.is_empty());
+    let solutions =
+        hand_in::solutions(&String::from_utf8_lossy(&page)).filter(|all| !all.is_empty());
     let solutions = solutions.ok_or_else(|| {
         let advice = "pass the HTML file that “Hand-in” in the web lab saves";
-        Failure::data(format!("{} has no sessions, or they are damaged: {advice}", file.display()))
+        Failure::data(format!(
+            "{} has no sessions, or they are damaged: {advice}",
+            file.display()
+        ))
     })?;
     let (mut missing, mut failed) = (COURSE.iter().map(|(name, _)| *name).collect::<Vec<_>>(), 0);
     for (number, solution) in (1..).zip(&solutions) {
@@ -132,8 +175,14 @@ fn check(file: &Path, console: &Console) -> Result<u8, Failure> {
         let is_of_course = COURSE.iter().any(|(name, _)| *name == solution.lesson);
         let text = match repeated {
             Ok(repeated) => {
-                let hand_in::Repeated { lesson, servers, .. } = &repeated;
-                let origin = if is_of_course { "" } else { "Not of the course, with its own goals: " };
+                let hand_in::Repeated {
+                    lesson, servers, ..
+                } = &repeated;
+                let origin = if is_of_course {
+                    ""
+                } else {
+                    "Not of the course, with its own goals: "
+                };
                 let evidence = repeated.evidence().collect::<Vec<_>>().join("\n    ");
                 format!(
                     "{origin}{} ({servers} servers): {}\n    {evidence}",
@@ -143,7 +192,10 @@ fn check(file: &Path, console: &Console) -> Result<u8, Failure> {
             }
             Err(refused) => format!("Session {number} cannot be repeated: {}", refused.error),
         };
-        console.print(&fit(&format!("{} {text}\n", if is_solved { '✔' } else { '✗' })));
+        console.print(&fit(&format!(
+            "{} {text}\n",
+            if is_solved { '✔' } else { '✗' }
+        )));
     }
     if !missing.is_empty() {
         console.print(&fit(&format!("· Not shown: {}\n", missing.join(", "))));
@@ -155,18 +207,35 @@ fn check(file: &Path, console: &Console) -> Result<u8, Failure> {
         COURSE.len() - missing.len(),
         COURSE.len()
     );
-    Ok(print_verdict(if failed == 0 { Verdict::Verified } else { Verdict::Unexpected }, &shown, console))
+    Ok(print_verdict(
+        if failed == 0 {
+            Verdict::Verified
+        } else {
+            Verdict::Unexpected
+        },
+        &shown,
+        console,
+    ))
 }
 
 /// Repeats the simulated runs of the complete example, and compares their files. Its page may be changed.
 fn check_example(dir: &Path, seed: Option<u64>, console: &Console) -> Result<u8, Failure> {
-    if !scenarios().iter().any(|scenario| dir.join(scenario).exists()) {
+    if !scenarios()
+        .iter()
+        .any(|scenario| dir.join(scenario).exists())
+    {
         let advice = "pass a learner's hand-in.html, or an example that was written with --on sim";
-        return Err(Failure::data(format!("{} has no simulated runs: {advice}", dir.display())));
+        return Err(Failure::data(format!(
+            "{} has no simulated runs: {advice}",
+            dir.display()
+        )));
     }
     let (repeated, mut is_same) = (tempfile::tempdir()?, true);
     play(BackendKind::Sim, scenarios(), repeated.path(), seed)?;
-    for page::Behaviour { title, scenario, .. } in BEHAVIOURS {
+    for page::Behaviour {
+        title, scenario, ..
+    } in BEHAVIOURS
+    {
         let file = difference(repeated.path(), dir, Path::new(scenario));
         is_same &= file.is_none();
         console.print(&fit(&match file {
@@ -175,16 +244,28 @@ fn check_example(dir: &Path, seed: Option<u64>, console: &Console) -> Result<u8,
         }));
     }
     Ok(if is_same {
-        print_verdict(Verdict::Verified, "every simulated run gives the same evidence again", console)
+        print_verdict(
+            Verdict::Verified,
+            "every simulated run gives the same evidence again",
+            console,
+        )
     } else {
-        print_verdict(Verdict::Unexpected, "the files are not those of the repeated runs", console)
+        print_verdict(
+            Verdict::Unexpected,
+            "the files are not those of the repeated runs",
+            console,
+        )
     })
 }
 
 /// Returns the first file at or below `name` in `original` that is missing or different in `copy`.
 fn difference(original: &Path, copy: &Path, name: &Path) -> Option<PathBuf> {
     let Ok(entries) = fs::read_dir(original.join(name)) else {
-        return (fs::read(original.join(name)).ok() != fs::read(copy.join(name)).ok()).then(|| name.into());
+        return (fs::read(original.join(name)).ok() != fs::read(copy.join(name)).ok())
+            .then(|| name.into());
     };
-    entries.flatten().filter_map(|entry| difference(original, copy, &name.join(entry.file_name()))).min()
+    entries
+        .flatten()
+        .filter_map(|entry| difference(original, copy, &name.join(entry.file_name())))
+        .min()
 }

@@ -24,8 +24,14 @@ pub struct CleanArgs {
 /// Deletes all runs in `runs/` except the newest ones. Runs that have not ended stay, and so do directories that a person
 /// named with `--dir`.
 pub fn clean(args: &CleanArgs, console: &Console) -> Result<u8, Failure> {
-    let paths = fs::read_dir("runs").into_iter().flatten().flatten().map(|entry| entry.path());
-    let mut runs: Vec<_> = paths.filter(|path| !path.is_symlink() && process(path).is_some()).collect();
+    let paths = fs::read_dir("runs")
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path());
+    let mut runs: Vec<_> = paths
+        .filter(|path| !path.is_symlink() && process(path).is_some())
+        .collect();
     // The names start with the time.
     runs.sort();
     runs.truncate(runs.len().saturating_sub(args.keep));
@@ -41,7 +47,14 @@ pub fn clean(args: &CleanArgs, console: &Console) -> Result<u8, Failure> {
             fs::remove_dir_all(run)?;
         }
     }
-    let (count, done) = (runs.len(), if args.dry_run { "would be deleted" } else { "deleted" });
+    let (count, done) = (
+        runs.len(),
+        if args.dry_run {
+            "would be deleted"
+        } else {
+            "deleted"
+        },
+    );
     console.print(&format!(
         "{count} run{} {done}, {}\n",
         if count == 1 { "" } else { "s" },

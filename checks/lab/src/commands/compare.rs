@@ -46,7 +46,12 @@ struct Side {
 
 /// Runs two scenarios, and prints a table that compares the runs.
 pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    let CompareArgs { scenario, other, variant, vs } = args;
+    let CompareArgs {
+        scenario,
+        other,
+        variant,
+        vs,
+    } = args;
     let (second, seed) = (other.as_ref().unwrap_or(scenario), common.seed.unwrap_or(1));
     if second == scenario && variant.set == *vs {
         return Err(Failure::usage(
@@ -56,8 +61,15 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
     }
     // Mistakes are reported before a directory is created.
     let first_run = variant.named(scenario, Some(seed))?;
-    let second_run = Variant { on: variant.on, set: vs.clone() }.named(second, Some(seed))?;
-    let (dir, interrupted) = (start::directory(common, "compare")?, supervise::interrupted()?);
+    let second_run = Variant {
+        on: variant.on,
+        set: vs.clone(),
+    }
+    .named(second, Some(seed))?;
+    let (dir, interrupted) = (
+        start::directory(common, "compare")?,
+        supervise::interrupted()?,
+    );
     let mut sides = Vec::new();
     for (start, set, name) in [(first_run, &variant.set, "a"), (second_run, vs, "b")] {
         let report = start.run_in(&dir.join(name))?;
@@ -72,24 +84,52 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
     }
     let sides @ [a, b] = [&sides[0], &sides[1]];
     let (conclusion, table) = (conclusion(sides), rows(sides));
-    console.print(&format!("{}\n\n{}\n", wrap_words(&conclusion, 0), columns(table.iter().map(cells))));
+    console.print(&format!(
+        "{}\n\n{}\n",
+        wrap_words(&conclusion, 0),
+        columns(table.iter().map(cells))
+    ));
     let title = match other {
         Some(_) => format!("{} and {}", a.label, b.label),
         None => format!("{scenario}: {} or {}", a.label, b.label),
     };
-    let parts = [a.part("a"), b.part("b"), Part { title: "In figures".into(), table, ..Part::default() }];
-    fs_err::write(dir.join(PAGE), overview::page(&title, &[conclusion], &parts))?;
-    let other = other.as_ref().map_or(String::new(), |other| format!(" {other}"));
+    let parts = [
+        a.part("a"),
+        b.part("b"),
+        Part {
+            title: "In figures".into(),
+            table,
+            ..Part::default()
+        },
+    ];
+    fs_err::write(
+        dir.join(PAGE),
+        overview::page(&title, &[conclusion], &parts),
+    )?;
+    let other = other
+        .as_ref()
+        .map_or(String::new(), |other| format!(" {other}"));
     let settings = options("--set", &variant.set) + &options("--vs", vs) + &variant.on.option();
     let page = dir.join(PAGE).display().to_string();
     console.print(&format!("page    {page}\n"));
-    console.print(&rerun(&format!("raftlab compare {scenario}{other}{settings} --seed {seed}")));
-    Ok(a.report.verdict.verdict.worse(b.report.verdict.verdict).exit())
+    console.print(&rerun(&format!(
+        "raftlab compare {scenario}{other}{settings} --seed {seed}"
+    )));
+    Ok(a.report
+        .verdict
+        .verdict
+        .worse(b.report.verdict.verdict)
+        .exit())
 }
 
 impl Side {
     fn new(report: Report, set: &[String], is_same_scenario: bool) -> Side {
-        let scenario = report.record.setup.scenario.as_ref().map_or("", |scenario| &scenario.name);
+        let scenario = report
+            .record
+            .setup
+            .scenario
+            .as_ref()
+            .map_or("", |scenario| &scenario.name);
         let set = set.join(" ");
         let named = format!("{scenario} {set}").trim_end().to_string();
         let (place, label) = match (is_same_scenario, set.is_empty()) {
@@ -97,22 +137,42 @@ impl Side {
             (true, false) => (format!("with {set}"), set),
             (false, _) => (format!("in `{named}`"), named),
         };
-        Side { label, place, report }
+        Side {
+            label,
+            place,
+            report,
+        }
     }
 
     fn part(&self, dir: &str) -> Part {
-        Part::of_run(dir, &self.label, self.report.verdict.verdict, &self.report.verdict.summary())
+        Part::of_run(
+            dir,
+            &self.label,
+            self.report.verdict.verdict,
+            &self.report.verdict.summary(),
+        )
     }
 }
 
 /// Returns the differences that matter, in a few sentences.
 fn conclusion(sides: [&Side; 2]) -> String {
     let failure = |side: &Side| {
-        format!("{}, the run fails: {}.", capitalized(&side.place), side.report.verdict.summary())
+        format!(
+            "{}, the run fails: {}.",
+            capitalized(&side.place),
+            side.report.verdict.summary()
+        )
     };
-    let failures: Vec<_> = sides.into_iter().filter(|side| !is_good(&side.report)).map(failure).collect();
+    let failures: Vec<_> = sides
+        .into_iter()
+        .filter(|side| !is_good(&side.report))
+        .map(failure)
+        .collect();
     if failures.is_empty() {
-        figures::conclusion(&sides.map(|side| figures(&side.report)), sides.map(|side| side.place.as_str()))
+        figures::conclusion(
+            &sides.map(|side| figures(&side.report)),
+            sides.map(|side| side.place.as_str()),
+        )
     } else {
         failures.join(" ") + " The figures of a failed run end there."
     }
@@ -120,17 +180,32 @@ fn conclusion(sides: [&Side; 2]) -> String {
 
 /// Returns the rows of the table: the settings, the verdicts, and each figure that one of the runs has.
 fn rows([a, b]: [&Side; 2]) -> Vec<Row> {
-    let head = Row { cells: [String::new(), a.label.clone(), b.label.clone()], differs: false };
+    let head = Row {
+        cells: [String::new(), a.label.clone(), b.label.clone()],
+        differs: false,
+    };
     let [one, two] = [a, b].map(|side| side.report.verdict.verdict);
-    let verdict = Row { cells: ["verdict".into(), one.to_string(), two.to_string()], differs: one != two };
+    let verdict = Row {
+        cells: ["verdict".into(), one.to_string(), two.to_string()],
+        differs: one != two,
+    };
     let both = figures(&a.report).into_iter().zip(figures(&b.report));
-    let rows = both.filter(|(a, b)| !(a.value.is_nothing() && b.value.is_nothing())).map(|(a, b)| Row {
-        cells: [a.name.to_string(), a.value.to_string(), b.value.to_string()],
-        differs: a.value.differs(&b.value),
-    });
+    let rows = both
+        .filter(|(a, b)| !(a.value.is_nothing() && b.value.is_nothing()))
+        .map(|(a, b)| Row {
+            cells: [a.name.to_string(), a.value.to_string(), b.value.to_string()],
+            differs: a.value.differs(&b.value),
+        });
     [head, verdict].into_iter().chain(rows).collect()
 }
 
-fn cells(Row { cells: [name, a, b], differs }: &Row) -> Vec<String> {
-    [name.as_str(), if *differs { "≠" } else { "" }, a, b].map(String::from).into()
+fn cells(
+    Row {
+        cells: [name, a, b],
+        differs,
+    }: &Row,
+) -> Vec<String> {
+    [name.as_str(), if *differs { "≠" } else { "" }, a, b]
+        .map(String::from)
+        .into()
 }

@@ -27,7 +27,11 @@ pub struct DiagnoseArgs {
     #[arg(long)]
     no_hashes: bool,
     /// Unit of systemd that runs the servers, if the diagnosis does not find it
-    #[arg(long, value_name = "NAME", help_heading = "For the commands of a repair")]
+    #[arg(
+        long,
+        value_name = "NAME",
+        help_heading = "For the commands of a repair"
+    )]
     unit: Option<String>,
     /// Data directory of the affected server on its machine, if the diagnosis does not find it
     #[arg(long, value_name = "DIR", value_parser = absolute_path, help_heading = "For the commands of a repair")]
@@ -58,11 +62,30 @@ pub struct DiagnoseArgs {
 
 impl DiagnoseArgs {
     fn options(&self) -> Options {
-        let DiagnoseArgs { duration, cacert, cert, key, tls_server_name, token, user, .. } = self.clone();
+        let DiagnoseArgs {
+            duration,
+            cacert,
+            cert,
+            key,
+            tls_server_name,
+            token,
+            user,
+            ..
+        } = self.clone();
         let variables = std::env::vars_os()
             .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-        let credentials = Credentials { cacert, cert, key, server_name: tls_server_name, token, user };
-        let site = Site { unit: self.unit.clone(), data_dir: self.data_dir.clone() };
+        let credentials = Credentials {
+            cacert,
+            cert,
+            key,
+            server_name: tls_server_name,
+            token,
+            user,
+        };
+        let site = Site {
+            unit: self.unit.clone(),
+            data_dir: self.data_dir.clone(),
+        };
         Options {
             watch: duration,
             credentials,
@@ -82,7 +105,11 @@ fn absolute_path(path: &str) -> Result<String, &'static str> {
 }
 
 /// Prints the diagnosis. The exit code is 0 only if it has seen no fault.
-pub(super) fn diagnose(args: &DiagnoseArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+pub(super) fn diagnose(
+    args: &DiagnoseArgs,
+    common: &Common,
+    console: &Console,
+) -> Result<u8, Failure> {
     if let Some(system) = &args.alerts {
         console.print(&raftlab_diagnose::alerts(system));
         return Ok(exit::OK);
@@ -92,7 +119,10 @@ pub(super) fn diagnose(args: &DiagnoseArgs, common: &Common, console: &Console) 
         sources => Input::gather(sources, &args.options(), |note| console.note(note))?,
     };
     let diagnosis = Diagnosis::of(input);
-    let page = Page { width: text_width(), fit };
+    let page = Page {
+        width: text_width(),
+        fit,
+    };
     console.print(&match common.write_out {
         WriteOut::Json => serde_json::to_string_pretty(&diagnosis).unwrap_or_default() + "\n",
         WriteOut::Simple => format!("{}\n", diagnosis.conclusion),

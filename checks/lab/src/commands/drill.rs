@@ -93,36 +93,63 @@ const ANSWER: &str = "answer";
 pub fn drill(args: &DrillArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     let (drills, on) = (drills(args.variant.on)?, args.variant.on.option());
     let Some(number) = args.number else {
-        (1..)
-            .zip(drills)
-            .for_each(|(number, drill)| console.print(&fit(&format!("{number:<2}  {}\n", drill.page))));
+        (1..).zip(drills).for_each(|(number, drill)| {
+            console.print(&fit(&format!("{number:<2}  {}\n", drill.page)))
+        });
         console.print(&format!("begin   raftlab drill 1{on}\n"));
         return Ok(exit::OK);
     };
     let unknown = || {
-        Failure::usage(format!("there is no drill {number}: they are numbered from 1 to {}", drills.len()))
+        Failure::usage(format!(
+            "there is no drill {number}: they are numbered from 1 to {}",
+            drills.len()
+        ))
     };
     let drill = drills.get(number.wrapping_sub(1)).ok_or_else(unknown)?;
     let dir = start::directory(common, "drill")?;
     console.print(&fit(&format!("alert   {}\n", drill.page)));
     let (files, answer, way_to_answer) = if args.variant.on == BackendKind::Sim {
         let Record { setup, .. } = simulate_incident(drill, &args.variant, common.seed, &dir)?;
-        let about = wrap_paragraphs(setup.scenario.as_ref().map_or("", |scenario| &scenario.about), 8);
-        let answer = format!("{}\nwas     {}\n        {about}", drill.cause, setup.rerun());
+        let about = wrap_paragraphs(
+            setup
+                .scenario
+                .as_ref()
+                .map_or("", |scenario| &scenario.about),
+            8,
+        );
+        let answer = format!(
+            "{}\nwas     {}\n        {about}",
+            drill.cause,
+            setup.rerun()
+        );
         let files = format!("{MONITORING}: metrics and client results");
-        (files, answer, format!("raftlab drill {number} --seed {} --answer", setup.seed))
+        (
+            files,
+            answer,
+            format!("raftlab drill {number} --seed {} --answer", setup.seed),
+        )
     } else {
         let seed = common.seed.unwrap_or_else(super::random_seed);
         let filled = fill(&format!("{}\n{}", drill.cause, drill.scenario), seed);
         let (cause, script) = filled.split_once('\n').unwrap_or_default();
-        let scenario =
-            Scenario::parse("drill", script).map_err(|error| Failure::internal(error.to_string()))?;
-        capture(args.variant.start(scenario, format!("raftlab drill {number}{on}"), Some(seed))?, &dir)?;
+        let scenario = Scenario::parse("drill", script)
+            .map_err(|error| Failure::internal(error.to_string()))?;
+        capture(
+            args.variant
+                .start(scenario, format!("raftlab drill {number}{on}"), Some(seed))?,
+            &dir,
+        )?;
         let page = dir.join(ANSWER).join(PAGE).display().to_string();
-        ("n*.prom: metrics, once a second".into(), format!("{cause}\nwas     {page}"), page)
+        (
+            "n*.prom: metrics, once a second".into(),
+            format!("{cause}\nwas     {page}"),
+            page,
+        )
     };
     let dir = dir.display();
-    console.print(&format!("have    {dir}\n        {files} · n*.log: server logs\n"));
+    console.print(&format!(
+        "have    {dir}\n        {files} · n*.log: server logs\n"
+    ));
     console.print(&if args.answer {
         format!("cause   {answer}\n")
     } else {
@@ -134,11 +161,17 @@ pub fn drill(args: &DrillArgs, common: &Common, console: &Console) -> Result<u8,
 fn drills(on: BackendKind) -> Result<Vec<Drill>, Failure> {
     let parse = |text: &'static str| {
         let mut parts = text.splitn(3, '\n');
-        Some(Drill { page: parts.next()?, cause: parts.next()?, scenario: parts.next()? })
+        Some(Drill {
+            page: parts.next()?,
+            cause: parts.next()?,
+            scenario: parts.next()?,
+        })
     };
     match on {
         BackendKind::Sim => Ok(SIMULATED.to_vec()),
-        BackendKind::Udp => Err(Failure::usage("drills do not run on udp: choose sim, etcd or hashicorp")),
+        BackendKind::Udp => Err(Failure::usage(
+            "drills do not run on udp: choose sim, etcd or hashicorp",
+        )),
         BackendKind::Etcd | BackendKind::Hashicorp => {
             Ok(REAL.split("\n\n").skip(1).filter_map(parse).collect())
         }
@@ -153,35 +186,57 @@ fn simulate_incident(
     dir: &Path,
 ) -> Result<Record, Failure> {
     for _ in 0..if seed.is_some() { 1 } else { TRIES } {
-        let run =
-            simulate(variant.named(drill.scenario, seed.or_else(|| Some(super::random_seed())))?.setup)?;
+        let run = simulate(
+            variant
+                .named(drill.scenario, seed.or_else(|| Some(super::random_seed())))?
+                .setup,
+        )?;
         let report = Report::new(run.record, &run.journals);
         if is_good(&report) {
             let mut record = report.record;
             // The servers' events about injected faults would give away the answer.
             record.monitoring = record.monitoring.without_faults();
-            fs::write(dir.join(MONITORING), serde_json::json!(record.monitoring).to_string())?;
+            fs::write(
+                dir.join(MONITORING),
+                serde_json::json!(record.monitoring).to_string(),
+            )?;
             for server in record.server_names() {
-                fs::write(dir.join(format!("{server}.log")), directory::simulated_log(&record, &server))?;
+                fs::write(
+                    dir.join(format!("{server}.log")),
+                    directory::simulated_log(&record, &server),
+                )?;
             }
             return Ok(record);
         }
     }
-    Err(Failure::data("the incident did not happen: try again, with another --seed or none"))
+    Err(Failure::data(
+        "the incident did not happen: try again, with another --seed or none",
+    ))
 }
 
 /// Runs a drill on a real system, and moves the servers' metrics pages and logs to `dir`.
 fn capture(mut start: Start, dir: &Path) -> Result<(), Failure> {
     (start.setup.samples, start.setup.is_recorded) = (Samples::Scrapes, false);
     let answer = dir.join(ANSWER);
-    let Record { stopped, fired, expectations, .. } = start.run_in(&answer)?.record;
+    let Record {
+        stopped,
+        fired,
+        expectations,
+        ..
+    } = start.run_in(&answer)?.record;
     directory::tidy(&answer, false);
     // The verdict needs journals, which a drill does not record. Check only that the incident happened as scripted.
     let has_fired = fired.iter().flatten().all(|count| count.fired > 0);
-    if stopped.is_some() || !has_fired || expectations.iter().any(|expectation| !expectation.holds) {
-        let message =
-            format!("the incident did not happen: see {}, and try again", answer.join(PAGE).display());
-        return Err(Failure { exit: exit::INCOMPLETE, message });
+    if stopped.is_some() || !has_fired || expectations.iter().any(|expectation| !expectation.holds)
+    {
+        let message = format!(
+            "the incident did not happen: see {}, and try again",
+            answer.join(PAGE).display()
+        );
+        return Err(Failure {
+            exit: exit::INCOMPLETE,
+            message,
+        });
     }
     for file in fs::read_dir(answer.join(SCRAPES))?.flatten() {
         fs::rename(file.path(), dir.join(file.file_name()))?;
@@ -201,7 +256,11 @@ fn fill(template: &str, seed: u64) -> String {
     let choose = |(at, part): (usize, &str)| match range(part) {
         _ if at % 2 == 0 => part.to_string(),
         Some((from, to)) => (from + rng.next_u32() % (to - from + 1)).to_string(),
-        None => part.split('|').nth(position % part.split('|').count()).unwrap_or_default().to_string(),
+        None => part
+            .split('|')
+            .nth(position % part.split('|').count())
+            .unwrap_or_default()
+            .to_string(),
     };
     template.split(['{', '}']).enumerate().map(choose).collect()
 }

@@ -37,7 +37,10 @@ For your shell: `raftlab completions bash`, `raftlab man`.";
 
 /// Words that people try, and the command that does what they mean.
 const HINTS: [(&[&str], &str); 10] = [
-    (&["del", "endpoint", "member", "snapshot", "wal", "watch"], "client WORD"),
+    (
+        &["del", "endpoint", "member", "snapshot", "wal", "watch"],
+        "client WORD",
+    ),
     (&["explore", "replay", "weaken"], "check WORD"),
     (&["members"], "client member list"),
     (&["list", "ls", "scenarios"], "run"),
@@ -54,7 +57,10 @@ pub fn grouped(program: clap::Command) -> clap::Command {
     let mut groups = String::new();
     for (heading, names) in GROUPS {
         let _ = writeln!(groups, "\n{heading}:");
-        for command in names.iter().filter_map(|name| program.find_subcommand(name)) {
+        for command in names
+            .iter()
+            .filter_map(|name| program.find_subcommand(name))
+        {
             let about = command.get_about().unwrap_or_default();
             let _ = writeln!(groups, "  {:12}{about}", command.get_name());
         }
@@ -68,13 +74,24 @@ pub fn grouped(program: clap::Command) -> clap::Command {
 pub fn lines() -> String {
     const WIDTH: usize = 36;
     let line = |(usage, about): Syntax| {
-        let break_line = if usage.len() > WIDTH { format!("\n  {:WIDTH$}", "") } else { String::new() };
-        format!("  {usage:WIDTH$}{break_line}  {}\n", wrap_words(about, WIDTH + 4))
+        let break_line = if usage.len() > WIDTH {
+            format!("\n  {:WIDTH$}", "")
+        } else {
+            String::new()
+        };
+        format!(
+            "  {usage:WIDTH$}{break_line}  {}\n",
+            wrap_words(about, WIDTH + 4)
+        )
     };
     let section = |(heading, forms): (&str, Vec<Syntax>)| {
-        format!("\n{heading}:\n{}", forms.into_iter().map(line).collect::<String>())
+        format!(
+            "\n{heading}:\n{}",
+            forms.into_iter().map(line).collect::<String>()
+        )
     };
-    "SERVER is n1, `leader`, or `follower`: the first running server that is not the leader.\n".to_string()
+    "SERVER is n1, `leader`, or `follower`: the first running server that is not the leader.\n"
+        .to_string()
         + &syntax().map(section).concat()
 }
 
@@ -94,9 +111,16 @@ fn forms() -> Vec<(&'static str, Syntax)> {
 ///
 /// If the line starts with an unknown word. The message suggests a command.
 pub fn of_line(line: &[String]) -> Result<Option<String>, Failure> {
-    let first = line.iter().flat_map(|words| words.split_whitespace()).next().unwrap_or_default();
+    let first = line
+        .iter()
+        .flat_map(|words| words.split_whitespace())
+        .next()
+        .unwrap_or_default();
     let Some((_, (usage, about))) = forms().into_iter().find(|(verb, _)| *verb == first) else {
-        return Err(Failure::usage(format!("`{first}` is not a command{}", suggestion(first))));
+        return Err(Failure::usage(format!(
+            "`{first}` is not a command{}",
+            suggestion(first)
+        )));
     };
     let is_asked = line.iter().any(|word| word == "--help" || word == "-h");
     Ok(is_asked.then(|| fit(&format!("Usage: raftlab {usage}\n\n  {about}\n"))))
@@ -112,5 +136,7 @@ fn suggestion(word: &str) -> String {
     }
     let commands = GROUPS.iter().flat_map(|(_, names)| names.iter().copied());
     let similar = similar(word, commands.chain(forms().iter().map(|(verb, _)| *verb)));
-    similar.first().map_or(String::new(), |name| format!("; did you mean `raftlab {name}`?"))
+    similar.first().map_or(String::new(), |name| {
+        format!("; did you mean `raftlab {name}`?")
+    })
 }

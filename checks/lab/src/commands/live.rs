@@ -40,17 +40,33 @@ pub(super) fn up(
             dir.display()
         )));
     }
-    let setup = Setup { command: format!("raftlab up --nodes {nodes}"), ..Setup::by_hand(*nodes) };
-    Start::new(BackendKind::Udp, setup, common.seed).with(options).run(common, console)
+    let setup = Setup {
+        command: format!("raftlab up --nodes {nodes}"),
+        ..Setup::by_hand(*nodes)
+    };
+    Start::new(BackendKind::Udp, setup, common.seed)
+        .with(options)
+        .run(common, console)
 }
 
 /// Returns what a person can do with a cluster that has just started.
 pub(super) fn first_steps(cluster: &Cluster, dir: &Path) -> String {
-    let endpoints: Vec<_> =
-        cluster.run.record().servers.values().flatten().map(ToString::to_string).collect();
-    let page = crate::serve::in_background(dir).unwrap_or_else(|error| format!("no web page: {error}"));
-    let (dir, first, all, next) =
-        (dir.display(), &endpoints[0], endpoints.join(","), cluster.run.next_name());
+    let endpoints: Vec<_> = cluster
+        .run
+        .record()
+        .servers
+        .values()
+        .flatten()
+        .map(ToString::to_string)
+        .collect();
+    let page =
+        crate::serve::in_background(dir).unwrap_or_else(|error| format!("no web page: {error}"));
+    let (dir, first, all, next) = (
+        dir.display(),
+        &endpoints[0],
+        endpoints.join(","),
+        cluster.run.next_name(),
+    );
     format!(
         "run     {dir}\nwatch   {page}\nlook    http://{first}/status\nclients {all}\ntry     raftlab put greeting hello\n        \
          raftlab status\n        raftlab load 8 clients for 10s\n        raftlab kill leader\n        \
@@ -61,11 +77,25 @@ pub(super) fn first_steps(cluster: &Cluster, dir: &Path) -> String {
 
 /// `raftlab random --on WHERE`: random faults under load, on real processes.
 pub(super) fn soak(args: &RandomArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    let RandomArgs { on, duration, nodes, run, .. } = args;
+    let RandomArgs {
+        on,
+        duration,
+        nodes,
+        run,
+        ..
+    } = args;
     let seed = common.seed.unwrap_or_else(super::random_seed);
-    let command = format!("raftlab random --on {on} --for {} --nodes {nodes}", Time(*duration));
-    let setup = Setup { command, ..Setup::new(Plan::real(seed, *duration, *nodes).scenario()) };
-    Start::new(*on, setup, Some(seed)).with(run).run(common, console)
+    let command = format!(
+        "raftlab random --on {on} --for {} --nodes {nodes}",
+        Time(*duration)
+    );
+    let setup = Setup {
+        command,
+        ..Setup::new(Plan::real(seed, *duration, *nodes).scenario())
+    };
+    Start::new(*on, setup, Some(seed))
+        .with(run)
+        .run(common, console)
 }
 
 /// `raftlab do`: carries out a line of a scenario on the running cluster.
@@ -77,9 +107,14 @@ pub(super) fn execute(words: &[String], common: &Common, console: &Console) -> R
     let line = &words.join(" ");
     // A mistake is reported even if no cluster is running.
     if let Err(mistake) = Command::parse_line(line) {
-        let has_option =
-            words.iter().any(|word| ["--dir", "--write-out", "-w", "--quiet", "-q"].contains(&word.as_str()));
-        let hint = if has_option { "\nOptions come first: raftlab --dir DIR kill leader" } else { "" };
+        let has_option = words
+            .iter()
+            .any(|word| ["--dir", "--write-out", "-w", "--quiet", "-q"].contains(&word.as_str()));
+        let hint = if has_option {
+            "\nOptions come first: raftlab --dir DIR kill leader"
+        } else {
+            ""
+        };
         return Err(Failure::usage(mistake.message + hint));
     }
     send(line, common, console)
@@ -91,7 +126,9 @@ pub(super) fn send(line: &str, common: &Common, console: &Console) -> Result<u8,
     let mut reply = connection.send(line)?;
     loop {
         console.print(&match &reply {
-            reply if common.write_out == WriteOut::Json => format!("{}\n", serde_json::json!(reply)),
+            reply if common.write_out == WriteOut::Json => {
+                format!("{}\n", serde_json::json!(reply))
+            }
             Reply::Done { .. } if common.quiet => String::new(),
             reply => text(reply),
         });
@@ -113,16 +150,25 @@ pub fn text(reply: &Reply) -> String {
         Reply::Total(total) => format!("in all: {total}\n"),
         Reply::Status(status) => fit(&status_text(status)),
         Reply::Refused { .. } => String::new(),
-        Reply::Ended(ended) => {
-            fit(&format!("report  {}\nVERDICT {}\n", ended.report.display(), ended.line()))
-        }
+        Reply::Ended(ended) => fit(&format!(
+            "report  {}\nVERDICT {}\n",
+            ended.report.display(),
+            ended.line()
+        )),
     }
 }
 
 /// Describes what a command has done, such as "killed n2 (the leader)".
 fn describe(command: &Command, leader: Option<NodeId>) -> String {
     let done = |verb: &str, server: &Target| {
-        format!("{verb} {server}{}", if leader.is_some() { " (the leader)" } else { "" })
+        format!(
+            "{verb} {server}{}",
+            if leader.is_some() {
+                " (the leader)"
+            } else {
+                ""
+            }
+        )
     };
     match command {
         Command::Fault(Fault::Kill(server)) => done("killed", server),
@@ -141,12 +187,30 @@ fn describe(command: &Command, leader: Option<NodeId>) -> String {
     }
 }
 
-fn status_text(RunStatus { dir, servers, done, declared }: &RunStatus) -> String {
+fn status_text(
+    RunStatus {
+        dir,
+        servers,
+        done,
+        declared,
+    }: &RunStatus,
+) -> String {
     let mut text = format!("run  {}\n", dir.display());
-    for ServerStatus { server, http, pid, role, commit, faults } in servers {
+    for ServerStatus {
+        server,
+        http,
+        pid,
+        role,
+        commit,
+        faults,
+    } in servers
+    {
         let pid = pid.map_or("-".to_string(), |pid| pid.to_string());
         let commit = commit.map_or("-".to_string(), |commit| commit.to_string());
-        let _ = writeln!(text, "  {server:3} {role:24} commit {commit:6} pid {pid:7}  http://{http}");
+        let _ = writeln!(
+            text,
+            "  {server:3} {role:24} commit {commit:6} pid {pid:7}  http://{http}"
+        );
         text.extend(faults.iter().map(|fault| format!("         {fault}\n")));
     }
     for FaultCount { fault, fired } in declared {
@@ -157,6 +221,15 @@ fn status_text(RunStatus { dir, servers, done, declared }: &RunStatus) -> String
 
 /// Returns the running cluster's addresses for clients, separated by commas.
 pub fn endpoints() -> Option<String> {
-    let Reply::Status(status) = Connection::open(None).ok()?.send(STATUS).ok()? else { return None };
-    Some(status.servers.iter().map(|server| server.http.to_string()).collect::<Vec<_>>().join(","))
+    let Reply::Status(status) = Connection::open(None).ok()?.send(STATUS).ok()? else {
+        return None;
+    };
+    Some(
+        status
+            .servers
+            .iter()
+            .map(|server| server.http.to_string())
+            .collect::<Vec<_>>()
+            .join(","),
+    )
 }

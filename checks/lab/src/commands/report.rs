@@ -25,22 +25,41 @@ pub struct ReportArgs {
 pub fn report(ReportArgs { dir, killed }: ReportArgs, console: &Console) -> Result<u8, Failure> {
     let mut files = fs_err::read_dir(&dir).into_iter().flatten().flatten();
     if files.any(|file| file.file_name().to_str().and_then(journal::named).is_some()) {
-        let options = Options { killed: killed.into_iter().collect(), ..Options::default() };
+        let options = Options {
+            killed: killed.into_iter().collect(),
+            ..Options::default()
+        };
         let replayed = journals::judge(&Journals::Directory(dir), &options);
-        replayed.findings.iter().for_each(|finding| console.print(&fit(&format!("✗ {finding}\n"))));
+        replayed
+            .findings
+            .iter()
+            .for_each(|finding| console.print(&fit(&format!("✗ {finding}\n"))));
         return Ok(print_verdict(replayed.verdict, replayed.summary(), console));
     }
     if !killed.is_empty() {
-        return Err(Failure::usage("a run knows which processes it killed: leave out --killed"));
+        return Err(Failure::usage(
+            "a run knows which processes it killed: leave out --killed",
+        ));
     }
     let report = directory::judge(&dir)?;
     directory::save_report(&dir, &report)?;
     if !is_good(&report) {
         // The text is long, and what is wrong must not hide at its end.
-        console.print(&format!("✗ {}\n\n", wrap_words(&report.verdict.headline, 2)));
+        console.print(&format!(
+            "✗ {}\n\n",
+            wrap_words(&report.verdict.headline, 2)
+        ));
     }
-    console.print(&fit(&format!("{}\nreport  {}\n", report.text(), dir.join(PAGE).display())));
-    Ok(print_verdict(report.verdict.verdict, &report.verdict.summary(), console))
+    console.print(&fit(&format!(
+        "{}\nreport  {}\n",
+        report.text(),
+        dir.join(PAGE).display()
+    )));
+    Ok(print_verdict(
+        report.verdict.verdict,
+        &report.verdict.summary(),
+        console,
+    ))
 }
 
 fn incarnation(text: &str) -> Result<IncarnationId, String> {

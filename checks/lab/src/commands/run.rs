@@ -55,10 +55,18 @@ pub struct Variant {
 pub fn run(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     match args.scenario.as_deref() {
         Some("all") => all(args, common, console),
-        Some(name) => args.variant.named(name, common.seed)?.with(&args.options).run(common, console),
+        Some(name) => args
+            .variant
+            .named(name, common.seed)?
+            .with(&args.options)
+            .run(common, console),
         None => {
             for (name, _) in SCENARIOS {
-                console.print(&fit(&format!("{}  {}\n", padded(name), library::find(name)?.title())));
+                console.print(&fit(&format!(
+                    "{}  {}\n",
+                    padded(name),
+                    library::find(name)?.title()
+                )));
             }
             console.note("\nRun one: raftlab run truncated");
             Ok(exit::OK)
@@ -69,14 +77,26 @@ pub fn run(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Fai
 /// Runs all scenarios, and prints a line for each when it ends. The exit code is that of the worst verdict.
 fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     let prepare = |(name, _): &(&'static str, _)| {
-        Ok((*name, args.variant.named(name, common.seed)?.with(&args.options)))
+        Ok((
+            *name,
+            args.variant.named(name, common.seed)?.with(&args.options),
+        ))
     };
-    let starts = SCENARIOS.iter().map(prepare).collect::<Result<Vec<_>, Failure>>()?;
-    let (parent, interrupted) = (start::directory(common, "run-all")?, supervise::interrupted()?);
+    let starts = SCENARIOS
+        .iter()
+        .map(prepare)
+        .collect::<Result<Vec<_>, Failure>>()?;
+    let (parent, interrupted) = (
+        start::directory(common, "run-all")?,
+        supervise::interrupted()?,
+    );
     let run = |(name, start): &(&str, Start)| {
         let padded = padded(name);
         let print = |mark, text: &str| {
-            console.print(&format!("{mark} {padded}  {}\n", wrap_words(text, padded.len() + 4)));
+            console.print(&format!(
+                "{mark} {padded}  {}\n",
+                wrap_words(text, padded.len() + 4)
+            ));
         };
         if let Some(why) = start.why_unsupported() {
             print('·', &why);
@@ -92,10 +112,26 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
             Some(Err(failure)) => (Verdict::Error, failure.message),
             None => (Verdict::Incomplete, "not run: interrupted".into()),
         };
-        let prefix = if verdict == Verdict::Verified { String::new() } else { format!("{verdict}: ") };
-        print(if verdict.exit() == exit::OK { '✔' } else { '✗' }, &(prefix + &summary));
+        let prefix = if verdict == Verdict::Verified {
+            String::new()
+        } else {
+            format!("{verdict}: ")
+        };
+        print(
+            if verdict.exit() == exit::OK {
+                '✔'
+            } else {
+                '✗'
+            },
+            &(prefix + &summary),
+        );
         let title = start.setup.scenario.as_ref().map_or("", Scenario::title);
-        Some(Part::of_run(name, &format!("`{name}` {title}"), verdict, &summary))
+        Some(Part::of_run(
+            name,
+            &format!("`{name}` {title}"),
+            verdict,
+            &summary,
+        ))
     };
     // For rayon, 0 is a thread for each processor.
     let jobs = args.jobs.map(usize::from).or(args
@@ -103,28 +139,54 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
         .on
         .launcher()
         .map(raftlab_live::processes::Launcher::jobs));
-    let pool = rayon::ThreadPoolBuilder::new().num_threads(jobs.unwrap_or(0)).build();
+    let pool = rayon::ThreadPoolBuilder::new()
+        .num_threads(jobs.unwrap_or(0))
+        .build();
     let pool = pool.map_err(|error| Failure::io(error.to_string()))?;
-    let (alone, together): (Vec<_>, Vec<_>) =
-        starts.into_iter().partition(|(name, _)| MEASURING.contains(name));
-    let mut parts: Vec<_> = pool.install(|| together.par_iter().with_max_len(1).filter_map(run).collect());
+    let (alone, together): (Vec<_>, Vec<_>) = starts
+        .into_iter()
+        .partition(|(name, _)| MEASURING.contains(name));
+    let mut parts: Vec<_> = pool.install(|| {
+        together
+            .par_iter()
+            .with_max_len(1)
+            .filter_map(run)
+            .collect()
+    });
     parts.extend(alone.iter().filter_map(run));
-    let intro =
-        "Each scenario breaks a cluster in one way. Open its story to see every step with its reason.";
-    fs_err::write(parent.join(PAGE), overview::page("All scenarios", &[intro.into()], &parts))?;
+    let intro = "Each scenario breaks a cluster in one way. Open its story to see every step with its reason.";
+    fs_err::write(
+        parent.join(PAGE),
+        overview::page("All scenarios", &[intro.into()], &parts),
+    )?;
     console.print(&format!("page    {}\n", parent.join(PAGE).display()));
-    Ok(parts.iter().filter_map(|part| part.verdict).fold(Verdict::Verified, Verdict::worse).exit())
+    Ok(parts
+        .iter()
+        .filter_map(|part| part.verdict)
+        .fold(Verdict::Verified, Verdict::worse)
+        .exit())
 }
 
 /// Returns a name with spaces up to the length of the longest name of a scenario.
 fn padded(name: &str) -> String {
-    format!("{name:0$}", SCENARIOS.iter().map(|(name, _)| name.len()).max().unwrap_or(0))
+    format!(
+        "{name:0$}",
+        SCENARIOS
+            .iter()
+            .map(|(name, _)| name.len())
+            .max()
+            .unwrap_or(0)
+    )
 }
 
 impl Variant {
     /// Prepares the run of a built-in scenario, or of a file.
     pub fn named(&self, name: &str, seed: Option<u64>) -> Result<Start, Failure> {
-        let command = format!("raftlab run {name}{}{}", self.on.option(), options("--set", &self.set));
+        let command = format!(
+            "raftlab run {name}{}{}",
+            self.on.option(),
+            options("--set", &self.set)
+        );
         self.start(library::find(name)?, command, seed)
     }
 
@@ -135,17 +197,30 @@ impl Variant {
         command: String,
         seed: Option<u64>,
     ) -> Result<Start, Failure> {
-        if let Some(Command::Up { servers, flags }) = scenario.steps.first_mut().map(|step| &mut step.command)
+        if let Some(Command::Up { servers, flags }) =
+            scenario.steps.first_mut().map(|step| &mut step.command)
         {
-            self.set.iter().try_for_each(|setting| apply(setting, servers, flags))?;
+            self.set
+                .iter()
+                .try_for_each(|setting| apply(setting, servers, flags))?;
         }
-        Ok(Start::new(self.on, Setup { command, ..Setup::new(scenario) }, seed))
+        Ok(Start::new(
+            self.on,
+            Setup {
+                command,
+                ..Setup::new(scenario)
+            },
+            seed,
+        ))
     }
 }
 
 /// Returns an option once for each of its values, for a command line.
 pub fn options(option: &str, values: &[String]) -> String {
-    values.iter().flat_map(|value| [" ", option, " ", value]).collect()
+    values
+        .iter()
+        .flat_map(|value| [" ", option, " ", value])
+        .collect()
 }
 
 /// Applies a value of `--set` to the line `up` of a scenario.
@@ -153,15 +228,26 @@ fn apply(setting: &str, servers: &mut u64, flags: &mut Vec<String>) -> Result<()
     let no_value = || Failure::usage(format!("`--set {setting}` has no value: write KEY=VALUE"));
     let (key, value) = setting.split_once('=').ok_or_else(no_value)?;
     if key == "servers" {
-        let number = value.parse().ok().filter(|number| (1..=SERVERS_MAX).contains(number));
-        let invalid =
-            || Failure::usage(format!("`{value}` is not a number of servers from 1 to {SERVERS_MAX}"));
+        let number = value
+            .parse()
+            .ok()
+            .filter(|number| (1..=SERVERS_MAX).contains(number));
+        let invalid = || {
+            Failure::usage(format!(
+                "`{value}` is not a number of servers from 1 to {SERVERS_MAX}"
+            ))
+        };
         *servers = number.ok_or_else(invalid)?;
         return Ok(());
     }
     let (key, server) = (key.replace('_', "-"), Flags::command());
-    let mut known: Vec<_> = server.get_arguments().filter_map(clap::Arg::get_long).collect();
-    known.extend(["servers", etcd::PROGRAM, hashicorp::PROGRAM].map(|flag| flag.trim_start_matches('-')));
+    let mut known: Vec<_> = server
+        .get_arguments()
+        .filter_map(clap::Arg::get_long)
+        .collect();
+    known.extend(
+        ["servers", etcd::PROGRAM, hashicorp::PROGRAM].map(|flag| flag.trim_start_matches('-')),
+    );
     if !known.contains(&key.as_str()) {
         return Err(Failure::usage(unknown("key of --set", &key, known)));
     }

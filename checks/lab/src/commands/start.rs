@@ -25,7 +25,9 @@ use super::clean::size;
 const RUN_BYTES_MAX: u64 = 20_000_000;
 
 /// Environment of the servers: the simulator, or processes on this machine, raftlab's own or those of another system.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, ValueEnum, strum::Display)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, ValueEnum, strum::Display,
+)]
 #[strum(serialize_all = "lowercase")]
 pub enum BackendKind {
     /// Simulator, in virtual time
@@ -78,7 +80,11 @@ impl BackendKind {
 
     /// Returns the option `--on` for a command line, after a space. Empty for the simulator, which is the default.
     pub fn option(self) -> String {
-        if self == BackendKind::Sim { String::new() } else { format!(" --on {self}") }
+        if self == BackendKind::Sim {
+            String::new()
+        } else {
+            format!(" --on {self}")
+        }
     }
 }
 
@@ -87,9 +93,18 @@ impl Start {
     /// and processes get a random one.
     pub fn new(on: BackendKind, setup: Setup, seed: Option<u64>) -> Start {
         let seed = seed.or_else(|| setup.scenario.as_ref()?.seed());
-        let seed =
-            seed.unwrap_or_else(|| if on == BackendKind::Sim { setup.seed } else { super::random_seed() });
-        Start { on, setup: Setup { seed, ..setup }, keeps_data: false }
+        let seed = seed.unwrap_or_else(|| {
+            if on == BackendKind::Sim {
+                setup.seed
+            } else {
+                super::random_seed()
+            }
+        });
+        Start {
+            on,
+            setup: Setup { seed, ..setup },
+            keeps_data: false,
+        }
     }
 
     /// Applies the options of the command line.
@@ -104,21 +119,33 @@ impl Start {
             setup.flags.extend_from_slice(&options.flags);
             setup.command = format!("{} -- {}", setup.command, options.flags.join(" "));
         }
-        Start { keeps_data: options.keep_data, ..self }
+        Start {
+            keeps_data: options.keep_data,
+            ..self
+        }
     }
 
     /// Returns why the servers cannot run the scenario, such as a fault that cannot be injected. `None` if they can.
     pub fn why_unsupported(&self) -> Option<String> {
-        self.on.launcher()?.why_unsupported(self.setup.scenario.as_ref()?, &self.setup.flags)
+        self.on
+            .launcher()?
+            .why_unsupported(self.setup.scenario.as_ref()?, &self.setup.flags)
     }
 
     /// Checks that this machine has everything that the run needs.
     pub(super) fn check(&self) -> Result<(), Failure> {
         if let Some(message) = self.why_unsupported() {
-            return Err(Failure { exit: Verdict::Incomplete.exit(), message });
+            return Err(Failure {
+                exit: Verdict::Incomplete.exit(),
+                message,
+            });
         }
-        let Setup { scenario, flags, .. } = &self.setup;
-        self.on.launcher().map_or(Ok(()), |launcher| launcher.check_machine(scenario.as_ref(), flags))
+        let Setup {
+            scenario, flags, ..
+        } = &self.setup;
+        self.on.launcher().map_or(Ok(()), |launcher| {
+            launcher.check_machine(scenario.as_ref(), flags)
+        })
     }
 
     /// Carries out the run, and prints its transcript and its verdict. Returns the exit code.
@@ -133,12 +160,22 @@ impl Start {
         if let Some(scenario) = scenario {
             let marks = "» line of the scenario · ✔ as expected · ✗ fault · + other change";
             let about = wrap_paragraphs(&scenario.about, 0);
-            print(fit(&format!("{about}\n\nrun     {}\nmarks   {marks}", dir.display())).trim_start());
+            print(
+                fit(&format!(
+                    "{about}\n\nrun     {}\nmarks   {marks}",
+                    dir.display()
+                ))
+                .trim_start(),
+            );
         }
         let listener = move |entry: &Entry| {
             for line in narrator.tell(entry) {
                 // In a pipe, each fact stays on one line.
-                let text = if known_width().is_some() { wrap_words(&line.text, INDENT) } else { line.text };
+                let text = if known_width().is_some() {
+                    wrap_words(&line.text, INDENT)
+                } else {
+                    line.text
+                };
                 print(&Line { text, ..line }.to_string());
             }
         };
@@ -153,7 +190,12 @@ impl Start {
             console.print(&report.json());
             return Ok(report.verdict.verdict.exit());
         }
-        report.record.measured.table(text_width()).iter().for_each(|line| print(line));
+        report
+            .record
+            .measured
+            .table(text_width())
+            .iter()
+            .for_each(|line| print(line));
         report
             .verdict
             .checks
@@ -181,7 +223,9 @@ impl Start {
     ) -> Result<Report, Failure> {
         let result = match self.on.launcher() {
             None => supervise::simulate(dir, self.setup.clone(), listener),
-            Some(launcher) => supervise::run(launcher, dir, self.setup.clone(), listener, on_leader),
+            Some(launcher) => {
+                supervise::run(launcher, dir, self.setup.clone(), listener, on_leader)
+            }
         };
         directory::tidy(dir, self.keeps_data || !result.as_ref().is_ok_and(is_good));
         result
@@ -189,7 +233,10 @@ impl Start {
 
     /// Deletes the long recordings of a run that is verified and large.
     pub(super) fn trim(&self, dir: &Path, report: &Report) {
-        if !self.keeps_data && report.verdict.verdict == Verdict::Verified && size(dir) > RUN_BYTES_MAX {
+        if !self.keeps_data
+            && report.verdict.verdict == Verdict::Verified
+            && size(dir) > RUN_BYTES_MAX
+        {
             // After an error, the files only take more disk space.
             let _ = directory::trim(dir, &report.record);
         }
@@ -203,7 +250,10 @@ pub fn is_good(report: &Report) -> bool {
 
 /// Prints a verdict with its explanation, and returns its exit code.
 pub fn print_verdict(verdict: Verdict, explanation: &str, console: &Console) -> u8 {
-    console.print(&fit(&format!("VERDICT {}\n", verdict.line(explanation, verdict.exit()))));
+    console.print(&fit(&format!(
+        "VERDICT {}\n",
+        verdict.line(explanation, verdict.exit())
+    )));
     verdict.exit()
 }
 

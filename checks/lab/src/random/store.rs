@@ -49,7 +49,10 @@ pub fn check_with(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result
     catch_unwind(|| play(seed, apply)).unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str);
         let text = text.or(panic.downcast_ref::<&str>().copied());
-        Err(Mismatch { message: "a panic".into(), details: text.unwrap_or("no message").into() })
+        Err(Mismatch {
+            message: "a panic".into(),
+            details: text.unwrap_or("no message").into(),
+        })
     })
 }
 
@@ -60,16 +63,27 @@ fn play(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Misma
     let mut older = (store.clone(), model.clone());
 
     while let Some(step) = load.next(&model) {
-        let entry = Entry { id: next_id(model.applied), payload: step.payload() };
+        let entry = Entry {
+            id: next_id(model.applied),
+            payload: step.payload(),
+        };
         let index = entry.id.index;
         let response = apply(&mut store, &entry);
         let expected = model.apply(entry.id, &step);
-        compare("wrong response", &response, &expected, || format!("entry {index}, {step}"))?;
+        compare("wrong response", &response, &expected, || {
+            format!("entry {index}, {step}")
+        })?;
 
         if let Some(length) = load.pause() {
             for _ in 0..length {
                 let id = next_id(store.applied());
-                apply(&mut store, &Entry { id, payload: Payload::Noop });
+                apply(
+                    &mut store,
+                    &Entry {
+                        id,
+                        payload: Payload::Noop,
+                    },
+                );
             }
             model.apply(store.applied(), &Step::Noop);
         }
@@ -77,9 +91,18 @@ fn play(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Misma
         if load.one_in(ENTRIES_PER_SNAPSHOT) {
             compare_state("wrong state", &store, &model, &load)?;
             // A clone shares memory with the store, but must not change with it.
-            compare_state("a clone of the store has changed", &older.0, &older.1, &load)?;
+            compare_state(
+                "a clone of the store has changed",
+                &older.0,
+                &older.1,
+                &load,
+            )?;
 
-            let similar = if load.one_in(3) { &Store::default() } else { &older.0 };
+            let similar = if load.one_in(3) {
+                &Store::default()
+            } else {
+                &older.0
+            };
             store = round_trip(&store, similar, &model, &load)?;
             if load.one_in(2) {
                 older = (store.clone(), model.clone());
@@ -97,7 +120,12 @@ fn next_id(last: LogId) -> LogId {
 }
 
 /// Writes a snapshot of `store`, and returns the store that is restored from it.
-fn round_trip(store: &Store, similar: &Store, model: &Model, load: &Load) -> Result<Store, Mismatch> {
+fn round_trip(
+    store: &Store,
+    similar: &Store,
+    model: &Model,
+    load: &Load,
+) -> Result<Store, Mismatch> {
     const MESSAGE: &str = "wrong state after a snapshot";
     let mismatch = |what: &str| Mismatch {
         message: MESSAGE.into(),
@@ -105,8 +133,8 @@ fn round_trip(store: &Store, similar: &Store, model: &Model, load: &Load) -> Res
     };
 
     let snapshot = store.snapshot();
-    let (restored, _) =
-        Store::restore(snapshot.as_slice(), similar).map_err(|error| mismatch(&error.to_string()))?;
+    let (restored, _) = Store::restore(snapshot.as_slice(), similar)
+        .map_err(|error| mismatch(&error.to_string()))?;
     compare_state(MESSAGE, &restored, model, load)?;
 
     // Kept responses and a prepared change cannot be read from outside.
@@ -121,26 +149,47 @@ fn round_trip(store: &Store, similar: &Store, model: &Model, load: &Load) -> Res
 /// Compares everything that can be read from the store.
 fn compare_state(message: &str, store: &Store, model: &Model, load: &Load) -> Result<(), Mismatch> {
     let place = |what: &str| format!("after entry {}, {what}", model.applied.index);
-    compare(message, &store.applied(), &model.applied, || place("the last applied entry"))?;
+    compare(message, &store.applied(), &model.applied, || {
+        place("the last applied entry")
+    })?;
 
     for key in &load.keys {
         let pair = store.get(&key.0);
-        compare(message, &pair.as_ref(), &model.pairs.get(key), || place(&format!("key {key:?}")))?;
+        compare(message, &pair.as_ref(), &model.pairs.get(key), || {
+            place(&format!("key {key:?}"))
+        })?;
     }
-    compare(message, &store.len(), &model.pairs.len(), || place("the number of keys"))?;
+    compare(message, &store.len(), &model.pairs.len(), || {
+        place("the number of keys")
+    })?;
 
     for &session in model.sessions.keys() {
         let question = || place(&format!("whether session {session} is open"));
-        compare(message, &store.is_open(session), &model.is_open(session), question)?;
+        compare(
+            message,
+            &store.is_open(session),
+            &model.is_open(session),
+            question,
+        )?;
     }
 
     for server in SERVERS {
         let address = store.peers().get(server);
         let question = || place(&format!("the address of {server}"));
-        compare(message, &address.as_ref(), &model.addresses.get(&server), question)?;
+        compare(
+            message,
+            &address.as_ref(),
+            &model.addresses.get(&server),
+            question,
+        )?;
 
         let question = || place(&format!("whether {server} was removed"));
-        compare(message, &store.is_removed(server), &model.removed.contains(&server), question)?;
+        compare(
+            message,
+            &store.is_removed(server),
+            &model.removed.contains(&server),
+            question,
+        )?;
     }
     Ok(())
 }
@@ -155,5 +204,8 @@ fn compare<T: Debug + PartialEq>(
         return Ok(());
     }
     let details = format!("{}\nstore: {actual:?}\nmodel: {expected:?}", place());
-    Err(Mismatch { message: message.into(), details })
+    Err(Mismatch {
+        message: message.into(),
+        details,
+    })
 }

@@ -50,19 +50,34 @@ pub struct Trial {
 impl Trial {
     /// Plays a plan, and judges the run. If `is_repeated`, a second run must have the same record.
     pub fn of(plan: &Plan, is_repeated: bool) -> Trial {
-        let setup = Setup { samples: Samples::None, ..Setup::new(plan.scenario()) };
-        let Run { record, journals, fired: mut faults, operations: requests, .. } =
-            match simulate(setup.clone()) {
-                Ok(run) => run,
-                Err(failure) => {
-                    return Trial { problem: Some(violation(LIVENESS, failure.message)), ..Trial::default() };
-                }
-            };
-        let ends = record.changes.iter().filter(|change| change.failure() == Some(ServerFailure::Ended));
+        let setup = Setup {
+            samples: Samples::None,
+            ..Setup::new(plan.scenario())
+        };
+        let Run {
+            record,
+            journals,
+            fired: mut faults,
+            operations: requests,
+            ..
+        } = match simulate(setup.clone()) {
+            Ok(run) => run,
+            Err(failure) => {
+                return Trial {
+                    problem: Some(violation(LIVENESS, failure.message)),
+                    ..Trial::default()
+                };
+            }
+        };
+        let ends = record
+            .changes
+            .iter()
+            .filter(|change| change.failure() == Some(ServerFailure::Ended));
         faults.insert("exit".into(), ends.count() as u64);
         let procedures = count_procedures(&record);
         let is_same = !is_repeated || simulate(setup).is_ok_and(|again| again.record == record);
-        let differs = (!is_same).then(|| violation("same seed, same run", "two runs of one scenario differ"));
+        let differs =
+            (!is_same).then(|| violation("same seed, same run", "two runs of one scenario differ"));
         let mut played = plan.properties();
         played.truncate(record.steps.len() + usize::from(record.stopped.is_some()));
         let (passed_us, operations) = (record.end_us, record.history.len() as u64);
@@ -80,9 +95,14 @@ impl Trial {
 
     /// Returns the trial of a seed whose store differs from its model. Its plan is not played.
     pub fn of_store(mismatch: Mismatch) -> Trial {
-        let problem =
-            Problem { details: Some(mismatch.details), ..violation(store::PROPERTY, mismatch.message) };
-        Trial { problem: Some(problem), ..Trial::default() }
+        let problem = Problem {
+            details: Some(mismatch.details),
+            ..violation(store::PROPERTY, mismatch.message)
+        };
+        Trial {
+            problem: Some(problem),
+            ..Trial::default()
+        }
     }
 }
 
@@ -97,7 +117,12 @@ fn count_procedures(record: &Record) -> BTreeMap<String, u64> {
 }
 
 fn violation(property: &str, message: impl Into<String>) -> Problem {
-    Problem { property: property.into(), message: message.into(), details: None, verdict: Verdict::Violated }
+    Problem {
+        property: property.into(),
+        message: message.into(),
+        details: None,
+        verdict: Verdict::Violated,
+    }
 }
 
 /// Returns the first check of the verdict that fails. `expected` is the property that the last step played belongs to.
@@ -105,31 +130,65 @@ fn violation(property: &str, message: impl Into<String>) -> Problem {
 fn problem(record: Record, journals: &Journals, expected: &str) -> Option<Problem> {
     // A bug in a procedure counts as found only by its outcome: what clients read, and which servers run.
     let is_by_outcome = spec::procedure_bug(&record.setup.flags).is_some();
-    let options = Options { is_verdict_only: true, ..replay::options(&record) };
-    let reports = if is_by_outcome { Vec::new() } else { replay::judge(&record, journals, &options) };
+    let options = Options {
+        is_verdict_only: true,
+        ..replay::options(&record)
+    };
+    let reports = if is_by_outcome {
+        Vec::new()
+    } else {
+        replay::judge(&record, journals, &options)
+    };
 
     // The first violation is the cause of the others.
     for replayed in &reports {
-        let Some(finding) = replayed.findings.first() else { continue };
+        let Some(finding) = replayed.findings.first() else {
+            continue;
+        };
         let problem = violation(finding.property.unwrap_or("replay"), &finding.message);
-        let details = finding.place().map(|place| format!("in the journal of {place}"));
-        return Some(Problem { verdict: replayed.verdict, details, ..problem });
+        let details = finding
+            .place()
+            .map(|place| format!("in the journal of {place}"));
+        return Some(Problem {
+            verdict: replayed.verdict,
+            details,
+            ..problem
+        });
     }
     let history = replay::history(&record, None);
-    let contradiction = history.evidence.as_ref().map(|evidence| brief(&evidence.why));
-    let report = Report::of(record, Some(Replay::of_clusters(reports).unwrap_or_default()), Some(history));
-    let is_judged = |result: &CheckResult| !(is_by_outcome && matches!(result.check, Check::Property(_)));
+    let contradiction = history
+        .evidence
+        .as_ref()
+        .map(|evidence| brief(&evidence.why));
+    let report = Report::of(
+        record,
+        Some(Replay::of_clusters(reports).unwrap_or_default()),
+        Some(history),
+    );
+    let is_judged =
+        |result: &CheckResult| !(is_by_outcome && matches!(result.check, Check::Property(_)));
     let mut checks = report.verdict.checks.into_iter().filter(is_judged);
-    let CheckResult { check, verdict, message } =
-        checks.find(|result| !result.is_good() && result.verdict != Verdict::Vacuous)?;
+    let CheckResult {
+        check,
+        verdict,
+        message,
+    } = checks.find(|result| !result.is_good() && result.verdict != Verdict::Vacuous)?;
     Some(match check {
         Check::Scenario => violation(expected, message),
         Check::Panics => violation("no panic", message),
         Check::Processes => violation("a server fails only because of a fault", message),
-        Check::Linearizability => {
-            Problem { property: check.to_string(), message, details: contradiction, verdict }
-        }
-        check => Problem { property: check.to_string(), message, details: None, verdict },
+        Check::Linearizability => Problem {
+            property: check.to_string(),
+            message,
+            details: contradiction,
+            verdict,
+        },
+        check => Problem {
+            property: check.to_string(),
+            message,
+            details: None,
+            verdict,
+        },
     })
 }
 
@@ -140,22 +199,34 @@ pub fn shrink(mut plan: Plan, mut problem: Problem) -> (Plan, Problem) {
     // Replaces the plan by a smaller one if that violates the same property. Returns whether it did.
     let mut accept = |plan: &mut Plan, smaller: Plan| {
         tries += 1;
-        let found = (tries <= TRIES).then(|| Trial::of(&smaller, false).problem).flatten();
+        let found = (tries <= TRIES)
+            .then(|| Trial::of(&smaller, false).problem)
+            .flatten();
         let same = found.filter(|found| found.property == problem.property);
-        same.map(|same| (*plan, problem) = (smaller, same)).is_some()
+        same.map(|same| (*plan, problem) = (smaller, same))
+            .is_some()
     };
     for _ in 0..2 {
         let simplifications = [
-            |plan| Plan { check: None, ..plan },
+            |plan| Plan {
+                check: None,
+                ..plan
+            },
             |plan| Plan { loss: None, ..plan },
-            |plan| Plan { requests: Vec::new(), ..plan },
+            |plan| Plan {
+                requests: Vec::new(),
+                ..plan
+            },
         ];
         for smaller in simplifications {
             let smaller = smaller(plan.clone());
             accept(&mut plan, smaller);
         }
         raftlab_checker::shrink::shrink(plan.tasks.clone(), |tasks| {
-            let fewer = Plan { tasks: tasks.to_vec(), ..plan.clone() };
+            let fewer = Plan {
+                tasks: tasks.to_vec(),
+                ..plan.clone()
+            };
             accept(&mut plan, fewer)
         });
         for index in 0..plan.tasks.len() {
@@ -169,7 +240,10 @@ pub fn shrink(mut plan: Plan, mut problem: Problem) -> (Plan, Problem) {
             {}
         }
         raftlab_checker::shrink::shrink(plan.faults.clone(), |faults| {
-            let fewer = Plan { faults: faults.to_vec(), ..plan.clone() };
+            let fewer = Plan {
+                faults: faults.to_vec(),
+                ..plan.clone()
+            };
             accept(&mut plan, fewer)
         });
     }
@@ -179,6 +253,15 @@ pub fn shrink(mut plan: Plan, mut problem: Problem) -> (Plan, Problem) {
 /// Returns the plan with a share of its duration, unless that is too short for anything to happen.
 fn shorten(plan: &Plan, share: f64) -> Option<Plan> {
     let duration = Duration::from_millis(plan.duration.mul_f64(share).as_millis().try_into().ok()?);
-    let faults = plan.faults.iter().filter(|(at, _)| *at < duration).cloned().collect();
-    (duration.as_millis() >= 100).then(|| Plan { duration, faults, ..plan.clone() })
+    let faults = plan
+        .faults
+        .iter()
+        .filter(|(at, _)| *at < duration)
+        .cloned()
+        .collect();
+    (duration.as_millis() >= 100).then(|| Plan {
+        duration,
+        faults,
+        ..plan.clone()
+    })
 }

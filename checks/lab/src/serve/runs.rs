@@ -30,23 +30,37 @@ pub fn list(dir: &Path) -> Vec<(String, Option<Summary>)> {
         return vec![(THIS.into(), summary(dir))];
     }
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
-    let mut names: Vec<_> = entries.filter_map(|entry| entry.file_name().into_string().ok()).collect();
+    let mut names: Vec<_> = entries
+        .filter_map(|entry| entry.file_name().into_string().ok())
+        .collect();
     // The names start with the time.
     names.sort();
-    let runs = names.into_iter().rev().filter(|name| name != "latest" && is_run(&dir.join(name)));
-    runs.take(RUNS_MAX).map(|name| (name.clone(), summary(&dir.join(name)))).collect()
+    let runs = names
+        .into_iter()
+        .rev()
+        .filter(|name| name != "latest" && is_run(&dir.join(name)));
+    runs.take(RUNS_MAX)
+        .map(|name| (name.clone(), summary(&dir.join(name))))
+        .collect()
 }
 
 /// Responds with the events of a run. If its journals were deleted, only its saved page has them.
 pub fn open(dir: &Path, name: &str) -> Result<Response, Refused> {
     // The name must not lead out of the directory.
-    let run =
-        if is_run(dir) { dir.into() } else { dir.join(Path::new(name).file_name().unwrap_or_default()) };
+    let run = if is_run(dir) {
+        dir.into()
+    } else {
+        dir.join(Path::new(name).file_name().unwrap_or_default())
+    };
     let record = directory::load(&run)?;
     if record.is_trimmed() {
         let page = fs::read(run.join(PAGE)).map_err(Refused::new)?;
         // The directory may come from another person, so the page's scripts must not reach this server.
-        return Ok(([(CONTENT_SECURITY_POLICY, "sandbox allow-scripts")], Html(page)).into_response());
+        return Ok((
+            [(CONTENT_SECURITY_POLICY, "sandbox allow-scripts")],
+            Html(page),
+        )
+            .into_response());
     }
     let journals = directory::journals(&run, &record)?;
     Ok(Json(Report::new(record, &journals).stream()).into_response())

@@ -44,7 +44,10 @@ fn attempt(page: &Page, clicks: &str) {
             page.click("Restart with these");
         } else {
             for name in action.split(" > ") {
-                let server = page.servers().into_iter().find(|label| label.contains(&format!(": {name},")));
+                let server = page
+                    .servers()
+                    .into_iter()
+                    .find(|label| label.contains(&format!(": {name},")));
                 page.click(server.as_ref().map_or(name, |label| &label[..2]));
             }
         }
@@ -58,7 +61,9 @@ fn start_over(page: &Page, cluster: &str) {
     page.click("Start over");
     page.evaluate("document.querySelector('#response').textContent = 'old'");
     page.click(cluster);
-    page.until(&format!("!document.querySelector('#response').textContent && {IS_PAUSED}"));
+    page.until(&format!(
+        "!document.querySelector('#response').textContent && {IS_PAUSED}"
+    ));
 }
 
 /// Plays the lessons from the first one on, answers their questions, and solves their tasks at the second attempt.
@@ -103,29 +108,53 @@ fn a_learner_takes_the_course_and_hands_in_one_page() {
         page.visit(&lab.url);
         page.click("Hand-in");
         page.fill("Your name", "Ada <Lovelace>");
-        let words = "Any two majorities share one server, which remembers what was committed. ".repeat(3);
+        let words =
+            "Any two majorities share one server, which remembers what was committed. ".repeat(3);
         for (name, _) in COURSE {
             page.fill(&Lesson::open(name).expect(name).title, &words);
         }
         page.click("Save the hand-in");
-        let (saved, file) = (lab.saved(page, "hand-in.html"), lab.dir.path().join("hand-in.html"));
-        fs::write(concat!(env!("CARGO_TARGET_TMPDIR"), "/hand-in.html"), &saved).expect("a copy to look at");
+        let (saved, file) = (
+            lab.saved(page, "hand-in.html"),
+            lab.dir.path().join("hand-in.html"),
+        );
+        fs::write(
+            concat!(env!("CARGO_TARGET_TMPDIR"), "/hand-in.html"),
+            &saved,
+        )
+        .expect("a copy to look at");
         page.visit(&format!("file://{}", file.display()));
         page.see("Ada <Lovelace>");
         assert_eq!(
-            (page.text().matches(&words[..200]).count(), saved.matches("not shown").count()),
+            (
+                page.text().matches(&words[..200]).count(),
+                saved.matches("not shown").count()
+            ),
             (COURSE.len(), 0)
         );
         // A4 and Letter, in inches.
         for (width, height) in [(8.27, 11.69), (8.5, 11.0)] {
-            let pdf =
-                page.devtools("Page.printToPDF", &json!({ "paperWidth": width, "paperHeight": height }));
-            let pdf = BASE64_STANDARD.decode(pdf["data"].as_str().expect("a PDF")).expect("base64");
-            assert_eq!(String::from_utf8_lossy(&pdf).matches("/MediaBox").count(), 1, "pages");
+            let pdf = page.devtools(
+                "Page.printToPDF",
+                &json!({ "paperWidth": width, "paperHeight": height }),
+            );
+            let pdf = BASE64_STANDARD
+                .decode(pdf["data"].as_str().expect("a PDF"))
+                .expect("base64");
+            assert_eq!(
+                String::from_utf8_lossy(&pdf).matches("/MediaBox").count(),
+                1,
+                "pages"
+            );
         }
         for (from, to, exit, said) in [
             ("Ada", "Grace", 0, "15 of the course's 15"),
-            ("skew n1 2%", "skew n1 99%", 20, "not shown: a read is stale"),
+            (
+                "skew n1 2%",
+                "skew n1 99%",
+                20,
+                "not shown: a read is stale",
+            ),
             ("\"scenario\":", "", 65, "damaged"),
         ] {
             fs::write(&file, saved.replace(from, to)).expect("a file");
@@ -147,7 +176,9 @@ fn the_grid_shows_the_leaders_progress_and_a_deleted_entry() {
         page.until("document.querySelector('.rv-table .rv-doomed, .rv-table del')");
         page.until(IS_PAUSED);
         for marker in ["matchIndex 2", "nextIndex 3"] {
-            page.until(&format!("document.querySelectorAll('.rv-table [title^=\"{marker}\"]').length >= 2"));
+            page.until(&format!(
+                "document.querySelectorAll('.rv-table [title^=\"{marker}\"]').length >= 2"
+            ));
         }
     });
 }
@@ -184,7 +215,12 @@ fn a_task_is_solved_with_five_servers_and_the_keyboard_alone() {
         enter("Start over");
         enter("A new cluster of 5");
         page.see("5 voters");
-        for action in [&[": Follower", "Crash"][..], &["Write"], &[": Down", "Start again"], &["Check"]] {
+        for action in [
+            &[": Follower", "Crash"][..],
+            &["Write"],
+            &[": Down", "Start again"],
+            &["Check"],
+        ] {
             action.iter().copied().for_each(enter);
             page.until("document.body.ariaBusy === 'false'");
             page.press(END);
@@ -205,7 +241,11 @@ fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
         page.fill("Scenario", text);
         page.click("Copy the link");
         page.see("The link is");
-        let link = page.evaluate("location.href").as_str().expect("a link").to_string();
+        let link = page
+            .evaluate("location.href")
+            .as_str()
+            .expect("a link")
+            .to_string();
         page.visit("about:blank");
         page.visit(&link[..link.len() - 20]);
         page.see("Its end is cut off");
@@ -217,10 +257,22 @@ fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
         attempt(page, "n2 > Crash");
         for (parts, sentence) in [
             (json!({ "lesson": "figure8" }), "did you mean figure-8"),
-            (json!({ "lesson": "write", "slide": "x" }), "has the slides 1 to 7"),
-            (json!({ "lesson": "up 3\nask Why?", "slide": 1 }), "Line 2: this question needs"),
-            (json!({ "scenario": "up 3\nkil" }), "Line 2: kil is not a command"),
-            (json!({ "counterexample": "persist-vot" }), "did you mean persist-vote"),
+            (
+                json!({ "lesson": "write", "slide": "x" }),
+                "has the slides 1 to 7",
+            ),
+            (
+                json!({ "lesson": "up 3\nask Why?", "slide": 1 }),
+                "Line 2: this question needs",
+            ),
+            (
+                json!({ "scenario": "up 3\nkil" }),
+                "Line 2: kil is not a command",
+            ),
+            (
+                json!({ "counterexample": "persist-vot" }),
+                "did you mean persist-vote",
+            ),
             (json!({ "run": "this" }), "Recorded runs need"),
             (json!({ "les": "" }), "names no lesson"),
         ] {

@@ -57,7 +57,10 @@ fn a_server_has_the_same_page_and_recorded_runs() {
     at_width(1280, &Lab::serve(), |lab, page| {
         a_recorded_run_opens_even_if_its_journals_were_deleted(lab, page);
         // A link on another site.
-        page.visit(&format!("data:text/html,<a href='{}%23lesson=write'>lesson</a>", lab.url));
+        page.visit(&format!(
+            "data:text/html,<a href='{}%23lesson=write'>lesson</a>",
+            lab.url
+        ));
         page.click("lesson");
         page.see("1. A replicated write");
         page.click("What else can happen next?");
@@ -72,18 +75,31 @@ fn a_server_has_the_same_page_and_recorded_runs() {
 fn a_session_is_the_same_run_in_the_browser_as_with_raftlab_run() {
     at_width(1280, &Lab::file(), |lab, page| {
         let stream = |page: &str| -> Value {
-            let data = page.split_once("id=\"data\">").and_then(|(_, rest)| rest.split_once("</script>"));
+            let data = page
+                .split_once("id=\"data\">")
+                .and_then(|(_, rest)| rest.split_once("</script>"));
             serde_json::from_str(data.expect("a stream").0).expect("JSON")
         };
         let random = (1..=10).map(|seed| {
             let mut plan = Plan::simulated(seed, std::time::Duration::from_secs(5));
-            plan.flags += if seed > 6 { " --without majority-commits" } else { "" };
+            plan.flags += if seed > 6 {
+                " --without majority-commits"
+            } else {
+                ""
+            };
             plan.text()
         });
         start_cluster(page);
         open_text(page);
-        for text in raftlab_web::lesson::COURSE.iter().map(|(_, text)| text.to_string()).chain(random) {
-            page.evaluate(&format!("document.querySelector('#text textarea').value = {}", json!(text)));
+        for text in raftlab_web::lesson::COURSE
+            .iter()
+            .map(|(_, text)| text.to_string())
+            .chain(random)
+        {
+            page.evaluate(&format!(
+                "document.querySelector('#text textarea').value = {}",
+                json!(text)
+            ));
             page.click("Save as a report");
             let in_browser = stream(&lab.saved(page, "session.html"));
             fs::remove_file(lab.dir.path().join("session.html")).expect("a file");
@@ -92,7 +108,10 @@ fn a_session_is_the_same_run_in_the_browser_as_with_raftlab_run() {
             let native = stream(&lab.saved(page, "runs/latest/index.html"));
             assert!(native["events"][0].is_object());
             for part in ["events", "faults", "curves"] {
-                assert!(in_browser[part] == native[part], "the {part} differ:\n{text}");
+                assert!(
+                    in_browser[part] == native[part],
+                    "the {part} differ:\n{text}"
+                );
             }
         }
     });
@@ -114,10 +133,14 @@ fn every_counterexample_opens_with_its_conclusion_in_sight() {
 #[test]
 fn an_execution_that_ends_in_a_loop_plays_it_again() {
     at_width(1280, &Lab::file(), |lab, page| {
-        let trace = concat!(env!("CARGO_MANIFEST_DIR"), "/../../counterexamples/persist-vote.trace");
+        let trace = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../../counterexamples/persist-vote.trace"
+        );
         lab.run(&["check", "replay", trace, "--html", "--output", "loop.html"]);
-        let with_loop =
-            lab.saved(page, "loop.html").replace(r#"id="data">{"#, r#"id="data">{"loop_start":5,"#);
+        let with_loop = lab
+            .saved(page, "loop.html")
+            .replace(r#"id="data">{"#, r#"id="data">{"loop_start":5,"#);
         let file = lab.dir.path().join("loop.html");
         fs::write(&file, with_loop).expect("a file");
         page.visit(&format!("file://{}", file.display()));
@@ -143,14 +166,19 @@ fn seven_servers_fit_on_one_screen(_: &Lab, page: &Page) {
 }
 
 fn a_search_shows_progress_can_be_stopped_and_ends_at_its_limit(_: &Lab, page: &Page) {
-    page.link(&json!({ "scenario": "up 7 --without commit-own-term\nkill n7\nwait 1s", "at": 9_000_000 }));
+    page.link(
+        &json!({ "scenario": "up 7 --without commit-own-term\nkill n7\nwait 1s", "at": 9_000_000 }),
+    );
     page.click("Break it");
     page.see("The checker first restarts n7, which had crashed. Searching");
     page.see("states in");
     page.click("Stop");
     page.wait("the end of the worker", || {
         let targets = page.devtools("Target.getTargets", &json!({}));
-        let workers = targets["targetInfos"].as_array()?.iter().filter(|target| target["type"] == "worker");
+        let workers = targets["targetInfos"]
+            .as_array()?
+            .iter()
+            .filter(|target| target["type"] == "worker");
         (workers.count() == 1).then_some(())
     });
     page.click("Break it");
@@ -184,7 +212,12 @@ fn a_scenario_plays(_: &Lab, page: &Page) {
     page.click("election");
     page.see("The leader is killed");
     page.see("All guarantees hold");
-    page.wait("the crash", || page.servers().iter().any(|server| server.contains(": Down")).then_some(()));
+    page.wait("the crash", || {
+        page.servers()
+            .iter()
+            .any(|server| server.contains(": Down"))
+            .then_some(())
+    });
     page.leader(&[]);
 }
 
@@ -200,7 +233,11 @@ fn a_cluster_replaces_a_leader_that_crashes(_: &Lab, page: &Page) {
     page.click(&leader);
     page.click("Crash");
     page.leader(&[&leader]);
-    assert!(page.servers().iter().any(|server| server.starts_with(&format!("{leader}: Down"))));
+    assert!(
+        page.servers()
+            .iter()
+            .any(|server| server.starts_with(&format!("{leader}: Down")))
+    );
 }
 
 fn the_state_of_a_server_opens_in_sight(_: &Lab, page: &Page) {
@@ -210,7 +247,9 @@ fn the_state_of_a_server_opens_in_sight(_: &Lab, page: &Page) {
     page.click("Show its state");
     let is_in_sight = "(({ top, bottom }) => bottom > top && bottom < innerHeight + 1)\
             (document.querySelector('.rv-panel').getBoundingClientRect())";
-    page.wait("the whole panel", || page.evaluate(is_in_sight).as_bool()?.then_some(()));
+    page.wait("the whole panel", || {
+        page.evaluate(is_in_sight).as_bool()?.then_some(())
+    });
 }
 
 fn a_write_through_an_isolated_leader_is_not_confirmed(_: &Lab, page: &Page) {
@@ -233,7 +272,11 @@ fn a_change_in_the_past_replaces_the_future(_: &Lab, page: &Page) {
     page.click("Crash");
     page.leader(&[&leader]);
     page.click("Pause (space)");
-    while page.servers().iter().any(|server| server.contains(": Down")) {
+    while page
+        .servers()
+        .iter()
+        .any(|server| server.contains(": Down"))
+    {
         page.press(LEFT);
     }
     page.click(&leader);
@@ -242,7 +285,11 @@ fn a_change_in_the_past_replaces_the_future(_: &Lab, page: &Page) {
     page.see("is replaced.");
     page.click("Play (space)");
     page.leader(&[&leader]);
-    assert!(page.servers().iter().all(|server| !server.contains(": Down")));
+    assert!(
+        page.servers()
+            .iter()
+            .all(|server| !server.contains(": Down"))
+    );
 }
 
 fn the_checker_finds_figure_8_when_the_rule_is_disabled(_: &Lab, page: &Page) {
@@ -299,11 +346,15 @@ fn a_recorded_run_opens_even_if_its_journals_were_deleted(lab: &Lab, page: &Page
     page.see("← Course");
     page.see("VERIFIED");
     let record = lab.dir.path().join("runs/latest/record.jsonl");
-    let trimmed = fs::read_to_string(&record).expect("a record") + "{\"at_us\":0,\"fact\":\"trimmed\"}\n";
+    let trimmed =
+        fs::read_to_string(&record).expect("a record") + "{\"at_us\":0,\"fact\":\"trimmed\"}\n";
     fs::write(record, trimmed).expect("a record");
     page.evaluate("location.reload()");
     page.wait("the saved page", || {
-        page.evaluate("location.pathname").as_str()?.contains("runs").then_some(())
+        page.evaluate("location.pathname")
+            .as_str()?
+            .contains("runs")
+            .then_some(())
     });
     page.see("VERIFIED");
     page.click("Play (space)");

@@ -9,20 +9,24 @@ use serde_json::Value;
 
 use super::EXIT_TIMEOUT;
 use super::support::{
-    all_output, changes, check_truncated, fresh_dir, is_running, lab, run_lab, run_patiently, run_script,
-    wait_until,
+    all_output, changes, check_truncated, fresh_dir, is_running, lab, run_lab, run_patiently,
+    run_script, wait_until,
 };
 
 /// Returns whether etcd and strace are installed. If not, says so, although the test passes.
 pub fn can_run() -> bool {
     let missing = ["etcd", "strace"].into_iter().find(|program| {
-        let version =
-            Command::new(program).arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
+        let version = Command::new(program)
+            .arg("--version")
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .status();
         version.is_err()
     });
     if let Some(program) = missing {
         // Unlike `eprintln!`, this is shown for tests that pass.
-        let message = format!("skipped: {program} is missing (apt-get install etcd-server strace)\n");
+        let message =
+            format!("skipped: {program} is missing (apt-get install etcd-server strace)\n");
         let _ = std::io::stderr().write_all(message.as_bytes());
     }
     missing.is_none()
@@ -39,9 +43,13 @@ fn scenarios_run_on_etcd() {
     // `membership` also needs two requests to arrive in order within 20 ms, which a busy machine cannot promise.
     let script = "up 3\nload 4 clients rate 50\nadd n4\nadd n5\nremove follower\nremove leader\n\
                   expect 3 voters within 30s\nexpect a request succeeds within 30s\ndown\n";
-    let configurations = run_script(&home, "members", script, "etcd").analysis.configurations;
+    let configurations = run_script(&home, "members", script, "etcd")
+        .analysis
+        .configurations;
     assert!(
-        configurations.iter().any(|configuration| configuration.members.voters.len() == 5),
+        configurations
+            .iter()
+            .any(|configuration| configuration.members.voters.len() == 5),
         "{configurations:?}"
     );
     // A slow disk. Debian's version waits for it.
@@ -49,7 +57,10 @@ fn scenarios_run_on_etcd() {
     let output = run_lab(&home, &["run", "lease", "--on", "etcd"]);
     let text = all_output(&output);
     assert_eq!(output.status.code(), Some(3), "{text}");
-    assert!(text.contains("`skew n1 5%` is not applicable to etcd, because"), "{text}");
+    assert!(
+        text.contains("`skew n1 5%` is not applicable to etcd, because"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -57,7 +68,9 @@ fn etcd_stops_after_a_failed_write() {
     if can_run() {
         let script = "up 1\nput x 1 as first\nexpect first done within 30s\n\
                       fail-write n1\nput x 2\nexpect n1 down within 30s\ndown\n";
-        let fired = run_script(&fresh_dir("etcd-fails"), "fails", script, "etcd").record.fired;
+        let fired = run_script(&fresh_dir("etcd-fails"), "fails", script, "etcd")
+            .record
+            .fired;
         assert_eq!(fired.expect("the run has ended")[0].fired, 1);
     }
 }
@@ -67,7 +80,12 @@ fn etcd_stops_after_a_failed_write() {
 fn a_drill_on_etcd_leaves_enough_files_for_a_diagnosis() {
     if can_run() {
         let home = fresh_dir("etcd-drill");
-        let drill = run_lab(&home, &["drill", "7", "--on", "etcd", "--seed", "1", "--dir", "incident"]);
+        let drill = run_lab(
+            &home,
+            &[
+                "drill", "7", "--on", "etcd", "--seed", "1", "--dir", "incident",
+            ],
+        );
         assert!(drill.status.success(), "{}", all_output(&drill));
         let diagnosis = all_output(&run_lab(&home, &["diagnose", "incident"]));
         assert!(diagnosis.contains("DIAGNOSIS other-cluster"), "{diagnosis}");
@@ -81,20 +99,36 @@ fn etcd_ends_when_its_supervisor_is_killed() {
     }
     let home = fresh_dir("etcd-killed");
     fs::create_dir_all(&home).expect("a directory");
-    fs::write(home.join("long.scenario"), "up 3\nslow-disk n1 10ms\npause n2 60s\nwait 60s\n")
-        .expect("a file");
-    let run =
-        lab(&home, &["run", "long.scenario", "--on", "etcd", "--dir", "run"]).stdout(Stdio::null()).spawn();
+    fs::write(
+        home.join("long.scenario"),
+        "up 3\nslow-disk n1 10ms\npause n2 60s\nwait 60s\n",
+    )
+    .expect("a file");
+    let run = lab(
+        &home,
+        &["run", "long.scenario", "--on", "etcd", "--dir", "run"],
+    )
+    .stdout(Stdio::null())
+    .spawn();
     let mut run = run.expect("raftlab run starts");
     let pids = || {
         let output = run_lab(&home, &["-w", "json", "--dir", "run", "status"]);
         let status: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-        let servers = status["status"]["servers"].as_array().cloned().unwrap_or_default();
+        let servers = status["status"]["servers"]
+            .as_array()
+            .cloned()
+            .unwrap_or_default();
         let is_paused = changes(&home.join("run")) == 2;
-        let pids: Vec<_> = servers.iter().filter_map(|server| server["pid"].as_u64()).collect();
+        let pids: Vec<_> = servers
+            .iter()
+            .filter_map(|server| server["pid"].as_u64())
+            .collect();
         (is_paused && pids.len() == 3).then_some(pids)
     };
-    assert!(wait_until(Duration::from_secs(30), || pids().is_some()), "the cluster does not start");
+    assert!(
+        wait_until(Duration::from_secs(30), || pids().is_some()),
+        "the cluster does not start"
+    );
     let pids = pids().expect("three servers");
     run.kill().expect("kill -9");
     run.wait().expect("raftlab run ends");

@@ -28,17 +28,36 @@ fn a_cluster_recovers_from_faults_and_leaves_a_complete_run() {
     let mut cluster = Lab::up("whole");
     let before = cluster.pids();
     assert_eq!(before.len(), 3);
-    let home = cluster.dir.parent().expect("a parent directory").to_path_buf();
+    let home = cluster
+        .dir
+        .parent()
+        .expect("a parent directory")
+        .to_path_buf();
     let load = ["do", "load 4 clients for 5s rate 300"];
-    let mut clients = lab(&home, &load).stdout(Stdio::piped()).spawn().expect("raftlab load starts");
+    let mut clients = lab(&home, &load)
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("raftlab load starts");
 
     cluster.run_ok(&["put", "greeting", "hello"]);
     assert_eq!(cluster.run_ok(&["get", "greeting"]).trim(), "hello");
-    assert_eq!(cluster.run_ok(&["client", "get", "greeting"]).trim(), "hello");
+    assert_eq!(
+        cluster.run_ok(&["client", "get", "greeting"]).trim(),
+        "hello"
+    );
     let killed = cluster.run_ok(&["kill", "leader"]);
-    assert!(killed.starts_with("killed n") && killed.ends_with(" (the leader)\n"), "{killed}");
+    assert!(
+        killed.starts_with("killed n") && killed.ends_with(" (the leader)\n"),
+        "{killed}"
+    );
     cluster.run_ok(&["expect", "leader", "within", "30s"]);
-    assert_eq!(cluster.run(&["expect", "5", "voters", "within", "100ms"]).status.code(), Some(20));
+    assert_eq!(
+        cluster
+            .run(&["expect", "5", "voters", "within", "100ms"])
+            .status
+            .code(),
+        Some(20)
+    );
     assert_eq!(cluster.pids().len(), 2);
     cluster.run_ok(&["start", "all"]);
     cluster.run_ok(&["isolate", "leader"]);
@@ -57,7 +76,11 @@ fn a_cluster_recovers_from_faults_and_leaves_a_complete_run() {
         all_output(&down),
         cluster.read_until("rerun")
     );
-    assert!(all_output(&down).contains("VERDICT VERIFIED"), "{}", all_output(&down));
+    assert!(
+        all_output(&down).contains("VERDICT VERIFIED"),
+        "{}",
+        all_output(&down)
+    );
     assert!(
         [before, pids].concat().iter().all(|pid| !is_running(*pid)),
         "a server is still running after `raftlab down`"
@@ -65,18 +88,35 @@ fn a_cluster_recovers_from_faults_and_leaves_a_complete_run() {
     assert!(!cluster.dir.join("control.sock").exists());
 
     for name in ["metrics.prom", "index.html", "report.json"] {
-        assert!(fs::metadata(cluster.dir.join(name)).is_ok_and(|file| file.len() > 0), "{name}");
+        assert!(
+            fs::metadata(cluster.dir.join(name)).is_ok_and(|file| file.len() > 0),
+            "{name}"
+        );
     }
     let record = directory::load(&cluster.dir).expect("a record");
     let windows = fault_windows(&record);
     let kinds: Vec<_> = windows.iter().map(|window| window.kind).collect();
     assert_eq!(kinds, [FaultKind::Down, FaultKind::Link, FaultKind::Pause]);
     assert_eq!(
-        (windows[0].change.crashed, windows[2].span.us(), record.changes.len()),
+        (
+            windows[0].change.crashed,
+            windows[2].span.us(),
+            record.changes.len()
+        ),
         (Some(1), 100_000, 5)
     );
-    assert!(record.setup.seed == 7 && record.history.len() > 100 && !record.monitoring.load.is_empty());
-    assert_eq!(record.fired.iter().flatten().filter(|count| count.fired > 0).count(), 3);
+    assert!(
+        record.setup.seed == 7 && record.history.len() > 100 && !record.monitoring.load.is_empty()
+    );
+    assert_eq!(
+        record
+            .fired
+            .iter()
+            .flatten()
+            .filter(|count| count.fired > 0)
+            .count(),
+        3
+    );
 }
 
 #[test]
@@ -93,7 +133,11 @@ fn servers_end_when_their_supervisor_is_killed() {
     );
     let down = cluster.run(&["down", "--dir", cluster.dir.to_str().expect("a path")]);
     assert_eq!(down.status.code(), Some(69), "{}", all_output(&down));
-    assert!(all_output(&down).contains("its run has ended"), "{}", all_output(&down));
+    assert!(
+        all_output(&down).contains("its run has ended"),
+        "{}",
+        all_output(&down)
+    );
 }
 
 #[test]
@@ -104,7 +148,11 @@ fn a_large_run_that_passed_keeps_its_report_but_not_its_journals() {
     cluster.run_ok(&["down"]);
     assert!(cluster.child.wait().expect("raftlab up ends").success());
     assert!(cluster.dir.join("index.html").exists() && !cluster.dir.join("journals").exists());
-    assert!(directory::load(&cluster.dir).expect("a record").is_trimmed());
+    assert!(
+        directory::load(&cluster.dir)
+            .expect("a record")
+            .is_trimmed()
+    );
 }
 
 #[test]
@@ -112,21 +160,38 @@ fn servers_join_and_leave_a_running_cluster() {
     let mut cluster = Lab::up("members");
     cluster.run_ok(&["load", "2", "clients", "for", "500ms"]);
     let second = all_output(&cluster.run(&["up"]));
-    assert!(second.contains("already running in runs/latest: stop it with `raftlab down`"), "{second}");
+    assert!(
+        second.contains("already running in runs/latest: stop it with `raftlab down`"),
+        "{second}"
+    );
     cluster.run_ok(&["add", "n4"]);
     assert_eq!(cluster.pids().len(), 4);
     let again = cluster.run(&["add", "n4"]);
     assert_eq!(again.status.code(), Some(65));
-    assert!(all_output(&again).contains("take n5"), "{}", all_output(&again));
+    assert!(
+        all_output(&again).contains("take n5"),
+        "{}",
+        all_output(&again)
+    );
     cluster.run_ok(&["move-leader", "n4"]);
     cluster.run_ok(&["move-log", "n4"]);
     assert!(cluster.dir.join("n4/log-2").is_dir());
     cluster.run_ok(&["remove", "n1"]);
     assert_eq!(cluster.pids().len(), 3);
     let gone = cluster.run(&["kill", "n1"]);
-    assert!(all_output(&gone).contains("did you mean `n2`, `n3`, `n4`?"), "{}", all_output(&gone));
+    assert!(
+        all_output(&gone).contains("did you mean `n2`, `n3`, `n4`?"),
+        "{}",
+        all_output(&gone)
+    );
     let down = cluster.run(&["down"]);
-    assert_eq!(down.status.code(), Some(0), "{}\n{}", all_output(&down), cluster.read_until("rerun"));
+    assert_eq!(
+        down.status.code(),
+        Some(0),
+        "{}\n{}",
+        all_output(&down),
+        cluster.read_until("rerun")
+    );
 }
 
 #[test]
@@ -134,25 +199,51 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
     let home = fresh_dir("mistyped");
     let check = |args: &[&str], exit: i32, expected: &str| {
         let output = support::run_lab(&home, args);
-        let (code, text) = (output.status.code().expect("an exit code"), all_output(&output));
-        assert!(code == exit && text.contains(expected), "{args:?}: exit {code}\n{text}");
+        let (code, text) = (
+            output.status.code().expect("an exit code"),
+            all_output(&output),
+        );
+        assert!(
+            code == exit && text.contains(expected),
+            "{args:?}: exit {code}\n{text}"
+        );
     };
-    check(&["kil", "leader"], 2, "`kil` is not a command; did you mean `raftlab kill`?");
-    check(&["kill", "leadr"], 2, "`leadr` is not a server; did you mean `leader`?");
+    check(
+        &["kil", "leader"],
+        2,
+        "`kil` is not a command; did you mean `raftlab kill`?",
+    );
+    check(
+        &["kill", "leadr"],
+        2,
+        "`leadr` is not a server; did you mean `leader`?",
+    );
     check(&["stauts"], 2, "did you mean `raftlab status`?");
     check(&["shrink", "3"], 2, "try `raftlab remove SERVER`");
     check(&["weaken"], 2, "try `raftlab check weaken`");
     check(&["truncated"], 2, "try `raftlab run truncated`");
-    check(&["kill", "leader", "--dir", "elsewhere"], 2, "Options come first");
+    check(
+        &["kill", "leader", "--dir", "elsewhere"],
+        2,
+        "Options come first",
+    );
     check(&["pause", "--help"], 0, "Usage: raftlab pause SERVER 500ms");
     check(&["check", "list", "rules"], 0, "persist-vote");
-    check(&["kill", "leader"], 69, "no cluster is running in ./runs: start one with `raftlab up`");
+    check(
+        &["kill", "leader"],
+        69,
+        "no cluster is running in ./runs: start one with `raftlab up`",
+    );
     check(
         &["down", "--dir", "elsewhere"],
         69,
         "no cluster is running in elsewhere: it is not the directory of a run",
     );
-    check(&["report", "elsewhere"], 65, "elsewhere is not the directory of a run");
+    check(
+        &["report", "elsewhere"],
+        65,
+        "elsewhere is not the directory of a run",
+    );
     let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = taken.local_addr().expect("an address").to_string();
     check(
@@ -161,7 +252,11 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
         "Address already in use (os error 98); try another port: --addr",
     );
     check(&["add", "four"], 2, "`four` is not a server name");
-    check(&["run", "dmeo"], 65, "`dmeo` is not a scenario; did you mean `demo`");
+    check(
+        &["run", "dmeo"],
+        65,
+        "`dmeo` is not a scenario; did you mean `demo`",
+    );
     check(&["up", "--nodes", "0"], 2, "0 is not in 1..=9");
     check(&["run"], 0, "Many faults in one minute, under load");
     fs::write(home.join("bad.scenario"), "up 3\nkil n1\n").expect("a file");
@@ -187,27 +282,48 @@ fn run_scenario(name: &str, scenario: &str) -> (Option<i32>, Value, Record) {
     let home = fresh_dir(name);
     fs::create_dir_all(&home).expect("a directory");
     fs::write(home.join("short.scenario"), scenario).expect("a file");
-    let args = [&["-w", "json", "run", "short.scenario", "--dir", "run"], &FAST[..]].concat();
+    let args = [
+        &["-w", "json", "run", "short.scenario", "--dir", "run"],
+        &FAST[..],
+    ]
+    .concat();
     let output = support::run_lab(&home, &args);
-    let document =
-        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", all_output(&output)));
-    (output.status.code(), document, directory::load(&home.join("run")).expect("a record"))
+    let document = serde_json::from_slice(&output.stdout)
+        .unwrap_or_else(|_| panic!("{}", all_output(&output)));
+    (
+        output.status.code(),
+        document,
+        directory::load(&home.join("run")).expect("a record"),
+    )
 }
 
 #[test]
 fn a_failed_expectation_ends_the_scenario_and_shows_the_cluster_state() {
     let scenario = "up 1\nload 1 clients rate 100\nexpect a request succeeds within 5s\nexpect 3 voters within 200ms\nkill n1\n";
     let (code, document, record) = run_scenario("unexpected", scenario);
-    assert_eq!((code, &document["verdict"]), (Some(20), &"UNEXPECTED".into()));
-    let results: Vec<_> =
-        record.expectations.iter().map(|checked| (checked.holds, checked.details.len())).collect();
+    assert_eq!(
+        (code, &document["verdict"]),
+        (Some(20), &"UNEXPECTED".into())
+    );
+    let results: Vec<_> = record
+        .expectations
+        .iter()
+        .map(|checked| (checked.holds, checked.details.len()))
+        .collect();
     assert_eq!(results, [(true, 0), (false, 1)]);
-    assert!(record.changes.is_empty(), "the fault after the failed expectation is not injected");
+    assert!(
+        record.changes.is_empty(),
+        "the fault after the failed expectation is not injected"
+    );
 }
 
 #[test]
 fn a_fault_that_never_fires_fails_the_run() {
     let scenario = "up 1\nload 1 clients for 300ms\nwait 700ms\nslow-disk n1 50ms\ndown\n";
     let (code, document, _) = run_scenario("silent", scenario);
-    assert_eq!((code, &document["faults"][0]["fired"]), (Some(15), &0.into()), "{document}");
+    assert_eq!(
+        (code, &document["faults"][0]["fired"]),
+        (Some(15), &0.into()),
+        "{document}"
+    );
 }

@@ -40,17 +40,30 @@ pub fn machines(count: usize) -> Vec<Machine> {
     let mut free_port = || loop {
         *next += 1;
         let port = u16::try_from(12_000 + (std::process::id() * 200 + *next) % 18_000).unwrap();
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() && UdpSocket::bind(("127.0.0.1", port)).is_ok() {
+        if TcpListener::bind(("127.0.0.1", port)).is_ok()
+            && UdpSocket::bind(("127.0.0.1", port)).is_ok()
+        {
             return port;
         }
     };
-    (0..count).map(|_| Machine { peer: free_port(), http: free_port() }).collect()
+    (0..count)
+        .map(|_| Machine {
+            peer: free_port(),
+            http: free_port(),
+        })
+        .collect()
 }
 
 /// Returns the value of `--initial-cluster` for n1, n2 and so on, on these machines.
 pub fn initial_cluster(machines: &[Machine]) -> String {
-    let entry = |(at, machine): (usize, &Machine)| format!("n{}=127.0.0.1:{}", at + 1, machine.peer);
-    machines.iter().enumerate().map(entry).collect::<Vec<_>>().join(",")
+    let entry =
+        |(at, machine): (usize, &Machine)| format!("n{}=127.0.0.1:{}", at + 1, machine.peer);
+    machines
+        .iter()
+        .enumerate()
+        .map(entry)
+        .collect::<Vec<_>>()
+        .join(",")
 }
 
 /// Returns the commands in a message: its indented lines, with their continuations.
@@ -85,12 +98,17 @@ impl Machine {
         stream.set_read_timeout(Some(TIMEOUT)).ok()?;
         let length = body.len();
         let head = format!("{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close");
-        stream.write_all(format!("{head}\r\nContent-Length: {length}\r\n\r\n{body}").as_bytes()).ok()?;
+        stream
+            .write_all(format!("{head}\r\nContent-Length: {length}\r\n\r\n{body}").as_bytes())
+            .ok()?;
 
         let mut response = String::new();
         stream.read_to_string(&mut response).ok()?;
         let (head, body) = response.split_once("\r\n\r\n")?;
-        Some((head.split(' ').nth(1)?.parse().ok()?, serde_json::from_str(body).ok()?))
+        Some((
+            head.split(' ').nth(1)?.parse().ok()?,
+            serde_json::from_str(body).ok()?,
+        ))
     }
 
     pub fn status(self) -> Option<Value> {
@@ -101,7 +119,8 @@ impl Machine {
     pub fn expect_data(self, data: &BTreeMap<String, String>) {
         let has_pair = |(key, value): (&String, &String)| {
             let read = json!({"op": "get", "key": key, "consistency": "stale"}).to_string();
-            self.request("POST", "/v1/kv", &read).is_some_and(|(_, found)| found["value"] == **value)
+            self.request("POST", "/v1/kv", &read)
+                .is_some_and(|(_, found)| found["value"] == **value)
         };
         wait_for(&format!("{} keys on {self:?}", data.len()), || {
             (self.status()?["keys"] == data.len() && data.iter().all(has_pair)).then_some(())
@@ -113,13 +132,18 @@ impl Machine {
 pub fn ask_leader(machines: &[Machine], request: &Value) -> (u16, Value) {
     let ask = |machine: &Machine| machine.request("POST", "/v1/kv", &request.to_string());
     wait_for(&request.to_string(), || {
-        machines.iter().filter_map(ask).find(|(code, _)| [200, 410].contains(code))
+        machines
+            .iter()
+            .filter_map(ask)
+            .find(|(code, _)| [200, 410].contains(code))
     })
 }
 
 /// Writes `value` to the keys `k0`, `k1` and so on, and returns what was written.
 pub fn fill(machines: &[Machine], keys: usize, value: &str) -> BTreeMap<String, String> {
-    let data: BTreeMap<_, _> = (0..keys).map(|key| (format!("k{key}"), format!("{value} {key}"))).collect();
+    let data: BTreeMap<_, _> = (0..keys)
+        .map(|key| (format!("k{key}"), format!("{value} {key}")))
+        .collect();
     for (key, value) in &data {
         ask_leader(machines, &json!({"op": "put", "key": key, "value": value}));
     }
@@ -132,19 +156,30 @@ impl Shell {
         let dir = fresh_dir(&format!("by hand {name}"));
         let programs = dir.join("bin");
         fs::create_dir_all(&programs).unwrap();
-        std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_raftlab"), programs.join("raftlab")).unwrap();
+        std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_raftlab"), programs.join("raftlab"))
+            .unwrap();
 
         // Cargo builds only this package's programs for its tests. `raftlab server` is the same code.
         let server = programs.join("raftlab-server");
         fs::write(&server, "#!/bin/sh\nexec raftlab server \"$@\"\n").unwrap();
         fs::set_permissions(&server, fs::Permissions::from_mode(0o755)).unwrap();
-        Shell { dir, jobs: BTreeMap::new() }
+        Shell {
+            dir,
+            jobs: BTreeMap::new(),
+        }
     }
 
     fn command(&self, line: &str) -> Command {
-        let path = format!("{}:{}", self.dir.join("bin").display(), std::env::var("PATH").unwrap());
+        let path = format!(
+            "{}:{}",
+            self.dir.join("bin").display(),
+            std::env::var("PATH").unwrap()
+        );
         let mut command = Command::new("sh");
-        command.args(["-c", line]).current_dir(&self.dir).stdin(Stdio::null());
+        command
+            .args(["-c", line])
+            .current_dir(&self.dir)
+            .stdin(Stdio::null());
         command
             .env("PATH", path)
             .env("XDG_STATE_HOME", self.dir.join("state"))
@@ -168,7 +203,12 @@ impl Shell {
     pub fn start(&mut self, name: &str, line: &str) {
         assert!(!self.jobs.contains_key(name), "{name} still runs");
         let log = File::create(self.dir.join(format!("{name}.log"))).unwrap();
-        let child = self.command(&format!("exec {line}")).stderr(log).process_group(0).spawn().unwrap();
+        let child = self
+            .command(&format!("exec {line}"))
+            .stderr(log)
+            .process_group(0)
+            .spawn()
+            .unwrap();
         self.jobs.insert(name.to_string(), child);
     }
 
@@ -197,7 +237,12 @@ impl Shell {
     }
 
     pub fn is_running(&mut self, name: &str) -> bool {
-        self.jobs.get_mut(name).unwrap().try_wait().unwrap().is_none()
+        self.jobs
+            .get_mut(name)
+            .unwrap()
+            .try_wait()
+            .unwrap()
+            .is_none()
     }
 
     /// Waits until a server exits because of its data, and returns its log.

@@ -12,39 +12,61 @@ use raftlab_node::operation::Outcome;
 use raftlab_runner::report::Check;
 use raftlab_runner::{Report, Verdict};
 
-use super::support::{FAST, Lab, all_output, changes, fresh_dir, lab, run_lab, verdict_of, wait_until};
+use super::support::{
+    FAST, Lab, all_output, changes, fresh_dir, lab, run_lab, verdict_of, wait_until,
+};
 use super::{etcd, hashicorp};
 
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// Returns the addresses of a run's servers for clients.
 fn endpoints(run: &Path) -> Vec<String> {
-    directory::load(run).expect("a record").servers.values().flatten().map(ToString::to_string).collect()
+    directory::load(run)
+        .expect("a record")
+        .servers
+        .values()
+        .flatten()
+        .map(ToString::to_string)
+        .collect()
 }
 
 /// Sends a request as `curl` does, until one of the servers accepts it.
 fn post(endpoints: &[String], path: &str, body: &str) {
     let is_accepted = |endpoint: &String| {
         let mut response = String::new();
-        let head = format!("POST {path} HTTP/1.0\r\nHost: {endpoint}\r\nContent-Length: {}", body.len());
+        let head = format!(
+            "POST {path} HTTP/1.0\r\nHost: {endpoint}\r\nContent-Length: {}",
+            body.len()
+        );
         let _ = TcpStream::connect(endpoint).and_then(|mut stream| {
-            write!(stream, "{head}\r\n\r\n{body}").and_then(|()| stream.read_to_string(&mut response))
+            write!(stream, "{head}\r\n\r\n{body}")
+                .and_then(|()| stream.read_to_string(&mut response))
         });
         response.split(' ').nth(1) == Some("200")
     };
-    assert!(wait_until(PATIENCE, || endpoints.iter().any(is_accepted)), "{body}");
+    assert!(
+        wait_until(PATIENCE, || endpoints.iter().any(is_accepted)),
+        "{body}"
+    );
 }
 
 #[test]
 fn no_writer_makes_a_correct_cluster_violated() {
-    let cluster = Lab::up_with("writers", &[&FAST[..], &["--snapshot-count", "100"]].concat());
+    let cluster = Lab::up_with(
+        "writers",
+        &[&FAST[..], &["--snapshot-count", "100"]].concat(),
+    );
     let all = endpoints(&cluster.dir);
-    let client =
-        |line: &str| cluster.run_ok(&[&["client"], &line.split(' ').collect::<Vec<_>>()[..]].concat());
+    let client = |line: &str| {
+        cluster.run_ok(&[&["client"], &line.split(' ').collect::<Vec<_>>()[..]].concat())
+    };
     let elsewhere = format!("--endpoints {} put a 1", all.join(","));
-    for (line, value) in
-        [("put a 1", "1"), ("cas a 2 --expected 1", "2"), ("put a 3 --no-session", "3"), (&elsewhere, "1")]
-    {
+    for (line, value) in [
+        ("put a 1", "1"),
+        ("cas a 2 --expected 1", "2"),
+        ("put a 3 --no-session", "3"),
+        (&elsewhere, "1"),
+    ] {
         client(line);
         assert_eq!(cluster.run_ok(&["get", "a"]).trim(), value);
     }
@@ -52,9 +74,16 @@ fn no_writer_makes_a_correct_cluster_violated() {
     cluster.run_ok(&["get", "a"]);
     let home = cluster.dir.parent().expect("a parent directory");
     let load = ["do", "load 4 clients for 2s keys 2 rate 300"];
-    let mut clients = lab(home, &load).stdout(Stdio::null()).spawn().expect("raftlab load starts");
+    let mut clients = lab(home, &load)
+        .stdout(Stdio::null())
+        .spawn()
+        .expect("raftlab load starts");
     while clients.try_wait().expect("a process").is_none() {
-        post(&all, "/v1/kv", r#"{"op":"put","key":"load/0","value":"same"}"#);
+        post(
+            &all,
+            "/v1/kv",
+            r#"{"op":"put","key":"load/0","value":"same"}"#,
+        );
         client("del load/1");
     }
     cluster.run_ok(&["kill", "leader"]);
@@ -69,18 +98,26 @@ fn no_writer_makes_a_correct_cluster_violated() {
 #[test]
 fn without_journals_a_strange_read_is_undecided() {
     let cluster = Lab::up_with("unrecorded", &[&["--no-record"], &FAST[..]].concat());
-    for line in [&["put", "a", "1"][..], &["client", "del", "a"], &["get", "a"]] {
+    for line in [
+        &["put", "a", "1"][..],
+        &["client", "del", "a"],
+        &["get", "a"],
+    ] {
         cluster.run_ok(line);
     }
     cluster.run(&["down"]);
-    assert_eq!(verdict_of(&cluster.dir, &Check::Linearizability), Verdict::Incomplete);
+    assert_eq!(
+        verdict_of(&cluster.dir, &Check::Linearizability),
+        Verdict::Incomplete
+    );
 }
 
 #[test]
 fn a_stale_read_is_found_whoever_wrote_the_newer_value() {
-    for (name, newer) in
-        [("put", r#"{"op":"put","key":"a","value":"2"}"#), ("delete", r#"{"op":"delete","key":"a"}"#)]
-    {
+    for (name, newer) in [
+        ("put", r#"{"op":"put","key":"a","value":"2"}"#),
+        ("delete", r#"{"op":"delete","key":"a"}"#),
+    ] {
         let cluster = Lab::up_with(&format!("stale-{name}"), &["--", "--read-mode", "lease"]);
         let all = endpoints(&cluster.dir);
         cluster.run_ok(&["move-leader", "n1"]);
@@ -113,7 +150,10 @@ fn check_system(on: &str, writes: [(&str, &str); 3]) {
                   expect a reads 2 within 30s\nexpect b reads nothing within 30s\nexpect c reads 3 within 30s\n";
     fs::create_dir_all(&home).expect("a directory");
     fs::write(home.join("own.scenario"), script).expect("a file");
-    let (run, arguments) = (home.join("run"), ["run", "own.scenario", "--on", on, "--dir", "run"]);
+    let (run, arguments) = (
+        home.join("run"),
+        ["run", "own.scenario", "--on", on, "--dir", "run"],
+    );
     let output = std::thread::scope(|scope| {
         scope.spawn(|| {
             let is_ready = || changes(&run) > 0;
@@ -124,14 +164,26 @@ fn check_system(on: &str, writes: [(&str, &str); 3]) {
         });
         run_lab(&home, &arguments)
     });
-    assert_eq!(verdict_of(&run, &Check::Linearizability), Verdict::Verified, "{}", all_output(&output));
+    assert_eq!(
+        verdict_of(&run, &Check::Linearizability),
+        Verdict::Verified,
+        "{}",
+        all_output(&output)
+    );
     for read in [Outcome::Read(Some("2".into())), Outcome::Read(None)] {
         let mut record = directory::load(&run).expect("a record");
-        let forged = record.history.iter_mut().find(|operation| operation.outcome == read).expect("the read");
+        let forged = record
+            .history
+            .iter_mut()
+            .find(|operation| operation.outcome == read)
+            .expect("the read");
         forged.outcome = Outcome::Read(Some("1".into()));
         let journals = directory::journals(&run, &record).expect("journals");
         assert_eq!(
-            Report::new(record, &journals).history.expect("a result").verdict,
+            Report::new(record, &journals)
+                .history
+                .expect("a result")
+                .verdict,
             Verdict::Violated,
             "{read:?}"
         );

@@ -5,7 +5,9 @@ use std::fs;
 
 use serde_json::json;
 
-use crate::operator::{Machine, Shell, ask_leader, commands_in, fill, initial_cluster, machines, wait_for};
+use crate::operator::{
+    Machine, Shell, ask_leader, commands_in, fill, initial_cluster, machines, wait_for,
+};
 use crate::support::all_output;
 
 const TIMEOUTS: &str = "--heartbeat-interval 30ms --election-timeout 300ms";
@@ -25,17 +27,30 @@ struct Cluster {
 
 impl Cluster {
     fn of(count: usize) -> Cluster {
-        Cluster { machines: machines(count), initial: count, dir: "data", has_wal_dirs: false, flags: "" }
+        Cluster {
+            machines: machines(count),
+            initial: count,
+            dir: "data",
+            has_wal_dirs: false,
+            flags: "",
+        }
     }
 
     /// Returns the command line of the server with this number, from 1.
     fn command(&self, number: usize) -> String {
         let Machine { peer, http } = self.machines[number - 1];
         let members = initial_cluster(&self.machines[..self.initial]);
-        let state = if number > self.initial { "existing" } else { "new" };
+        let state = if number > self.initial {
+            "existing"
+        } else {
+            "new"
+        };
         let Cluster { dir, flags, .. } = self;
-        let wal_dir =
-            if self.has_wal_dirs { format!("--wal-dir wal-{dir}/n{number}") } else { String::new() };
+        let wal_dir = if self.has_wal_dirs {
+            format!("--wal-dir wal-{dir}/n{number}")
+        } else {
+            String::new()
+        };
         format!(
             "raftlab-server --name n{number} --data-dir {dir}/n{number} {wal_dir} --listen-peer 127.0.0.1:{peer} \
              --listen-http=127.0.0.1:{http} --initial-cluster {members} --initial-cluster-state {state} {TIMEOUTS} {flags}"
@@ -56,17 +71,20 @@ impl Cluster {
     fn client(&self, arguments: &str) -> String {
         let endpoint = |machine: &Machine| format!("127.0.0.1:{}", machine.http);
         let endpoints: Vec<_> = self.machines.iter().map(endpoint).collect();
-        format!("raftlab client --timeout 30s --endpoints {} {arguments}", endpoints.join(","))
+        format!(
+            "raftlab client --timeout 30s --endpoints {} {arguments}",
+            endpoints.join(",")
+        )
     }
 
     fn add(&self, shell: &mut Shell, number: usize) {
         self.start(shell, &[number]);
         // A leader changes the membership only after its first commit, which a read waits for.
         shell.run(&self.client("get ready"));
-        shell.run(
-            &self
-                .client(&format!("member add n{number} --peer 127.0.0.1:{}", self.machines[number - 1].peer)),
-        );
+        shell.run(&self.client(&format!(
+            "member add n{number} --peer 127.0.0.1:{}",
+            self.machines[number - 1].peer
+        )));
     }
 
     /// Writes 50 keys, and waits until these servers have them.
@@ -87,13 +105,17 @@ impl Cluster {
     /// Lets a server lead. It then hears of every write that the others acknowledge.
     fn make_leader(&self, shell: &Shell, number: usize) {
         let transfer = self.client(&format!("move-leader n{number}"));
-        wait_for("a transfer", || shell.try_run(&transfer).status.success().then_some(()));
+        wait_for("a transfer", || {
+            shell.try_run(&transfer).status.success().then_some(())
+        });
     }
 }
 
 fn wait_for_ten_election_timeouts(machine: Machine) {
     let uptime_ms = || machine.status()?["uptime_ms"].as_u64();
-    wait_for("ten election timeouts", || uptime_ms().filter(|uptime_ms| *uptime_ms > 3000));
+    wait_for("ten election timeouts", || {
+        uptime_ms().filter(|uptime_ms| *uptime_ms > 3000)
+    });
 }
 
 /// Follows the steps that a survivor logs after the majority is lost.
@@ -108,7 +130,10 @@ fn follow_recovery(shell: &mut Shell, steps: &str) {
 
     let commands = commands_in(steps);
     shell.run(&commands[0]);
-    let starts: Vec<String> = commands[1..].iter().map(|restore| shell.run(restore)).collect();
+    let starts: Vec<String> = commands[1..]
+        .iter()
+        .map(|restore| shell.run(restore))
+        .collect();
     for (at, start) in starts.iter().enumerate() {
         shell.start(&format!("restored-{at}"), start);
     }
@@ -117,7 +142,10 @@ fn follow_recovery(shell: &mut Shell, steps: &str) {
 #[test]
 fn a_lost_majority_is_recovered_from_the_survivor() {
     let mut shell = Shell::new("majority");
-    let cluster = Cluster { has_wal_dirs: true, ..Cluster::of(3) };
+    let cluster = Cluster {
+        has_wal_dirs: true,
+        ..Cluster::of(3)
+    };
     cluster.start(&mut shell, &[1, 2, 3]);
     cluster.fill("old", &[1, 2, 3]);
     cluster.make_leader(&shell, 3);
@@ -130,18 +158,30 @@ fn a_lost_majority_is_recovered_from_the_survivor() {
     cluster.start(&mut shell, &[1, 2]);
     let refusal = shell.expect_refusal("data-n1");
     shell.expect_refusal("data-n2");
-    assert!(!shell.try_run(&commands_in(&refusal)[0]).status.success(), "step 1 fails without a majority");
+    assert!(
+        !shell.try_run(&commands_in(&refusal)[0]).status.success(),
+        "step 1 fails without a majority"
+    );
 
     recover_as_logged(&mut shell, "data-n3");
     cluster.expect_data(&data);
     cluster.fill("after the recovery", &[1, 2, 3]);
 
     // The old steps must not remove a member of the new cluster, and the old commands must not lead to a second recovery.
-    assert_eq!(shell.try_run(&commands_in(&refusal)[0]).status.code(), Some(65));
+    assert_eq!(
+        shell.try_run(&commands_in(&refusal)[0]).status.code(),
+        Some(65)
+    );
     shell.kill_all();
     cluster.start(&mut shell, &[1, 3]);
-    for log in [shell.expect_refusal("data-n1"), shell.expect_log("data-n3", "no majority")] {
-        assert!(log.contains("An earlier recovery") && commands_in(&log).is_empty(), "{log}");
+    for log in [
+        shell.expect_refusal("data-n1"),
+        shell.expect_log("data-n3", "no majority"),
+    ] {
+        assert!(
+            log.contains("An earlier recovery") && commands_in(&log).is_empty(),
+            "{log}"
+        );
     }
 }
 
@@ -187,7 +227,10 @@ fn a_server_that_has_lost_its_data_is_replaced() {
     let losses = [
         ("wiped", "rm -r data/n2"),
         ("log-gone", "rm -r data/n2/log"),
-        ("truncated", "for file in data/n2/log/log-*; do : > $file; done"),
+        (
+            "truncated",
+            "for file in data/n2/log/log-*; do : > $file; done",
+        ),
     ];
     for (name, loss) in losses {
         let mut shell = Shell::new(name);
@@ -197,7 +240,9 @@ fn a_server_that_has_lost_its_data_is_replaced() {
         let saved_addresses =
             || fs::read_to_string(shell.dir.join("data/n2/addresses.json")).unwrap_or_default();
         let knows = |machine: &Machine| saved_addresses().contains(&machine.http.to_string());
-        wait_for("n2 to save the addresses", || cluster.machines.iter().all(knows).then_some(()));
+        wait_for("n2 to save the addresses", || {
+            cluster.machines.iter().all(knows).then_some(())
+        });
         shell.kill("data-n2");
         shell.run(loss);
 
@@ -215,7 +260,10 @@ fn a_server_that_has_lost_its_data_is_replaced() {
 #[test]
 fn a_wiped_founder_is_stopped_by_the_servers_that_joined_later() {
     let mut shell = Shell::new("founder");
-    let cluster = Cluster { initial: 1, ..Cluster::of(3) };
+    let cluster = Cluster {
+        initial: 1,
+        ..Cluster::of(3)
+    };
     cluster.start(&mut shell, &[1]);
     cluster.add(&mut shell, 2);
     cluster.add(&mut shell, 3);
@@ -239,7 +287,9 @@ fn a_removed_server_that_boots_again_advises_no_recovery() {
     cluster.fill("old", &[1, 2, 3]);
     cluster.make_leader(&shell, 1);
     shell.run(&cluster.client("member remove n3"));
-    wait_for("n3 to learn of its removal", || shell.dir.join("data/n3/removed").exists().then_some(()));
+    wait_for("n3 to learn of its removal", || {
+        shell.dir.join("data/n3/removed").exists().then_some(())
+    });
     shell.kill("data-n3");
     cluster.fill("acknowledged", &[1, 2]);
 
@@ -247,18 +297,28 @@ fn a_removed_server_that_boots_again_advises_no_recovery() {
     shell.kill_all();
     cluster.start(&mut shell, &[3]);
     wait_for_ten_election_timeouts(cluster.machines[2]);
-    assert!(!shell.log("data-n3").contains("no majority"), "{}", shell.log("data-n3"));
+    assert!(
+        !shell.log("data-n3").contains("no majority"),
+        "{}",
+        shell.log("data-n3")
+    );
 }
 
 #[test]
 fn the_steps_work_behind_proxies_and_with_a_log_in_json() {
     let mut shell = Shell::new("proxies");
-    let cluster = Cluster { flags: "--log-format json", ..Cluster::of(3) };
+    let cluster = Cluster {
+        flags: "--log-format json",
+        ..Cluster::of(3)
+    };
     let start = |shell: &mut Shell, number: usize| {
         // Nothing listens there, which is as useless to the client as a proxy that demands TLS.
         let proxy = cluster.machines[number - 1].http + 30_000;
         let flags = format!("--advertise-http 127.0.0.1:{proxy}");
-        shell.start(&cluster.job(number), &format!("{} {flags}", cluster.command(number)));
+        shell.start(
+            &cluster.job(number),
+            &format!("{} {flags}", cluster.command(number)),
+        );
     };
     for number in 1..=3 {
         start(&mut shell, number);
@@ -302,7 +362,13 @@ fn a_refused_server_stays_refused_while_its_witness_is_down() {
     shell.kill("data-n1");
     cluster.start(&mut shell, &[2, 3]);
     let refusal = shell.expect_refusal("data-n2");
-    assert_eq!(shell.try_run("raftlab client wal verify data/n2").status.code(), Some(65));
+    assert_eq!(
+        shell
+            .try_run("raftlab client wal verify data/n2")
+            .status
+            .code(),
+        Some(65)
+    );
 
     cluster.start(&mut shell, &[1]);
     cluster.machines[2].expect_data(&data);
@@ -313,7 +379,11 @@ fn a_refused_server_stays_refused_while_its_witness_is_down() {
 #[test]
 fn machines_of_an_earlier_cluster_do_not_disturb_a_new_one() {
     let mut shell = Shell::new("strangers");
-    let old = Cluster { initial: 3, dir: "old", ..Cluster::of(5) };
+    let old = Cluster {
+        initial: 3,
+        dir: "old",
+        ..Cluster::of(5)
+    };
     old.start(&mut shell, &[1, 2, 3]);
     old.add(&mut shell, 4);
     old.add(&mut shell, 5);
@@ -323,11 +393,19 @@ fn machines_of_an_earlier_cluster_do_not_disturb_a_new_one() {
 
     // The new cluster has the same flags and the same key. One old machine runs before its first start, which looks
     // exactly like the start of two wiped servers beside a survivor.
-    let new = Cluster { machines: old.machines[..3].to_vec(), initial: 3, dir: "new", ..old };
+    let new = Cluster {
+        machines: old.machines[..3].to_vec(),
+        initial: 3,
+        dir: "new",
+        ..old
+    };
     old.start(&mut shell, &[5]);
     wait_for("the old n5", || old.machines[4].status());
     new.start(&mut shell, &[1, 2]);
-    shell.expect_log("new-n1", "If n5 is left over from an earlier cluster, stop it");
+    shell.expect_log(
+        "new-n1",
+        "If n5 is left over from an earlier cluster, stop it",
+    );
     wait_for_ten_election_timeouts(new.machines[0]);
     assert_eq!(new.machines[0].status().unwrap()["term"], 0);
     shell.kill("old-n5");
@@ -335,12 +413,19 @@ fn machines_of_an_earlier_cluster_do_not_disturb_a_new_one() {
     assert_ne!(new.machines[0].status().unwrap()["founding_id"], old_id);
 
     // Three boot, two of them with the names and addresses of members that have yet to start.
-    shell.run(&new.client(&format!("member add n4 --learner --peer 127.0.0.1:{}", old.machines[3].peer)));
+    shell.run(&new.client(&format!(
+        "member add n4 --learner --peer 127.0.0.1:{}",
+        old.machines[3].peer
+    )));
     old.start(&mut shell, &[3, 4, 5]);
     for stranger in ["n3", "n4", "n5"] {
         shell.expect_log("new-n1", &format!("ignoring {stranger}"));
     }
-    assert!(["old-n3", "old-n4", "old-n5"].iter().all(|name| shell.is_running(name)));
+    assert!(
+        ["old-n3", "old-n4", "old-n5"]
+            .iter()
+            .all(|name| shell.is_running(name))
+    );
     shell.kill("old-n3");
     new.start(&mut shell, &[3]);
     new.fill("still healthy", &[1, 2, 3]);
@@ -349,12 +434,20 @@ fn machines_of_an_earlier_cluster_do_not_disturb_a_new_one() {
 #[test]
 fn a_new_cluster_of_three_starts_beside_a_server_of_an_old_cluster_of_five() {
     let mut shell = Shell::new("old-five");
-    let old = Cluster { dir: "old", ..Cluster::of(5) };
+    let old = Cluster {
+        dir: "old",
+        ..Cluster::of(5)
+    };
     old.start(&mut shell, &[1, 2, 3, 4, 5]);
     old.fill("old", &[1, 2, 3, 4, 5]);
     shell.kill_all();
 
-    let new = Cluster { machines: old.machines[..3].to_vec(), initial: 3, dir: "new", ..old };
+    let new = Cluster {
+        machines: old.machines[..3].to_vec(),
+        initial: 3,
+        dir: "new",
+        ..old
+    };
     old.start(&mut shell, &[5]);
     wait_for("the old n5", || old.machines[4].status());
     new.start(&mut shell, &[1, 2, 3]);
@@ -364,7 +457,10 @@ fn a_new_cluster_of_three_starts_beside_a_server_of_an_old_cluster_of_five() {
 #[test]
 fn a_restored_server_starts_with_the_backup_or_not_at_all() {
     let mut shell = Shell::new("restore-flags");
-    let cluster = Cluster { has_wal_dirs: true, ..Cluster::of(1) };
+    let cluster = Cluster {
+        has_wal_dirs: true,
+        ..Cluster::of(1)
+    };
     cluster.start(&mut shell, &[1]);
     let data = cluster.fill("saved", &[1]);
     shell.run(&cluster.client("snapshot save backup"));
@@ -377,15 +473,25 @@ fn a_restored_server_starts_with_the_backup_or_not_at_all() {
     );
     let start = shell.run(&format!("{restore} --data-dir restored -- {TIMEOUTS}"));
     shell.run("mkdir -p wal-2/lost+found");
-    let start_with_wal_dir =
-        shell.run(&format!("{restore} --data-dir restored-2 --wal-dir wal-2 -- {TIMEOUTS}"));
+    let start_with_wal_dir = shell.run(&format!(
+        "{restore} --data-dir restored-2 --wal-dir wal-2 -- {TIMEOUTS}"
+    ));
     let (start, start_with_wal_dir) = (start.trim(), start_with_wal_dir.trim());
     let mistakes = [
         (format!("{start} --wal-dir empty"), "Remove --wal-dir"),
         (format!("{start} --wal-dir wal-data/n1"), "cluster"),
-        (format!("{start} --data-dir mistyped"), "does not contain that backup"),
-        (format!("{start_with_wal_dir} --wal-dir unmounted"), "does not contain that backup"),
-        (format!("{} --data-dir restored-2", cluster.command(1)), "add this flag: --initial-cluster-token"),
+        (
+            format!("{start} --data-dir mistyped"),
+            "does not contain that backup",
+        ),
+        (
+            format!("{start_with_wal_dir} --wal-dir unmounted"),
+            "does not contain that backup",
+        ),
+        (
+            format!("{} --data-dir restored-2", cluster.command(1)),
+            "add this flag: --initial-cluster-token",
+        ),
     ];
     for (mistake, advice) in mistakes {
         shell.start("mistake", &mistake);
@@ -411,10 +517,18 @@ fn a_restored_server_starts_with_the_backup_or_not_at_all() {
 fn a_restored_cluster_gives_out_no_session_id_of_an_earlier_one() {
     let mut shell = Shell::new("sessions");
     let cluster = Cluster::of(1);
-    let open = || ask_leader(&cluster.machines, &json!({"op": "open"})).1["session"].as_u64().unwrap();
+    let open = || {
+        ask_leader(&cluster.machines, &json!({"op": "open"})).1["session"]
+            .as_u64()
+            .unwrap()
+    };
     let put = |id: u64, value: &str| {
         let session = json!({"id": id, "sequence": 1, "unanswered": 1});
-        ask_leader(&cluster.machines, &json!({"op": "put", "key": "x", "value": value, "session": session})).0
+        ask_leader(
+            &cluster.machines,
+            &json!({"op": "put", "key": "x", "value": value, "session": session}),
+        )
+        .0
     };
     cluster.start(&mut shell, &[1]);
     let mut earlier_sessions = vec![open()];
@@ -431,9 +545,15 @@ fn a_restored_cluster_gives_out_no_session_id_of_an_earlier_one() {
         ));
         shell.start(dir, &start);
         let sessions: Vec<u64> = (0..10).map(|_| open()).collect();
-        assert!(sessions.iter().all(|session| put(*session, "of a new client") == 200));
         assert!(
-            earlier_sessions.iter().all(|session| put(*session, "of an old client") == 410),
+            sessions
+                .iter()
+                .all(|session| put(*session, "of a new client") == 200)
+        );
+        assert!(
+            earlier_sessions
+                .iter()
+                .all(|session| put(*session, "of an old client") == 410),
             "they have expired"
         );
         earlier_sessions.extend(sessions);
@@ -444,7 +564,11 @@ fn a_restored_cluster_gives_out_no_session_id_of_an_earlier_one() {
 fn a_whole_cluster_moves_to_other_addresses() {
     let mut shell = Shell::new("move");
     // With snapshots, a server knows the old addresses from its start on.
-    let before = Cluster { initial: 3, flags: "--snapshot-count 10", ..Cluster::of(5) };
+    let before = Cluster {
+        initial: 3,
+        flags: "--snapshot-count 10",
+        ..Cluster::of(5)
+    };
     before.start(&mut shell, &[1, 2, 3]);
     before.add(&mut shell, 4);
     before.add(&mut shell, 5);
@@ -455,10 +579,16 @@ fn a_whole_cluster_moves_to_other_addresses() {
     let data = before.fill("before", &[1, 2, 3, 4, 5]);
     shell.kill_all();
 
-    let after = Cluster { machines: machines(5), ..before };
+    let after = Cluster {
+        machines: machines(5),
+        ..before
+    };
     // No flag tells n4 and n5 of each other. n5 starts elections first, so it must find n4 without the log's help.
     for number in 1..=4 {
-        shell.start(&after.job(number), &format!("{} --election-timeout 1s", after.command(number)));
+        shell.start(
+            &after.job(number),
+            &format!("{} --election-timeout 1s", after.command(number)),
+        );
     }
     after.start(&mut shell, &[5]);
     after.expect_data(&data);
@@ -481,7 +611,11 @@ fn one_server_moves_and_its_old_machine_boots_again() {
     shell.run("mkdir moved && cp -r data/n2 moved/n2");
 
     let machines = vec![before.machines[0], machines(1)[0], before.machines[2]];
-    let after = Cluster { machines, dir: "moved", ..Cluster::of(3) };
+    let after = Cluster {
+        machines,
+        dir: "moved",
+        ..Cluster::of(3)
+    };
     after.start(&mut shell, &[2]);
     shell.kill("data-n3");
     after.fill("after", &[1, 2]);
@@ -498,17 +632,27 @@ fn one_server_moves_and_its_old_machine_boots_again() {
     shell.kill_all();
     before.start(&mut shell, &[1]);
     recover_as_logged(&mut shell, "data-n1");
-    assert!(!shell.log("data-n1").contains(&format!("n2=127.0.0.1:{}", before.machines[1].peer)));
+    assert!(
+        !shell
+            .log("data-n1")
+            .contains(&format!("n2=127.0.0.1:{}", before.machines[1].peer))
+    );
     after.expect_data(&data);
 }
 
 #[test]
 fn a_promotion_that_timed_out_is_finished_as_printed() {
     let mut shell = Shell::new("promote");
-    let cluster = Cluster { initial: 1, ..Cluster::of(2) };
+    let cluster = Cluster {
+        initial: 1,
+        ..Cluster::of(2)
+    };
     cluster.start(&mut shell, &[1]);
     let data = cluster.fill("acknowledged", &[1]);
-    let add = format!("member add n2 --wait 200ms --peer 127.0.0.1:{}", cluster.machines[1].peer);
+    let add = format!(
+        "member add n2 --wait 200ms --peer 127.0.0.1:{}",
+        cluster.machines[1].peer
+    );
     let failure = all_output(&shell.try_run(&cluster.client(&add)));
 
     cluster.start(&mut shell, &[2]);
@@ -521,8 +665,11 @@ fn a_promotion_that_timed_out_is_finished_as_printed() {
 fn a_missing_key_is_created_as_printed() {
     let mut shell = Shell::new("key");
     let cluster = Cluster::of(1);
-    let on_all_interfaces =
-        format!("{} --listen-peer 0.0.0.0:{}", cluster.command(1), cluster.machines[0].peer);
+    let on_all_interfaces = format!(
+        "{} --listen-peer 0.0.0.0:{}",
+        cluster.command(1),
+        cluster.machines[0].peer
+    );
     let failure = all_output(&shell.try_run(&on_all_interfaces));
 
     shell.run(failure.split('`').nth(1).unwrap());

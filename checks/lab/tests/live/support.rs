@@ -15,7 +15,13 @@ use raftlab_viewer::stream::Kind;
 use serde_json::Value;
 
 /// Server flags with short timeouts, for short tests.
-pub const FAST: [&str; 5] = ["--", "--heartbeat-interval", "40ms", "--election-timeout", "400ms"];
+pub const FAST: [&str; 5] = [
+    "--",
+    "--heartbeat-interval",
+    "40ms",
+    "--election-timeout",
+    "400ms",
+];
 
 /// Timeout for a command. It is long, because a command may have to build a program first.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
@@ -44,25 +50,38 @@ pub fn lab(dir: &Path, args: &[&str]) -> Command {
 
 /// Runs `raftlab ARGS` in `dir`. Panics if it does not end in time.
 pub fn run_lab(dir: &Path, args: &[&str]) -> Output {
-    let child =
-        lab(dir, args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command starts");
+    let child = lab(dir, args)
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("the command starts");
     let pid = child.id();
     let (sender, receiver) = channel();
     std::thread::spawn(move || sender.send(child.wait_with_output()));
     let output = receiver.recv_timeout(COMMAND_TIMEOUT);
-    output.unwrap_or_else(|_| panic!("{args:?}, process {pid}, does not end")).expect("its output")
+    output
+        .unwrap_or_else(|_| panic!("{args:?}, process {pid}, does not end"))
+        .expect("its output")
 }
 
 /// Runs a built-in scenario on another system, and returns its report. Every expectation gets 30 s: the test machine
 /// may be busy, and elections may need several rounds.
 pub fn run_patiently(home: &Path, name: &str, on: &str) -> Report {
-    let script = library::find(name).expect("a scenario").to_string().replace("wait 300ms", "wait 900ms");
+    let script = library::find(name)
+        .expect("a scenario")
+        .to_string()
+        .replace("wait 300ms", "wait 900ms");
     let patient = |line: &str| match line.split_once(" within ") {
         Some((expected, _)) => format!("{expected} within 30s\n"),
         // One late answer of the leader would end `same leader`.
         None => line.replace("expect same leader for", "wait") + "\n",
     };
-    run_script(home, name, &script.lines().map(patient).collect::<String>(), on)
+    run_script(
+        home,
+        name,
+        &script.lines().map(patient).collect::<String>(),
+        on,
+    )
 }
 
 /// Runs a script on another system, and returns its report. The run must succeed.
@@ -71,18 +90,36 @@ pub fn run_script(home: &Path, name: &str, script: &str, on: &str) -> Report {
     fs::create_dir_all(home).expect("a directory");
     fs::write(home.join(&file), script).expect("a file");
     // A race of hashicorp/raft itself can lower a term, and the lab would rightly report that.
-    let flags: &[&str] = if on == "hashicorp" { &["--", "--fast-heartbeats=false"] } else { &[] };
-    let output = run_lab(home, &[&["run", &file, "--on", on, "--dir", name, "--keep-data"], flags].concat());
-    assert_eq!(output.status.code(), Some(0), "{name}\n{}", all_output(&output));
+    let flags: &[&str] = if on == "hashicorp" {
+        &["--", "--fast-heartbeats=false"]
+    } else {
+        &[]
+    };
+    let output = run_lab(
+        home,
+        &[
+            &["run", &file, "--on", on, "--dir", name, "--keep-data"],
+            flags,
+        ]
+        .concat(),
+    );
+    assert_eq!(
+        output.status.code(),
+        Some(0),
+        "{name}\n{}",
+        all_output(&output)
+    );
     directory::judge(&home.join(name)).expect("a run")
 }
 
 /// Runs `truncated` on another system: a partition, a crash, and what the logs and disks show about them.
 pub fn check_truncated(home: &Path, on: &str) {
     let report = run_patiently(home, "truncated", on);
-    for check in
-        [Check::Property("Log Matching"), Check::Property("committed on a quorum"), Check::Linearizability]
-    {
+    for check in [
+        Check::Property("Log Matching"),
+        Check::Property("committed on a quorum"),
+        Check::Linearizability,
+    ] {
         assert_eq!(
             report.verdict.of_check(&check).map(|result| result.verdict),
             Some(Verdict::Verified),
@@ -90,12 +127,26 @@ pub fn check_truncated(home: &Path, on: &str) {
         );
     }
     let events = report.stream().events;
-    let truncated = events.iter().position(|event| event.kind == Kind::Truncate).expect("a truncation");
+    let truncated = events
+        .iter()
+        .position(|event| event.kind == Kind::Truncate)
+        .expect("a truncation");
     let has_lost = |until: usize| {
-        let state = events[..until].iter().rev().find_map(|event| event.after.get("n1"));
-        state.expect("a state of n1").log.iter().any(|entry| entry.value == "x=lost")
+        let state = events[..until]
+            .iter()
+            .rev()
+            .find_map(|event| event.after.get("n1"));
+        state
+            .expect("a state of n1")
+            .log
+            .iter()
+            .any(|entry| entry.value == "x=lost")
     };
-    assert!(has_lost(truncated) && !has_lost(events.len()), "{}", report.text());
+    assert!(
+        has_lost(truncated) && !has_lost(events.len()),
+        "{}",
+        report.text()
+    );
 }
 
 impl Lab {
@@ -110,7 +161,10 @@ impl Lab {
         let dir = home.join("run");
         let path = dir.to_str().expect("a path in UTF-8");
         let args = [&["up", "--nodes", "3", "--seed", "7", "--dir", path], more].concat();
-        let mut child = lab(&home, &args).stdout(Stdio::piped()).spawn().expect("raftlab up starts");
+        let mut child = lab(&home, &args)
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("raftlab up starts");
         let out = BufReader::new(child.stdout.take().expect("its stdout"));
         let mut lab = Lab { child, dir, out };
         lab.read_until("raftlab down, or Ctrl-C");
@@ -143,14 +197,21 @@ impl Lab {
 
     /// Returns the status of the cluster.
     pub fn status(&self) -> Value {
-        let status: Value = serde_json::from_str(&self.run_ok(&["-w", "json", "status"])).expect("JSON");
+        let status: Value =
+            serde_json::from_str(&self.run_ok(&["-w", "json", "status"])).expect("JSON");
         status["status"].clone()
     }
 
     /// Returns the process IDs of all running servers.
     pub fn pids(&self) -> Vec<u64> {
-        let servers = self.status()["servers"].as_array().expect("servers").clone();
-        servers.iter().filter_map(|server| server["pid"].as_u64()).collect()
+        let servers = self.status()["servers"]
+            .as_array()
+            .expect("servers")
+            .clone();
+        servers
+            .iter()
+            .filter_map(|server| server["pid"].as_u64())
+            .collect()
     }
 }
 
@@ -163,7 +224,12 @@ impl Drop for Lab {
 
 /// Returns the verdict of one check of a run.
 pub fn verdict_of(run: &Path, check: &Check) -> Verdict {
-    directory::judge(run).expect("a run").verdict.of_check(check).expect("the check has run").verdict
+    directory::judge(run)
+        .expect("a run")
+        .verdict
+        .of_check(check)
+        .expect("the check has run")
+        .verdict
 }
 
 /// Returns the number of faults and other changes so far in a run that may not have started yet.
@@ -174,7 +240,8 @@ pub fn changes(run: &Path) -> usize {
 /// Returns whether a process is running. A zombie is not.
 pub fn is_running(pid: u64) -> bool {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    stat.rsplit_once(") ").is_some_and(|(_, state)| !state.starts_with('Z'))
+    stat.rsplit_once(") ")
+        .is_some_and(|(_, state)| !state.starts_with('Z'))
 }
 
 /// Waits until `condition` is true. Returns false after a timeout.

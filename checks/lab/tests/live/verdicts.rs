@@ -20,13 +20,22 @@ fn check_nearly_true(on: &str) {
         "kill n1\nkill n2\nkill n3\nexpect x = 1 on all within 100ms",
     ];
     for (number, lines) in scripts.into_iter().enumerate() {
-        let (home, script) = (fresh_dir(&format!("nearly-{on}-{number}")), format!("{start}{lines}\n"));
+        let (home, script) = (
+            fresh_dir(&format!("nearly-{on}-{number}")),
+            format!("{start}{lines}\n"),
+        );
         fs::create_dir_all(&home).expect("a directory");
         fs::write(home.join("own.scenario"), script).expect("a file");
         let output = run_lab(&home, &["run", "own.scenario", "--on", on, "--dir", "run"]);
-        let outcomes = directory::load(&home.join("run")).expect("a record").expectations;
+        let outcomes = directory::load(&home.join("run"))
+            .expect("a record")
+            .expectations;
         assert!(!outcomes[1].holds, "{lines}\n{}", all_output(&output));
-        assert_eq!(verdict_of(&home.join("run"), &Check::Scenario), Verdict::Unexpected, "{lines}");
+        assert_eq!(
+            verdict_of(&home.join("run"), &Check::Scenario),
+            Verdict::Unexpected,
+            "{lines}"
+        );
     }
 }
 
@@ -68,7 +77,16 @@ fn processes_of_wrapped_etcd(name: &str, then: &str) -> Verdict {
     let program = program.to_str().expect("a path");
     run_lab(
         &home,
-        &["run", "own.scenario", "--on", "etcd", "--set", &format!("etcd={program}"), "--dir", "run"],
+        &[
+            "run",
+            "own.scenario",
+            "--on",
+            "etcd",
+            "--set",
+            &format!("etcd={program}"),
+            "--dir",
+            "run",
+        ],
     );
     verdict_of(&home.join("run"), &Check::Processes)
 }
@@ -76,8 +94,12 @@ fn processes_of_wrapped_etcd(name: &str, then: &str) -> Verdict {
 #[test]
 fn a_server_that_stops_with_an_error_or_by_itself_is_not_excused() {
     if etcd::can_run() {
-        assert_eq!(processes_of_wrapped_etcd("stops-badly", "wait"), Verdict::Error);
-        let exits = "until grep -q injected run/record.jsonl; do sleep 0.1; done; kill $!; wait; exit 0";
+        assert_eq!(
+            processes_of_wrapped_etcd("stops-badly", "wait"),
+            Verdict::Error
+        );
+        let exits =
+            "until grep -q injected run/record.jsonl; do sleep 0.1; done; kill $!; wait; exit 0";
         assert_eq!(processes_of_wrapped_etcd("exits", exits), Verdict::Error);
     }
 }

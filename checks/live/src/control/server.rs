@@ -54,16 +54,31 @@ pub async fn serve(listener: UnixListener, context: ControlContext) {
 
 async fn answer(mut socket: UnixStream, context: ControlContext) {
     let mut line = String::new();
-    if BufReader::new(&mut socket).take(REQUEST_BYTES_MAX).read_line(&mut line).await.is_ok() {
+    if BufReader::new(&mut socket)
+        .take(REQUEST_BYTES_MAX)
+        .read_line(&mut line)
+        .await
+        .is_ok()
+    {
         let reply = reply_to(line.trim(), context, &mut socket).await;
-        let reply = reply.unwrap_or_else(|Failure { exit, message }| Reply::Refused { exit, message });
+        let reply =
+            reply.unwrap_or_else(|Failure { exit, message }| Reply::Refused { exit, message });
         send(&mut socket, &reply).await;
     }
 }
 
 /// Carries out a request, and returns its last reply.
-async fn reply_to(line: &str, context: ControlContext, socket: &mut UnixStream) -> Result<Reply, Failure> {
-    let ControlContext { dir, cluster, down, mut ended } = context;
+async fn reply_to(
+    line: &str,
+    context: ControlContext,
+    socket: &mut UnixStream,
+) -> Result<Reply, Failure> {
+    let ControlContext {
+        dir,
+        cluster,
+        down,
+        mut ended,
+    } = context;
     if line == STATUS {
         return Ok(Reply::Status(Box::new(status(&cluster, dir).await)));
     }
@@ -72,16 +87,26 @@ async fn reply_to(line: &str, context: ControlContext, socket: &mut UnixStream) 
     let mut leader = None;
     for target in targets(&mut command) {
         let server = resolve(&cluster, *target, LEADS_WITHIN).await?;
-        leader = if *target == Target::Leader { Some(server) } else { leader };
+        leader = if *target == Target::Leader {
+            Some(server)
+        } else {
+            leader
+        };
         *target = Target::Server(server);
     }
     match &command {
-        Command::Operate(operate) => return response(act::request(&cluster, operate).await?, &operate.key),
+        Command::Operate(operate) => {
+            return response(act::request(&cluster, operate).await?, &operate.key);
+        }
         Command::Load(load) => return report_load(&cluster, load, socket).await,
         Command::Down => {
             // If the channel is full, the run is already ending.
             let _ = down.try_send(());
-            let ended = ended.wait_for(Option::is_some).await.ok().and_then(|ended| ended.clone());
+            let ended = ended
+                .wait_for(Option::is_some)
+                .await
+                .ok()
+                .and_then(|ended| ended.clone());
             return ended
                 .map(Reply::Ended)
                 .ok_or_else(|| Failure::internal("the run ended without a result"));
@@ -89,8 +114,15 @@ async fn reply_to(line: &str, context: ControlContext, socket: &mut UnixStream) 
         Command::Expect(expected) => {
             let outcome = expect::check(&cluster, expected).await;
             if !outcome.holds {
-                let message = format!("not within {} ms\n{}", outcome.after_ms, outcome.details.join("\n"));
-                return Err(Failure { exit: exit::UNEXPECTED, message });
+                let message = format!(
+                    "not within {} ms\n{}",
+                    outcome.after_ms,
+                    outcome.details.join("\n")
+                );
+                return Err(Failure {
+                    exit: exit::UNEXPECTED,
+                    message,
+                });
             }
         }
         command => act::carry_out(&cluster, command).await?,
@@ -101,15 +133,20 @@ async fn reply_to(line: &str, context: ControlContext, socket: &mut UnixStream) 
 /// Returns the reply for the answer to a `put` or a `get` of this key.
 fn response((outcome, reason): Answer, key: &str) -> Result<Reply, Failure> {
     match outcome {
-        Outcome::Read(value) => {
-            Ok(Reply::Response(value.unwrap_or_else(|| format!("key `{key}` does not exist"))))
-        }
-        Outcome::Unequal(Some(value)) => Ok(Reply::Response(format!("not swapped: the value is {value}"))),
-        Outcome::Unequal(None) => Ok(Reply::Response(format!("not swapped: key `{key}` does not exist"))),
+        Outcome::Read(value) => Ok(Reply::Response(
+            value.unwrap_or_else(|| format!("key `{key}` does not exist")),
+        )),
+        Outcome::Unequal(Some(value)) => Ok(Reply::Response(format!(
+            "not swapped: the value is {value}"
+        ))),
+        Outcome::Unequal(None) => Ok(Reply::Response(format!(
+            "not swapped: key `{key}` does not exist"
+        ))),
         Outcome::Done | Outcome::Swapped => Ok(Reply::Response("OK".into())),
-        Outcome::Failed => {
-            Err(unreachable(format!("the request had no effect: {}", reason.unwrap_or_default())))
-        }
+        Outcome::Failed => Err(unreachable(format!(
+            "the request had no effect: {}",
+            reason.unwrap_or_default()
+        ))),
         Outcome::Unknown => Err(unreachable("no answer in time: the outcome is unknown")),
     }
 }
@@ -118,7 +155,9 @@ fn response((outcome, reason): Answer, key: &str) -> Result<Reply, Failure> {
 fn targets(command: &mut Command) -> Vec<&mut Target> {
     match command {
         Command::Fault(fault) => fault.targets_mut(),
-        Command::Member(Member::Demote(target) | Member::Remove(target) | Member::MoveLeader(target)) => {
+        Command::Member(
+            Member::Demote(target) | Member::Remove(target) | Member::MoveLeader(target),
+        ) => {
             vec![target]
         }
         _ => Vec::new(),
@@ -126,9 +165,17 @@ fn targets(command: &mut Command) -> Vec<&mut Target> {
 }
 
 /// Starts clients, and reports every second until they have stopped. They stop when the connection closes.
-async fn report_load(cluster: &Arc<Cluster>, load: &Load, socket: &mut UnixStream) -> Result<Reply, Failure> {
+async fn report_load(
+    cluster: &Arc<Cluster>,
+    load: &Load,
+    socket: &mut UnixStream,
+) -> Result<Reply, Failure> {
     let (listener, mut seconds) = mpsc::unbounded_channel::<Second>();
-    act::start_load(cluster, load, Box::new(move |second| _ = listener.send(second.clone())))?;
+    act::start_load(
+        cluster,
+        load,
+        Box::new(move |second| _ = listener.send(second.clone())),
+    )?;
     let mut total = Second::default();
     loop {
         tokio::select! {
@@ -152,18 +199,37 @@ async fn status(cluster: &Cluster, dir: PathBuf) -> RunStatus {
     let (view, run) = (cluster.look().await, &cluster.run);
     let mut servers = Vec::new();
     let addresses = run.record().servers.clone();
-    for (name, http) in run.servers().into_iter().filter_map(|name| Some((name, addresses[&name]?))) {
+    for (name, http) in run
+        .servers()
+        .into_iter()
+        .filter_map(|name| Some((name, addresses[&name]?)))
+    {
         cluster.backend.read_metrics(name).await;
         let (role, commit) = match view.0.get(&name) {
             None => ("down".to_string(), None),
             Some(None) => ("does not answer".to_string(), None),
-            Some(Some(status)) => (format!("{} in term {}", status.role, status.term), Some(status.commit)),
+            Some(Some(status)) => (
+                format!("{} in term {}", status.role, status.term),
+                Some(status.commit),
+            ),
         };
         let Process { pid, faults } = cluster.backend.process(name).await;
-        servers.push(ServerStatus { server: name.to_string(), http, pid, role, commit, faults });
+        servers.push(ServerStatus {
+            server: name.to_string(),
+            http,
+            pid,
+            role,
+            commit,
+            faults,
+        });
     }
     let declared = run.fault_counts().declared();
-    RunStatus { dir, servers, done: run.done(), declared }
+    RunStatus {
+        dir,
+        servers,
+        done: run.done(),
+        declared,
+    }
 }
 
 async fn send(socket: &mut UnixStream, reply: &Reply) {

@@ -29,9 +29,14 @@ pub fn reply_check<S: System>(processes: &Processes<S>) -> Option<FailureObserve
     let run = Arc::clone(&processes.run);
     let check = move |reason: &Reason| {
         let is_impossible = matches!(reason, Reason::InvalidResponse { .. })
-            || matches!(reason.code(), Some(Code::Malformed | Code::Discarded | Code::NotFound));
+            || matches!(
+                reason.code(),
+                Some(Code::Malformed | Code::Discarded | Code::NotFound)
+            );
         if is_impossible {
-            run.add_first(Fact::ImpossibleReply(format!("a valid request failed: {reason}")));
+            run.add_first(Fact::ImpossibleReply(format!(
+                "a valid request failed: {reason}"
+            )));
         }
     };
     (!processes.is_foreign()).then(|| FailureObserver(Arc::new(check)))
@@ -40,7 +45,13 @@ pub fn reply_check<S: System>(processes: &Processes<S>) -> Option<FailureObserve
 /// Returns the options of clients.
 pub fn options(in_session: bool, seed: u64) -> Options {
     let (timeout, attempt_timeout) = (REQUEST_TIMEOUT, ATTEMPT_TIMEOUT);
-    Options { timeout, attempt_timeout, in_session, seed, ..Options::default() }
+    Options {
+        timeout,
+        attempt_timeout,
+        in_session,
+        seed,
+        ..Options::default()
+    }
 }
 
 /// Creates a client that sends its requests to the leader, or only to the server `to`.
@@ -57,27 +68,50 @@ pub fn client<S: System>(
     // A write without a session cannot be repeated, so giving up early would only make its outcome unknown.
     let is_final = processes.is_foreign() && is_write && !(in_session && S::HAS_SESSIONS);
     let waits = is_final || processes.endpoints().len() == 1;
-    let attempt_timeout = if waits { REQUEST_TIMEOUT } else { ATTEMPT_TIMEOUT };
+    let attempt_timeout = if waits {
+        REQUEST_TIMEOUT
+    } else {
+        ATTEMPT_TIMEOUT
+    };
     S::client(
         &endpoints,
-        Options { attempt_timeout, on_failure: reply_check(processes), ..options(in_session, 0) },
+        Options {
+            attempt_timeout,
+            on_failure: reply_check(processes),
+            ..options(in_session, 0)
+        },
     )
 }
 
 /// Sends a request from a new client, and records the outcome when it is known.
-pub fn submit<S: System>(processes: &Processes<S>, name: &str, request: Request) -> Result<(), Failure> {
+pub fn submit<S: System>(
+    processes: &Processes<S>,
+    name: &str,
+    request: Request,
+) -> Result<(), Failure> {
     let to = match &request {
         Request::Operation { to, .. } => *to,
         Request::Backup | Request::Change(_) => None,
     };
-    let is_write = !matches!(request, Request::Operation { action: Action::Get, .. });
+    let is_write = !matches!(
+        request,
+        Request::Operation {
+            action: Action::Get,
+            ..
+        }
+    );
     // A request to one server is not repeated: it may have been executed.
     let mut client = client(processes, to, to.is_none(), is_write)?;
     let number = processes.run.begin_request(name, &request);
     let processes = processes.clone();
     tokio::spawn(async move {
         let answer = match &request {
-            Request::Operation { key, action, consistency, .. } => {
+            Request::Operation {
+                key,
+                action,
+                consistency,
+                ..
+            } => {
                 let result = match action {
                     Action::Get => S::get(&mut client, key, *consistency).await,
                     write => client.operate(key, write).await,
@@ -87,7 +121,9 @@ pub fn submit<S: System>(processes: &Processes<S>, name: &str, request: Request)
             Request::Backup => S::backup(&processes, &mut client).await,
             Request::Change(proposal) => S::change(&processes, *proposal).await,
         };
-        processes.run.end_request(number, processes.run.now(), answer);
+        processes
+            .run
+            .end_request(number, processes.run.now(), answer);
     });
     Ok(())
 }
@@ -98,8 +134,10 @@ pub fn start<S: System>(processes: &Processes<S>, load: &Load) -> Result<(), Fai
     let (run, tally) = (Arc::clone(&processes.run), Arc::<Mutex<Tally>>::default());
     let plan = run.plan(load);
     let connect = |id| {
-        let options =
-            Options { on_failure: reply_check(processes), ..options(true, plan.seed.wrapping_add(id)) };
+        let options = Options {
+            on_failure: reply_check(processes),
+            ..options(true, plan.seed.wrapping_add(id))
+        };
         S::client(&processes.endpoints(), options)
     };
     let counted = Arc::clone(&tally);
@@ -107,10 +145,19 @@ pub fn start<S: System>(processes: &Processes<S>, load: &Load) -> Result<(), Fai
         counted.lock().count(operation);
         run.add_operation(operation.clone());
     };
-    let running =
-        load::start(&plan, Limits { duration: load.duration, ..Limits::default() }, connect, record)?;
-    let (supervised, run) =
-        (tokio::spawn(supervise(processes.clone(), running, tally)), Arc::clone(&processes.run));
+    let running = load::start(
+        &plan,
+        Limits {
+            duration: load.duration,
+            ..Limits::default()
+        },
+        connect,
+        record,
+    )?;
+    let (supervised, run) = (
+        tokio::spawn(supervise(processes.clone(), running, tally)),
+        Arc::clone(&processes.run),
+    );
     tokio::spawn(async move {
         // End the load even after a panic of a client: otherwise the run would wait for it forever.
         let _ = supervised.await;
@@ -120,7 +167,11 @@ pub fn start<S: System>(processes: &Processes<S>, load: &Load) -> Result<(), Fai
 }
 
 /// Records the counts of a load once a second until its clients have ended, and stops them on request.
-async fn supervise<S: System>(processes: Processes<S>, mut running: Running, tally: Arc<Mutex<Tally>>) {
+async fn supervise<S: System>(
+    processes: Processes<S>,
+    mut running: Running,
+    tally: Arc<Mutex<Tally>>,
+) {
     let (run, mut stops) = (&processes.run, processes.stops_clients.subscribe());
     let second = || std::mem::take(&mut *tally.lock()).second(run.now());
     let mut seconds = tokio::time::interval(Duration::from_secs(1));

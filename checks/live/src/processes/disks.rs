@@ -24,7 +24,10 @@ pub fn move_log(from: &Path, data_dir: &Path, to: Option<&Path>) -> Result<PathB
         None => beside(data_dir),
     };
     if fs::read_dir(&to).is_ok_and(|mut files| files.next().is_some()) {
-        let message = format!("{} is not empty: a log needs a directory of its own", to.display());
+        let message = format!(
+            "{} is not empty: a log needs a directory of its own",
+            to.display()
+        );
         return Err(Failure::data(message));
     }
     move_files(from, &to)?;
@@ -60,10 +63,16 @@ pub fn inject(fault: DataFault, data_dir: &Path, log: &Path) -> Result<Option<St
             } else {
                 Directory::open_unlocked(log)
             };
-            let place = files.and_then(|log| damage.inject(&log, random)).map_err(failed)?;
-            let missing = if damage == Damage::Snapshot { "snapshot" } else { "log" };
-            let (file, at) =
-                place.ok_or_else(|| Failure::data(format!("{} has no {missing} yet", log.display())))?;
+            let place = files
+                .and_then(|log| damage.inject(&log, random))
+                .map_err(failed)?;
+            let missing = if damage == Damage::Snapshot {
+                "snapshot"
+            } else {
+                "log"
+            };
+            let (file, at) = place
+                .ok_or_else(|| Failure::data(format!("{} has no {missing} yet", log.display())))?;
             return Ok(Some(format!("{file}, byte {at}")));
         }
         DataFault::Wipe => empty(log).and_then(|()| empty(data_dir)),
@@ -87,7 +96,9 @@ fn empty(dir: &Path) -> io::Result<()> {
 fn replace_files(from: &Path, to: &Path) -> io::Result<()> {
     let files = fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()?;
     empty(to)?;
-    files.iter().try_for_each(|file| fs::copy(file.path(), to.join(file.file_name())).map(drop))
+    files
+        .iter()
+        .try_for_each(|file| fs::copy(file.path(), to.join(file.file_name())).map(drop))
 }
 
 /// Flips the lowest bit of the middle one of the bytes that are not 0, in the log of another system. Damage at the end
@@ -100,16 +111,24 @@ pub fn flip_bit(path: &Path) -> Result<Option<String>, Failure> {
     let failed = |error: io::Error| Failure::at(path, &error);
     let mut bytes = fs::read(path).map_err(failed)?;
     let used: Vec<_> = (0..bytes.len()).filter(|at| bytes[*at] != 0).collect();
-    let Some(&at) = used.get(used.len() / 2) else { return Ok(None) };
+    let Some(&at) = used.get(used.len() / 2) else {
+        return Ok(None);
+    };
     bytes[at] ^= 1;
     fs::write(path, bytes).map_err(failed)?;
-    Ok(Some(format!("{}, byte {at}", path.file_name().unwrap_or_default().display())))
+    Ok(Some(format!(
+        "{}, byte {at}",
+        path.file_name().unwrap_or_default().display()
+    )))
 }
 
 /// Returns `log-2` in a server's directory, or the next name that does not exist.
 fn beside(data_dir: &Path) -> PathBuf {
     let names = (2..).map(|number: u32| data_dir.join(format!("log-{number}")));
-    names.into_iter().find(|path| !path.exists()).unwrap_or_else(|| data_dir.join("log-2"))
+    names
+        .into_iter()
+        .find(|path| !path.exists())
+        .unwrap_or_else(|| data_dir.join("log-2"))
 }
 
 /// Moves the files of a log, except its lock and the injected faults of its disk.
@@ -119,19 +138,28 @@ fn move_files(from: &Path, to: &Path) -> Result<(), Failure> {
         move |error: io::Error| Failure::at(&path, &error)
     };
     fs::create_dir_all(to).map_err(failed(to))?;
-    let files = fs::read_dir(from).and_then(Iterator::collect::<io::Result<Vec<_>>>).map_err(failed(from))?;
+    let files = fs::read_dir(from)
+        .and_then(Iterator::collect::<io::Result<Vec<_>>>)
+        .map_err(failed(from))?;
     let stays = |name: &OsStr| name == LOCK || name == PROFILE;
     // The new directory can be inside the old one.
-    for file in files.iter().filter(|file| !stays(&file.file_name()) && file.path() != to) {
+    for file in files
+        .iter()
+        .filter(|file| !stays(&file.file_name()) && file.path() != to)
+    {
         let there = to.join(file.file_name());
         match fs::rename(file.path(), &there) {
             Err(error) if error.kind() == ErrorKind::CrossesDevices => {
                 fs::copy(file.path(), &there).map_err(failed(&there))?;
-                fs::File::open(&there).and_then(|copy| copy.sync_all()).map_err(failed(&there))?;
+                fs::File::open(&there)
+                    .and_then(|copy| copy.sync_all())
+                    .map_err(failed(&there))?;
                 fs::remove_file(file.path()).map_err(failed(&file.path()))?;
             }
             moved => moved.map_err(failed(&there))?,
         }
     }
-    fs::File::open(to).and_then(|to| to.sync_all()).map_err(failed(to))
+    fs::File::open(to)
+        .and_then(|to| to.sync_all())
+        .map_err(failed(to))
 }

@@ -141,14 +141,20 @@ impl System for Etcd {
             Ok::<_, Failure>(String::from_utf8_lossy(&text).into_owned())
         };
         let (version, help) = (output("--version")?, output("--help")?);
-        let version = version.lines().find_map(|line| line.strip_prefix("etcd Version: "));
+        let version = version
+            .lines()
+            .find_map(|line| line.strip_prefix("etcd Version: "));
         let version = version.ok_or_else(|| Failure::data(format!("{program} is not etcd")))?;
         Ok(Etcd {
             version: format!("etcd {version}"),
             help,
             program,
             names: Mutex::default(),
-            members: Mutex::new(Members { quorum: 0, tolerates: 0, members: Vec::new() }),
+            members: Mutex::new(Members {
+                quorum: 0,
+                tolerates: 0,
+                members: Vec::new(),
+            }),
             listed: Mutex::default(),
             syncs: Mutex::default(),
             refused: Mutex::default(),
@@ -157,10 +163,16 @@ impl System for Etcd {
 
     fn why_unsupported(scenario: &Scenario, _: &[String]) -> Option<String> {
         use raftlab_scenario::{Command, Member};
-        let demotion =
-            scenario.steps.iter().find(|step| matches!(step.command, Command::Member(Member::Demote(_))));
-        let demotion =
-            demotion.map(|step| format!("`{}` is not applicable, because {NO_DEMOTION}", step.command));
+        let demotion = scenario
+            .steps
+            .iter()
+            .find(|step| matches!(step.command, Command::Member(Member::Demote(_))));
+        let demotion = demotion.map(|step| {
+            format!(
+                "`{}` is not applicable, because {NO_DEMOTION}",
+                step.command
+            )
+        });
         nemesis::why_unsupported(scenario, "etcd").or(demotion)
     }
 
@@ -169,16 +181,27 @@ impl System for Etcd {
     }
 
     fn explain(processes: &Processes<Etcd>, expected: &Expected) -> Option<String> {
-        let are_all_slow =
-            processes.run.servers().into_iter().all(|name| processes.nemesis.is_disk_slow(name));
+        let are_all_slow = processes
+            .run
+            .servers()
+            .into_iter()
+            .all(|name| processes.nemesis.is_disk_slow(name));
         let why = "the leader can stay: the election timer of an etcd follower stands still while it waits for its own disk";
         (matches!(expected, Expected::LeaderChanges(_)) && are_all_slow).then(|| why.into())
     }
 
-    fn arguments(processes: &Processes<Etcd>, name: NodeId, server: &Server) -> Result<Vec<String>, Failure> {
+    fn arguments(
+        processes: &Processes<Etcd>,
+        name: NodeId,
+        server: &Server,
+    ) -> Result<Vec<String>, Failure> {
         let servers = processes.servers().clone();
-        let members = servers.iter().filter(|(other, _)| server.knows.contains(other) || **other == name);
-        let members: Vec<_> = members.map(|(name, server)| format!("{name}={}", url(server.peer))).collect();
+        let members = servers
+            .iter()
+            .filter(|(other, _)| server.knows.contains(other) || **other == name);
+        let members: Vec<_> = members
+            .map(|(name, server)| format!("{name}={}", url(server.peer)))
+            .collect();
         let config = json!({
             "name": name.to_string(),
             "data-dir": server.data_dir,
@@ -197,7 +220,9 @@ impl System for Etcd {
             // Scenarios change the membership while a server is down, which etcd refuses by default.
             "strict-reconfig-check": false,
         });
-        let Value::Object(mut config) = config else { return Err(Failure::internal("not an object")) };
+        let Value::Object(mut config) = config else {
+            return Err(Failure::internal("not an object"));
+        };
         config.extend(flags::translate(&processes.flags.lock()).0);
         let path = processes.dir.join(format!("{name}.yaml"));
         fs::write(&path, format!("{:#}\n", Value::Object(config)))?;
@@ -207,17 +232,24 @@ impl System for Etcd {
     }
 
     fn files(server: &Server) -> Vec<PathBuf> {
-        let files = fs::read_dir(server.log_dir(Etcd::LOG_DIR)).into_iter().flatten().flatten();
+        let files = fs::read_dir(server.log_dir(Etcd::LOG_DIR))
+            .into_iter()
+            .flatten()
+            .flatten();
         let logs = files
             .map(|file| file.path())
             .filter(|path| path.extension().is_some_and(|extension| extension == "wal"));
-        logs.max().into_iter().chain([server.data_dir.join("member/snap/db")]).collect()
+        logs.max()
+            .into_iter()
+            .chain([server.data_dir.join("member/snap/db")])
+            .collect()
     }
 
     fn check_flags(processes: &Processes<Etcd>, flags: &[String]) -> Result<(), Failure> {
         let Etcd { help, version, .. } = &processes.system;
         let (settings, notes) = flags::translate(flags);
-        let is_known = |name: &String| name == flags::CATCH_UP || help.contains(&format!("--{name} "));
+        let is_known =
+            |name: &String| name == flags::CATCH_UP || help.contains(&format!("--{name} "));
         if let Some(name) = settings.keys().find(|name| !is_known(name)) {
             return Err(Failure::usage(format!(
                 "`--{name}` is neither a flag of `raftlab-server` nor of {version}"
@@ -239,7 +271,10 @@ impl System for Etcd {
         name: NodeId,
         connection: &mut Connection,
     ) -> Option<StatusDocument> {
-        let variables = connection.request(&HttpRequest::get("/debug/vars")).await.ok()?;
+        let variables = connection
+            .request(&HttpRequest::get("/debug/vars"))
+            .await
+            .ok()?;
         let now = Moment::now();
         let Variables { raft } = serde_json::from_slice(&variables).ok()?;
         if raft.term == 0 {
@@ -256,10 +291,17 @@ impl System for Etcd {
             _ => Role::Follower,
         };
         // A follower does not report its last index, so its commit index is used instead.
-        let last =
-            raft.progress.values().map(|progress| progress.matched).max().unwrap_or(0).max(raft.commit);
-        let peers =
-            raft.progress.iter().filter_map(|(id, progress)| Some((*names.get(id)?, progress.matched)));
+        let last = raft
+            .progress
+            .values()
+            .map(|progress| progress.matched)
+            .max()
+            .unwrap_or(0)
+            .max(raft.commit);
+        let peers = raft
+            .progress
+            .iter()
+            .filter_map(|(id, progress)| Some((*names.get(id)?, progress.matched)));
         let peer = |(peer, matched): (NodeId, u64)| PeerStatus {
             server: peer.to_string(),
             matched,
@@ -268,19 +310,36 @@ impl System for Etcd {
             round_trip_us: None,
         };
         let members = if let Some(answer) = answer {
-            let members = members_of(processes, &serde_json::from_slice::<MemberList>(&answer).ok()?.members);
+            let members = members_of(
+                processes,
+                &serde_json::from_slice::<MemberList>(&answer).ok()?.members,
+            );
             report_members(processes, (name, raft.term, now), &members);
             processes.system.members.lock().clone_from(&members);
             members
         } else {
             // A learner does not list the members.
             let members = processes.system.members.lock().clone();
-            let member = members.members.iter().find(|member| member.server == name.to_string())?;
+            let member = members
+                .members
+                .iter()
+                .find(|member| member.server == name.to_string())?;
             (member.standing == Standing::Learner).then_some(members)?
         };
-        let Syncs { p50_us: fsync_p50_us, p99_us: fsync_p99_us, .. } =
-            processes.system.syncs.lock().get(&name).cloned().unwrap_or_default();
-        let started_us = processes.process_of(name).map_or(now.at_us, |process| process.started_us);
+        let Syncs {
+            p50_us: fsync_p50_us,
+            p99_us: fsync_p99_us,
+            ..
+        } = processes
+            .system
+            .syncs
+            .lock()
+            .get(&name)
+            .cloned()
+            .unwrap_or_default();
+        let started_us = processes
+            .process_of(name)
+            .map_or(now.at_us, |process| process.started_us);
         Some(StatusDocument {
             founding_id: None,
             server: name.to_string(),
@@ -312,25 +371,43 @@ impl System for Etcd {
     }
 
     fn journals(processes: &Processes<Etcd>) -> Result<Journals, Failure> {
-        let (dir, names, mut logs) =
-            (processes.dir.join(JOURNALS), processes.system.names.lock().clone(), Logs::new());
+        let (dir, names, mut logs) = (
+            processes.dir.join(JOURNALS),
+            processes.system.names.lock().clone(),
+            Logs::new(),
+        );
         fs::create_dir_all(&dir)?;
         let name = |id: u64| names.get(&format!("{id:x}")).map(ToString::to_string);
-        for (server, files) in processes.servers().iter().filter(|(_, server)| server.incarnation.is_some()) {
+        for (server, files) in processes
+            .servers()
+            .iter()
+            .filter(|(_, server)| server.incarnation.is_some())
+        {
             let writes = wal::read(&files.log_dir(Etcd::LOG_DIR), &name)?;
             let lines = writes.iter().map(|write| json!(write).to_string() + "\n");
-            fs::write(dir.join(format!("{server}.jsonl")), lines.collect::<String>())?;
+            fs::write(
+                dir.join(format!("{server}.jsonl")),
+                lines.collect::<String>(),
+            )?;
             logs.insert(server.to_string(), writes);
         }
         Ok(Journals::Disks(logs))
     }
 
     fn client(endpoints: &[SocketAddr], options: Options) -> Result<EtcdClient, Failure> {
-        EtcdClient::new(endpoints, Options { in_session: false, read_error, ..options })
+        EtcdClient::new(
+            endpoints,
+            Options {
+                in_session: false,
+                read_error,
+                ..options
+            },
+        )
     }
 
     async fn read(processes: &Processes<Etcd>, name: NodeId, key: &str) -> Option<Option<String>> {
-        let mut client = Etcd::client(&[processes.server(name).ok()?.http], options(false, 0)).ok()?;
+        let mut client =
+            Etcd::client(&[processes.server(name).ok()?.http], options(false, 0)).ok()?;
         client.get(key, true).await.ok()
     }
 
@@ -338,14 +415,19 @@ impl System for Etcd {
         if matches!(proposal, Proposal::Demote(_)) {
             return (Outcome::Failed, Some(NO_DEMOTION.into()));
         }
-        let options = Options { timeout: CHANGE_TIMEOUT, ..options(false, 0) };
+        let options = Options {
+            timeout: CHANGE_TIMEOUT,
+            ..options(false, 0)
+        };
         let mut client = match Etcd::client(&processes.endpoints(), options) {
             Ok(client) => client,
             Err(failure) => return (Outcome::Failed, Some(failure.message)),
         };
         // A leader that ignores a request does not answer it, but its log says so.
         let refused = async {
-            let Proposal::Add(server) = proposal else { return std::future::pending().await };
+            let Proposal::Add(server) = proposal else {
+                return std::future::pending().await;
+            };
             while !processes.system.refused.lock().remove(&server) {
                 tokio::time::sleep(LOOKS_EVERY).await;
             }
@@ -376,7 +458,13 @@ impl System for Etcd {
     fn count_faults(processes: &Processes<Etcd>, server: NodeId, page: Option<&str>) {
         nemesis::count_faults(processes, server);
         if let Some(page) = page {
-            processes.system.syncs.lock().entry(server).or_default().update(page);
+            processes
+                .system
+                .syncs
+                .lock()
+                .entry(server)
+                .or_default()
+                .update(page);
         }
     }
 }
@@ -385,17 +473,28 @@ impl Syncs {
     /// Derives the latencies since the last update from a server's metrics.
     fn update(&mut self, page: &str) {
         let bucket = |(labels, count): (Labels<'_>, f64)| {
-            let seconds = labels.get("le")?.parse().ok().filter(|bound: &f64| bound.is_finite())?;
+            let seconds = labels
+                .get("le")?
+                .parse()
+                .ok()
+                .filter(|bound: &f64| bound.is_finite())?;
             Some((micros(Duration::from_secs_f64(seconds)), count))
         };
-        let buckets = metrics::values(page, "etcd_disk_wal_fsync_duration_seconds_bucket").filter_map(bucket);
+        let buckets =
+            metrics::values(page, "etcd_disk_wal_fsync_duration_seconds_bucket").filter_map(bucket);
         let buckets: Vec<_> = buckets.collect();
         let before = |at: usize| self.buckets.get(at).map_or(0.0, |(_, count)| *count);
-        let new: Vec<_> =
-            buckets.iter().enumerate().map(|(at, (bound, all))| (*bound, all - before(at))).collect();
+        let new: Vec<_> = buckets
+            .iter()
+            .enumerate()
+            .map(|(at, (bound, all))| (*bound, all - before(at)))
+            .collect();
         let count = new.last().map_or(0.0, |(_, count)| *count);
-        let bound =
-            |share: f64| new.iter().find(|(_, below)| *below >= count * share).map(|(bound, _)| *bound);
+        let bound = |share: f64| {
+            new.iter()
+                .find(|(_, below)| *below >= count * share)
+                .map(|(bound, _)| *bound)
+        };
         if count > 0.0 {
             (self.p50_us, self.p99_us) = (bound(0.5).unwrap_or(0), bound(0.99).unwrap_or(0));
         }
@@ -407,7 +506,9 @@ impl EtcdMember {
     /// Returns the name of the server with this member's address. A new member has no name yet.
     fn name(&self, processes: &Processes<Etcd>) -> Option<NodeId> {
         let servers = processes.servers();
-        let mut named = servers.iter().filter(|(_, server)| self.peer_urls.contains(&url(server.peer)));
+        let mut named = servers
+            .iter()
+            .filter(|(_, server)| self.peer_urls.contains(&url(server.peer)));
         named.next().map(|(name, _)| *name)
     }
 }
@@ -418,28 +519,70 @@ fn url(address: SocketAddr) -> String {
 
 fn members_of(processes: &Processes<Etcd>, members: &[EtcdMember]) -> Members {
     let member = |member: &EtcdMember| {
-        let standing = if member.is_learner { Standing::Learner } else { Standing::Voter };
+        let standing = if member.is_learner {
+            Standing::Learner
+        } else {
+            Standing::Voter
+        };
         let server = member.name(processes)?.to_string();
-        Some(Member { server, standing, peer: None, http: None })
+        Some(Member {
+            server,
+            standing,
+            peer: None,
+            http: None,
+        })
     };
     let mut members: Vec<_> = members.iter().filter_map(member).collect();
     members.sort_by(|one, other| one.server.cmp(&other.server));
-    let voters = members.iter().filter(|member| member.standing == Standing::Voter).count();
+    let voters = members
+        .iter()
+        .filter(|member| member.standing == Standing::Voter)
+        .count();
     let quorum = voters / 2 + 1;
-    Members { quorum, tolerates: voters.saturating_sub(quorum), members }
+    Members {
+        quorum,
+        tolerates: voters.saturating_sub(quorum),
+        members,
+    }
 }
 
 /// Records the members that a server knows, if they have changed.
-fn report_members(processes: &Processes<Etcd>, (name, term, now): (NodeId, u64, Moment), members: &Members) {
+fn report_members(
+    processes: &Processes<Etcd>,
+    (name, term, now): (NodeId, u64, Moment),
+    members: &Members,
+) {
     let of = |standing: Standing| {
-        let members = members.members.iter().filter(move |member| member.standing == standing);
+        let members = members
+            .members
+            .iter()
+            .filter(move |member| member.standing == standing);
         members.filter_map(|member| server_name(&member.server).ok())
     };
-    let members = Membership::of(Voters::new(of(Standing::Voter))).with_learners(of(Standing::Learner));
-    if processes.system.listed.lock().insert(name, members.clone()).as_ref() != Some(&members) {
-        let kind = EventKind::Members { members, since: None };
-        let event = Event { unix_us: now.unix_us, server: name.to_string(), term, kind };
-        processes.run.add(Fact::Event(EventLine { at_us: now.at_us, event }));
+    let members =
+        Membership::of(Voters::new(of(Standing::Voter))).with_learners(of(Standing::Learner));
+    if processes
+        .system
+        .listed
+        .lock()
+        .insert(name, members.clone())
+        .as_ref()
+        != Some(&members)
+    {
+        let kind = EventKind::Members {
+            members,
+            since: None,
+        };
+        let event = Event {
+            unix_us: now.unix_us,
+            server: name.to_string(),
+            term,
+            kind,
+        };
+        processes.run.add(Fact::Event(EventLine {
+            at_us: now.at_us,
+            event,
+        }));
     }
 }
 
@@ -458,18 +601,37 @@ async fn change(
     let peer = servers.get(&name).map(|server| url(server.peer));
     let list = match proposal {
         // Skip the member list: adding needs no id, and the extra request would let a later change overtake this one.
-        Proposal::Add(_) => MemberList { members: Vec::new() },
-        _ => client.send("/v3/cluster/member/list", &json!({}), false).await?,
+        Proposal::Add(_) => MemberList {
+            members: Vec::new(),
+        },
+        _ => {
+            client
+                .send("/v3/cluster/member/list", &json!({}), false)
+                .await?
+        }
     };
-    let id =
-        list.members.into_iter().find(|member| member.peer_urls.iter().any(|url| Some(url) == peer.as_ref()));
+    let id = list.members.into_iter().find(|member| {
+        member
+            .peer_urls
+            .iter()
+            .any(|url| Some(url) == peer.as_ref())
+    });
     let id = id.map(|member| member.id);
     let (path, body) = match proposal {
-        Proposal::Add(_) => ("/v3/cluster/member/add", json!({"peerURLs": [peer], "isLearner": true})),
+        Proposal::Add(_) => (
+            "/v3/cluster/member/add",
+            json!({"peerURLs": [peer], "isLearner": true}),
+        ),
         Proposal::Promote(_) => ("/v3/cluster/member/promote", json!({"ID": id})),
         Proposal::Demote(_) => unreachable!("`Etcd::change` refuses a demotion"),
         Proposal::Remove(_) => ("/v3/cluster/member/remove", json!({"ID": id})),
-        Proposal::MoveLeader(_) => ("/v3/maintenance/transfer-leadership", json!({"targetID": id})),
+        Proposal::MoveLeader(_) => (
+            "/v3/maintenance/transfer-leadership",
+            json!({"targetID": id}),
+        ),
     };
-    client.send::<serde_json::Value>(path, &body, true).await.map(drop)
+    client
+        .send::<serde_json::Value>(path, &body, true)
+        .await
+        .map(drop)
 }

@@ -49,10 +49,13 @@ impl System for Hashicorp {
             None => build::build()?.display().to_string(),
         };
         let output = Command::new(&program).arg("--version").output();
-        let output = output.map_err(|error| Failure::data(format!("cannot run {program}: {error}")))?;
+        let output =
+            output.map_err(|error| Failure::data(format!("cannot run {program}: {error}")))?;
         let version = String::from_utf8_lossy(&output.stdout).trim().to_string();
         if !version.starts_with("hashicorp/raft") {
-            return Err(Failure::data(format!("{program} is not the lab's server on hashicorp/raft")));
+            return Err(Failure::data(format!(
+                "{program} is not the lab's server on hashicorp/raft"
+            )));
         }
         Ok(Hashicorp { program, version })
     }
@@ -66,9 +69,15 @@ impl System for Hashicorp {
     }
 
     fn explain(processes: &Processes<Hashicorp>, expected: &Expected) -> Option<String> {
-        let depends = matches!(expected, Expected::LeaderChanges(_) | Expected::RequestSucceeds);
-        let leader =
-            processes.leader.lock().1.filter(|leader| depends && processes.nemesis.is_disk_slow(*leader));
+        let depends = matches!(
+            expected,
+            Expected::LeaderChanges(_) | Expected::RequestSucceeds
+        );
+        let leader = processes
+            .leader
+            .lock()
+            .1
+            .filter(|leader| depends && processes.nemesis.is_disk_slow(*leader));
         leader.map(|leader| {
             format!(
                 "{leader} stays leader, because heartbeats of hashicorp/raft do not wait for the disk, but commits do \
@@ -84,9 +93,12 @@ impl System for Hashicorp {
     ) -> Result<Vec<String>, Failure> {
         let run = &processes.run;
         let servers = processes.servers();
-        let voters =
-            servers.iter().filter(|(other, _)| server.is_initial_voter && server.knows.contains(other));
-        let voters: Vec<_> = voters.map(|(name, server)| format!("{name}={}", server.peer)).collect();
+        let voters = servers
+            .iter()
+            .filter(|(other, _)| server.is_initial_voter && server.knows.contains(other));
+        let voters: Vec<_> = voters
+            .map(|(name, server)| format!("{name}={}", server.peer))
+            .collect();
         let mut arguments = parent_death::arguments(&processes.system.program);
         let mut flag = |flag: &str, value: &dyn std::fmt::Display| {
             arguments.push(format!("--{flag}={value}"));
@@ -131,7 +143,11 @@ impl System for Hashicorp {
         Client::new(endpoints, options).map_err(|error| Failure::internal(error.to_string()))
     }
 
-    async fn read(processes: &Processes<Hashicorp>, name: NodeId, key: &str) -> Option<Option<String>> {
+    async fn read(
+        processes: &Processes<Hashicorp>,
+        name: NodeId,
+        key: &str,
+    ) -> Option<Option<String>> {
         node::read(processes, name, key).await
     }
 
@@ -156,8 +172,11 @@ fn why_flag_unsupported(flags: &[String]) -> Option<String> {
 fn translate(flags: &[String]) -> Result<(Vec<String>, Vec<String>), Failure> {
     let (mut arguments, mut notes) = (Vec::new(), Vec::new());
     for (flag, value) in pairs(flags) {
-        let mut note =
-            |why: &str| notes.push(format!("{flag} {value} is different on hashicorp/raft: {why}"));
+        let mut note = |why: &str| {
+            notes.push(format!(
+                "{flag} {value} is different on hashicorp/raft: {why}"
+            ))
+        };
         match (flag, value) {
             (PROGRAM | "--pre-vote", _)
             | ("--check-quorum", "true")
@@ -174,17 +193,22 @@ fn translate(flags: &[String]) -> Result<(Vec<String>, Vec<String>), Failure> {
                 arguments.push(format!("{flag}={value}"));
             }
             ("--snapshot-count", _) => {
-                let both = ["snapshot-threshold", "trailing-logs"].map(|flag| format!("--{flag}={value}"));
+                let both =
+                    ["snapshot-threshold", "trailing-logs"].map(|flag| format!("--{flag}={value}"));
                 arguments.extend(both);
             }
             ("--heartbeat-interval", _) => {
                 note("a leader sends heartbeats after 10 to 20 % of the election timeout");
             }
-            ("--check-quorum", _) => note("a leader always steps down if it hears from no majority"),
+            ("--check-quorum", _) => {
+                note("a leader always steps down if it hears from no majority")
+            }
             ("--read-mode" | "--max-clock-drift", _) => {
                 note("each read asks a majority, and none uses a lease");
             }
-            ("--disk-io", _) => note("a leader writes before it sends entries, but heartbeats never wait"),
+            ("--disk-io", _) => {
+                note("a leader writes before it sends entries, but heartbeats never wait")
+            }
             _ => {
                 let message = format!("`{flag}` does not exist on hashicorp/raft");
                 return Err(Failure::usage(message));

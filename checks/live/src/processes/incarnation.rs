@@ -42,7 +42,12 @@ impl Incarnation {
     /// # Errors
     ///
     /// If the process or the file cannot be created.
-    pub fn start(program: &Path, arguments: &[String], log: &Path, number: u64) -> io::Result<Incarnation> {
+    pub fn start(
+        program: &Path,
+        arguments: &[String],
+        log: &Path,
+        number: u64,
+    ) -> io::Result<Incarnation> {
         let log = OpenOptions::new().create(true).append(true).open(log)?;
         let mut child = Command::new(program)
             .args(arguments)
@@ -54,12 +59,22 @@ impl Incarnation {
             .spawn()?;
         let gone = || io::Error::other("the process ended at once");
         let stdin = child.stdin.take().ok_or_else(gone)?;
-        let pid =
-            child.id().and_then(|pid| i32::try_from(pid).ok()).and_then(Pid::from_raw).ok_or_else(gone)?;
+        let pid = child
+            .id()
+            .and_then(|pid| i32::try_from(pid).ok())
+            .and_then(Pid::from_raw)
+            .ok_or_else(gone)?;
         let (ends, ended) = watch::channel(None);
         tokio::spawn(await_end(child, ends));
         let (started_us, is_asked_to_end) = (monotonic_micros(), AtomicBool::new(false));
-        Ok(Incarnation { pid, number, started_us, _stdin: stdin, ended, is_asked_to_end })
+        Ok(Incarnation {
+            pid,
+            number,
+            started_us,
+            _stdin: stdin,
+            ended,
+            is_asked_to_end,
+        })
     }
 
     /// Returns the process id.
@@ -85,7 +100,11 @@ impl Incarnation {
     /// Waits until the process ends, and returns its exit status. `None` if the status is lost.
     pub async fn ended(&self) -> Option<ExitStatus> {
         let mut ended = self.ended.clone();
-        ended.wait_for(Option::is_some).await.ok().and_then(|status| *status)
+        ended
+            .wait_for(Option::is_some)
+            .await
+            .ok()
+            .and_then(|status| *status)
     }
 
     /// Kills the process, without waiting for its end. Returns false if it had ended before.
@@ -129,7 +148,11 @@ pub fn describe(status: ExitStatus) -> String {
 
 /// Returns the exit code for a run that failed because a server ended like this.
 pub fn exit_code(status: ExitStatus) -> u8 {
-    status.code().and_then(|code| u8::try_from(code).ok()).filter(|code| *code > 0).unwrap_or(exit::IO)
+    status
+        .code()
+        .and_then(|code| u8::try_from(code).ok())
+        .filter(|code| *code > 0)
+        .unwrap_or(exit::IO)
 }
 
 async fn await_end(mut child: Child, ends: watch::Sender<Option<ExitStatus>>) {

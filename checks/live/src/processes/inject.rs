@@ -16,14 +16,18 @@ pub async fn inject<S: System>(
 ) -> Result<Option<String>, Failure> {
     match injection {
         Injection::Kill(server) => {
-            let process = processes.process_of(server).filter(|process| process.kill());
-            let process = process.ok_or_else(|| Failure::data(format!("{server} had ended by itself")))?;
+            let process = processes
+                .process_of(server)
+                .filter(|process| process.kill());
+            let process =
+                process.ok_or_else(|| Failure::data(format!("{server} had ended by itself")))?;
             S::release(processes, server).await;
             process.ended().await;
         }
         Injection::MoveLog(name, to) => {
             let server = processes.server(name)?;
-            let moved = disks::move_log(&server.log_dir(S::LOG_DIR), &server.data_dir, to.as_deref())?;
+            let moved =
+                disks::move_log(&server.log_dir(S::LOG_DIR), &server.data_dir, to.as_deref())?;
             let text = moved.display().to_string();
             processes.update(name, |server| server.wal_dir = Some(moved));
             processes.nemesis.heal_disk(name);
@@ -33,7 +37,9 @@ pub async fn inject<S: System>(
         Injection::Data(server, DataFault::Rot(Damage::Bit)) if S::NAME != Node::NAME => {
             let log = S::files(&processes.server(server)?).into_iter().next();
             let flipped = log.map(|log| disks::flip_bit(&log)).transpose()?.flatten();
-            return flipped.map(Some).ok_or_else(|| Failure::data(format!("{server} has no log yet")));
+            return flipped
+                .map(Some)
+                .ok_or_else(|| Failure::data(format!("{server} has no log yet")));
         }
         Injection::Data(name, fault) => {
             let server = processes.server(name)?;

@@ -58,7 +58,10 @@ impl Nemesis {
 
     /// Removes the faults of all links.
     pub fn heal_links(&self) {
-        self.0.lock().values().for_each(|injector| injector.links.heal());
+        self.0
+            .lock()
+            .values()
+            .for_each(|injector| injector.links.heal());
     }
 
     /// Forgets the fault of a server's disk, so that it is not injected again.
@@ -97,21 +100,27 @@ impl Injector {
 /// that cannot be seen there, and why.
 pub fn why_unsupported(scenario: &Scenario, system: &str) -> Option<String> {
     scenario.steps.iter().find_map(|step| match &step.command {
-        Command::Fault(fault) | Command::Try(fault) => {
-            Some(format!("`{fault}` is not applicable to {system}, because {}", why_impossible(fault)?))
-        }
+        Command::Fault(fault) | Command::Try(fault) => Some(format!(
+            "`{fault}` is not applicable to {system}, because {}",
+            why_impossible(fault)?
+        )),
         Command::Expect(expect)
             if matches!(
                 expect.what,
                 Expected::Silent(_) | Expected::FewSnapshots(..) | Expected::MembersIdle
             ) =>
         {
-            Some(format!("`{expect}` is not applicable to {system}, because its status has no such count"))
+            Some(format!(
+                "`{expect}` is not applicable to {system}, because its status has no such count"
+            ))
         }
         command @ (Command::Backup { .. }
         | Command::Operate(Operate {
-            consistency: Consistency::Lease | Consistency::Stale, ..
-        })) => Some(format!("`{command}` is not applicable to {system}, because it needs raftlab's own API")),
+            consistency: Consistency::Lease | Consistency::Stale,
+            ..
+        })) => Some(format!(
+            "`{command}` is not applicable to {system}, because it needs raftlab's own API"
+        )),
         _ => None,
     })
 }
@@ -119,13 +128,18 @@ pub fn why_unsupported(scenario: &Scenario, system: &str) -> Option<String> {
 /// Returns why a fault is impossible for a server that does not inject it itself.
 fn why_impossible(fault: &Fault) -> Option<&'static str> {
     Some(match fault {
-        Fault::CutPower(_) => "its process shares this machine, so everything that it wrote would survive",
+        Fault::CutPower(_) => {
+            "its process shares this machine, so everything that it wrote would survive"
+        }
         Fault::Skew { .. } | Fault::Jump { .. } => "its clock is that of this machine",
         Fault::Deliver { .. } | Fault::Drop { .. } => "its messages are bytes in a TCP connection",
         Fault::Timeout(_) => "its election timer cannot be reached from outside",
         Fault::Link { fault, .. } if fault.duplicate > 0.0 => "TCP removes duplicates",
         // Only one edit is possible: a server loses its data, and starts a new cluster as its only voter.
-        Fault::EditCluster { server, initial_voters } if initial_voters[..] != [*server] => {
+        Fault::EditCluster {
+            server,
+            initial_voters,
+        } if initial_voters[..] != [*server] => {
             "after its first start, it ignores --initial-cluster"
         }
         Fault::Data(_, fault) if *fault != DataFault::Rot(Damage::Bit) => {
@@ -149,7 +163,11 @@ pub fn check_machine(scenario: &Scenario) -> Result<(), Failure> {
                 | Command::Try(Fault::Disk { .. } | Fault::FailWrite(_))
         )
     };
-    match scenario.steps.iter().find(|step| needs_tracer(&step.command)) {
+    match scenario
+        .steps
+        .iter()
+        .find(|step| needs_tracer(&step.command))
+    {
         Some(step) => check_tracer(&format!("`{}`", step.command)),
         None => Ok(()),
     }
@@ -165,12 +183,18 @@ pub(super) fn check_tracer(fault: &str) -> Result<(), Failure> {
 /// # Errors
 ///
 /// If the server is not running, or `strace` cannot attach to it.
-pub async fn inject<S: System>(processes: &Processes<S>, injection: Injection) -> Result<(), Failure> {
+pub async fn inject<S: System>(
+    processes: &Processes<S>,
+    injection: Injection,
+) -> Result<(), Failure> {
     let nemesis = &processes.nemesis;
     match injection {
         Injection::Pause(server, duration) => {
-            let process = processes.process_of(server).filter(|process| process.signal(Signal::STOP));
-            let process = process.ok_or_else(|| Failure::data(format!("{server} is not running")))?;
+            let process = processes
+                .process_of(server)
+                .filter(|process| process.signal(Signal::STOP));
+            let process =
+                process.ok_or_else(|| Failure::data(format!("{server} is not running")))?;
             nemesis.of(server).fired.increment(Counter::Pause);
             tokio::spawn(async move {
                 tokio::time::sleep(duration).await;
@@ -195,7 +219,12 @@ pub async fn inject<S: System>(processes: &Processes<S>, injection: Injection) -
                 release(processes, server).await;
             }
         }
-        other => return Err(Failure::data(format!("{} has no such fault: {other:?}", S::NAME))),
+        other => {
+            return Err(Failure::data(format!(
+                "{} has no such fault: {other:?}",
+                S::NAME
+            )));
+        }
     }
     Ok(())
 }

@@ -71,19 +71,41 @@ impl System for Node {
     }
 
     fn journals(processes: &Processes<Node>) -> Result<Journals, Failure> {
-        Ok(Journals::Inputs(raftlab_judge::journals::Journals::Directory(processes.dir.join(JOURNALS))))
+        Ok(Journals::Inputs(
+            raftlab_judge::journals::Journals::Directory(processes.dir.join(JOURNALS)),
+        ))
     }
 
-    fn arguments(processes: &Processes<Node>, name: NodeId, server: &Server) -> Result<Vec<String>, Failure> {
+    fn arguments(
+        processes: &Processes<Node>,
+        name: NodeId,
+        server: &Server,
+    ) -> Result<Vec<String>, Failure> {
         let run = &processes.run;
         let mut peers = Peers::default();
-        for (name, Server { peer, http, .. }) in
-            processes.servers().iter().filter(|(name, _)| server.knows.contains(name))
+        for (name, Server { peer, http, .. }) in processes
+            .servers()
+            .iter()
+            .filter(|(name, _)| server.knows.contains(name))
         {
-            peers.insert(*name, Address { peer: (*peer).into(), http: Some((*http).into()) });
+            peers.insert(
+                *name,
+                Address {
+                    peer: (*peer).into(),
+                    http: Some((*http).into()),
+                },
+            );
         }
-        let state = if server.is_initial_voter { "new" } else { "existing" };
-        let mut arguments = vec!["server".to_string(), "--chaos".into(), "--until-stdin-closes".into()];
+        let state = if server.is_initial_voter {
+            "new"
+        } else {
+            "existing"
+        };
+        let mut arguments = vec![
+            "server".to_string(),
+            "--chaos".into(),
+            "--until-stdin-closes".into(),
+        ];
         if server.is_edited {
             // Without this flag, the server refuses to start with the edited initial voters.
             arguments.push("--unsafe-initial-cluster".into());
@@ -110,9 +132,12 @@ impl System for Node {
     }
 
     fn files(server: &Server) -> Vec<PathBuf> {
-        let files = fs::read_dir(server.log_dir(Node::LOG_DIR)).into_iter().flatten().flatten();
-        let segments =
-            files.filter_map(|file| Some((segment_number(file.file_name().to_str()?)?, file.path())));
+        let files = fs::read_dir(server.log_dir(Node::LOG_DIR))
+            .into_iter()
+            .flatten()
+            .flatten();
+        let segments = files
+            .filter_map(|file| Some((segment_number(file.file_name().to_str()?)?, file.path())));
         segments.max().map(|(_, path)| path).into_iter().collect()
     }
 
@@ -124,10 +149,15 @@ impl System for Node {
     async fn follow(processes: Processes<Node>, name: NodeId) {
         let run = &processes.run;
         loop {
-            let Ok(connection) = processes.connect(name) else { return };
+            let Ok(connection) = processes.connect(name) else {
+                return;
+            };
             if let Ok(mut events) = connection.events().await {
                 while let Ok(Some(event)) = events.next().await {
-                    run.add(Fact::Event(EventLine { at_us: Moment::now().at(event.unix_us), event }));
+                    run.add(Fact::Event(EventLine {
+                        at_us: Moment::now().at(event.unix_us),
+                        event,
+                    }));
                 }
             }
             tokio::time::sleep(RECONNECT_AFTER).await;
@@ -142,8 +172,15 @@ impl System for Node {
         read(processes, name, key).await
     }
 
-    async fn get(client: &mut Client, key: &str, consistency: Consistency) -> Result<Outcome, RequestError> {
-        let read = client.get(key, consistency).await.map_err(RequestError::NotDone)?;
+    async fn get(
+        client: &mut Client,
+        key: &str,
+        consistency: Consistency,
+    ) -> Result<Outcome, RequestError> {
+        let read = client
+            .get(key, consistency)
+            .await
+            .map_err(RequestError::NotDone)?;
         Ok(Outcome::Read(read.value))
     }
 
@@ -180,20 +217,39 @@ impl System for Node {
                 }
                 Ok(())
             }
-            Injection::Disk(server, disk) => tell(processes, server, &ChaosRequest::Disk { disk }).await,
+            Injection::Disk(server, disk) => {
+                tell(processes, server, &ChaosRequest::Disk { disk }).await
+            }
             Injection::ClockRate(server, percent) => {
                 tell(processes, server, &clock_rate(percent)).await?;
                 node.clocks.lock().insert(server, percent);
                 Ok(())
             }
             Injection::ClockJump(server, jump_ms) => {
-                tell(processes, server, &ChaosRequest::Clock { rate_percent: None, jump_ms }).await
+                tell(
+                    processes,
+                    server,
+                    &ChaosRequest::Clock {
+                        rate_percent: None,
+                        jump_ms,
+                    },
+                )
+                .await
             }
             Injection::Heal => heal(processes).await,
             Injection::Timeout(server) => tell(processes, server, &ChaosRequest::Timeout).await,
             Injection::Deliver(from, to, place) | Injection::Drop(from, to, place) => {
                 let drop = matches!(injection, Injection::Drop(..));
-                tell(processes, from, &ChaosRequest::Message { peer: to.to_string(), place, drop }).await
+                tell(
+                    processes,
+                    from,
+                    &ChaosRequest::Message {
+                        peer: to.to_string(),
+                        place,
+                        drop,
+                    },
+                )
+                .await
             }
             Injection::CutPower(server) if processes.is_up(server) => {
                 // A server that does not answer is still starting, and has acknowledged nothing.
@@ -201,7 +257,10 @@ impl System for Node {
                 processes.inject(Injection::Kill(server)).await.map(drop)
             }
             Injection::CutPower(_) => Ok(()),
-            Injection::Kill(_) | Injection::MoveLog(..) | Injection::Data(..) | Injection::Propose(_) => {
+            Injection::Kill(_)
+            | Injection::MoveLog(..)
+            | Injection::Data(..)
+            | Injection::Propose(_) => {
                 unreachable!("these faults are the same for all systems")
             }
         }
@@ -211,20 +270,36 @@ impl System for Node {
     async fn repeat(processes: &Processes<Node>, server: NodeId) -> Result<(), Failure> {
         let node = &processes.system;
         let mut requests = node.links.lock().all_requests(server);
-        requests.extend(node.clocks.lock().get(&server).map(|percent| clock_rate(*percent)));
+        requests.extend(
+            node.clocks
+                .lock()
+                .get(&server)
+                .map(|percent| clock_rate(*percent)),
+        );
         tell_all(processes, server, &requests).await
     }
 
     fn count_faults(processes: &Processes<Node>, name: NodeId, page: Option<&str>) {
-        let incarnation = processes.process_of(name).map_or(0, |process| process.number());
+        let incarnation = processes
+            .process_of(name)
+            .map_or(0, |process| process.number());
         if let Some(page) = page {
-            processes.run.fault_counts().update(name, incarnation, &metrics::fired(page));
+            processes
+                .run
+                .fault_counts()
+                .update(name, incarnation, &metrics::fired(page));
         }
     }
 
     async fn faults(processes: &Processes<Node>, name: NodeId) -> Vec<String> {
-        let Ok(mut connection) = processes.connect(name) else { return Vec::new() };
-        connection.chaos().await.map(|chaos| chaos.active).unwrap_or_default()
+        let Ok(mut connection) = processes.connect(name) else {
+            return Vec::new();
+        };
+        connection
+            .chaos()
+            .await
+            .map(|chaos| chaos.active)
+            .unwrap_or_default()
     }
 }
 
@@ -235,27 +310,46 @@ pub async fn read<S: System<Client = Client>>(
     key: &str,
 ) -> Option<Option<String>> {
     let mut client = client(processes, Some(name), false, false).ok()?;
-    client.get(key, Consistency::Stale).await.ok().map(|read| read.value)
+    client
+        .get(key, Consistency::Stale)
+        .await
+        .ok()
+        .map(|read| read.value)
 }
 
 /// Downloads the leader's store, and checks that it can be restored.
 async fn download_store(processes: &Processes<Node>, client: &mut Client) -> Result<(), String> {
-    let mut stream = client.snapshot().await.map_err(|reason| reason.to_string())?;
+    let mut stream = client
+        .snapshot()
+        .await
+        .map_err(|reason| reason.to_string())?;
     let mut bytes = Vec::new();
     while let Some(piece) = stream.next().await.map_err(|reason| reason.to_string())? {
         bytes.extend_from_slice(&piece);
     }
 
-    let Err(error) = Store::restore(&bytes[..], &Store::default()) else { return Ok(()) };
+    let Err(error) = Store::restore(&bytes[..], &Store::default()) else {
+        return Ok(());
+    };
     let problem = format!("a complete backup cannot be restored: {error}");
-    processes.run.add_first(Fact::ImpossibleReply(problem.clone()));
+    processes
+        .run
+        .add_first(Fact::ImpossibleReply(problem.clone()));
     Err(problem)
 }
 
 /// Requests a membership change or a transfer of leadership.
-pub async fn change<S: System<Client = Client>>(processes: &Processes<S>, proposal: Proposal) -> Answer {
+pub async fn change<S: System<Client = Client>>(
+    processes: &Processes<S>,
+    proposal: Proposal,
+) -> Answer {
     let on_failure = reply_check(processes);
-    let options = Options { in_session: false, timeout: CHANGE_TIMEOUT, on_failure, ..Options::default() };
+    let options = Options {
+        in_session: false,
+        timeout: CHANGE_TIMEOUT,
+        on_failure,
+        ..Options::default()
+    };
     let request = member_request(processes, proposal);
     match request.and_then(|request| Ok((request, S::client(&processes.endpoints(), options)?))) {
         Ok((request, mut client)) => written(client.change(&request).await.map(drop)),
@@ -263,7 +357,10 @@ pub async fn change<S: System<Client = Client>>(processes: &Processes<S>, propos
     }
 }
 
-fn member_request<S: System>(processes: &Processes<S>, proposal: Proposal) -> Result<MemberRequest, Failure> {
+fn member_request<S: System>(
+    processes: &Processes<S>,
+    proposal: Proposal,
+) -> Result<MemberRequest, Failure> {
     Ok(match proposal {
         Proposal::Add(name) => {
             let server = processes.server(name)?;
@@ -273,24 +370,39 @@ fn member_request<S: System>(processes: &Processes<S>, proposal: Proposal) -> Re
                 http: Some(server.http.into()),
             }
         }
-        Proposal::Promote(name) => MemberRequest::Promote { server: name.to_string() },
-        Proposal::Demote(name) => MemberRequest::Demote { server: name.to_string() },
-        Proposal::Remove(name) => MemberRequest::Remove { server: name.to_string() },
-        Proposal::MoveLeader(name) => MemberRequest::MoveLeader { to: name.to_string() },
+        Proposal::Promote(name) => MemberRequest::Promote {
+            server: name.to_string(),
+        },
+        Proposal::Demote(name) => MemberRequest::Demote {
+            server: name.to_string(),
+        },
+        Proposal::Remove(name) => MemberRequest::Remove {
+            server: name.to_string(),
+        },
+        Proposal::MoveLeader(name) => MemberRequest::MoveLeader {
+            to: name.to_string(),
+        },
     })
 }
 
 fn clock_rate(percent: f64) -> ChaosRequest {
-    ChaosRequest::Clock { rate_percent: Some(percent), jump_ms: 0 }
+    ChaosRequest::Clock {
+        rate_percent: Some(percent),
+        jump_ms: 0,
+    }
 }
 
 /// Returns whether a server can know both ends of a link. A server that was added by editing the initial voters of
 /// others is unknown to those that were not edited, so they have no link to it.
 fn knows_both(processes: &Processes<Node>, server: NodeId, (from, to): Way) -> bool {
     let servers = processes.servers();
-    let Some(of) = servers.get(&server) else { return false };
+    let Some(of) = servers.get(&server) else {
+        return false;
+    };
     let is_edited = |end: NodeId| servers.get(&end).is_some_and(|end| end.is_edited);
-    [from, to].into_iter().all(|end| end == server || !is_edited(end) || of.knows.contains(&end))
+    [from, to]
+        .into_iter()
+        .all(|end| end == server || !is_edited(end) || of.knows.contains(&end))
 }
 
 async fn heal(processes: &Processes<Node>) -> Result<(), Failure> {
@@ -299,7 +411,11 @@ async fn heal(processes: &Processes<Node>) -> Result<(), Failure> {
     for server in processes.run.servers() {
         nemesis::release(processes, server).await;
         let is_up = processes.is_up(server);
-        let healed = if is_up { tell(processes, server, &ChaosRequest::Heal).await } else { Ok(()) };
+        let healed = if is_up {
+            tell(processes, server, &ChaosRequest::Heal).await
+        } else {
+            Ok(())
+        };
         // A server whose disk stalls during its start does not answer yet.
         if healed.is_err() || !is_up {
             disks::heal(&processes.server(server)?.log_dir(Node::LOG_DIR))?;
@@ -322,24 +438,38 @@ async fn tell_all(
 
 /// Sends a fault to a server, which injects it. Retries if the server has only just been started, or does not
 /// know a peer from its log yet.
-async fn tell(processes: &Processes<Node>, server: NodeId, request: &ChaosRequest) -> Result<(), Failure> {
+async fn tell(
+    processes: &Processes<Node>,
+    server: NodeId,
+    request: &ChaosRequest,
+) -> Result<(), Failure> {
     let deadline = Instant::now() + KNOWS_WITHIN;
     let key = Key::read_or_create(&processes.dir.join(KEY));
-    let token = key.map_err(|error| Failure::io(error.to_string()))?.fault_token();
+    let token = key
+        .map_err(|error| Failure::io(error.to_string()))?
+        .fault_token();
     let mut connection = processes.connect(server)?;
     loop {
         match connection.set_chaos(request, &token).await {
             Ok(_) => return Ok(()),
             Err(Reason::ErrorResponse { error, .. }) if Instant::now() >= deadline => {
-                return Err(Failure::data(format!("{server} refuses the fault: {error}")));
+                return Err(Failure::data(format!(
+                    "{server} refuses the fault: {error}"
+                )));
             }
             Err(Reason::ErrorResponse { .. }) => tokio::time::sleep(LOOKS_EVERY).await,
-            Err(Reason::Unreachable { .. }) if processes.is_up(server) && Instant::now() < deadline => {
+            Err(Reason::Unreachable { .. })
+                if processes.is_up(server) && Instant::now() < deadline =>
+            {
                 tokio::time::sleep(LOOKS_EVERY).await;
             }
             Err(reason) => {
-                let message = format!("{server} did not confirm the fault, which may be in force: {reason}");
-                return Err(Failure { exit: exit::UNREACHABLE, message });
+                let message =
+                    format!("{server} did not confirm the fault, which may be in force: {reason}");
+                return Err(Failure {
+                    exit: exit::UNREACHABLE,
+                    message,
+                });
             }
         }
     }

@@ -22,9 +22,13 @@ pub fn arguments(program: &str) -> Vec<String> {
 
 /// Becomes the program in the arguments `die-with PID PROGRAM …`. Returns only if that fails.
 pub fn exec(arguments: &[OsString]) -> ExitCode {
-    let [_, parent, program, arguments @ ..] = arguments else { return ExitCode::from(exit::USAGE) };
+    let [_, parent, program, arguments @ ..] = arguments else {
+        return ExitCode::from(exit::USAGE);
+    };
     #[cfg(target_os = "linux")]
-    if rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL)).is_err() {
+    if rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))
+        .is_err()
+    {
         return ExitCode::from(exit::IO);
     }
     let is_orphan = getppid().is_none_or(|pid| *parent != *pid.as_raw_nonzero().to_string());

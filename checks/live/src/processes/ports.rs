@@ -26,7 +26,8 @@ impl Ports {
     /// If no free port is found.
     pub fn take(&mut self) -> Result<SocketAddr, Failure> {
         for _ in 0..TRIES {
-            let drawn = RandomState::new().build_hasher().finish() % u64::from(RANGE.end - RANGE.start);
+            let drawn =
+                RandomState::new().build_hasher().finish() % u64::from(RANGE.end - RANGE.start);
             let port = RANGE.start + u16::try_from(drawn).unwrap_or(0);
             let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
             if !self.0.contains(&port) && is_free(address) {
@@ -34,7 +35,10 @@ impl Ports {
                 return Ok(address);
             }
         }
-        Err(Failure::io(format!("no free port was found between {} and {}", RANGE.start, RANGE.end)))
+        Err(Failure::io(format!(
+            "no free port was found between {} and {}",
+            RANGE.start, RANGE.end
+        )))
     }
 }
 

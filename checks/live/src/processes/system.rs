@@ -77,7 +77,11 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     /// # Errors
     ///
     /// If a file for the server cannot be written.
-    fn arguments(processes: &Processes<Self>, name: NodeId, server: &Server) -> Result<Vec<String>, Failure>;
+    fn arguments(
+        processes: &Processes<Self>,
+        name: NodeId,
+        server: &Server,
+    ) -> Result<Vec<String>, Failure>;
 
     /// Returns the files that a running server writes before it answers clients. The first is the newest one of its log.
     fn files(server: &Server) -> Vec<PathBuf>;
@@ -135,11 +139,19 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
 
     /// Downloads the whole store, and checks it.
     fn backup(_: &Processes<Self>, _: &mut Self::Client) -> impl Future<Output = Answer> + Send {
-        async { (Outcome::Failed, Some("the lab knows only raftlab's own snapshots".into())) }
+        async {
+            (
+                Outcome::Failed,
+                Some("the lab knows only raftlab's own snapshots".into()),
+            )
+        }
     }
 
     /// Requests a membership change or a transfer of leadership.
-    fn change(processes: &Processes<Self>, proposal: Proposal) -> impl Future<Output = Answer> + Send;
+    fn change(
+        processes: &Processes<Self>,
+        proposal: Proposal,
+    ) -> impl Future<Output = Answer> + Send;
 
     /// Injects a fault in the way that this system (raftlab, etcd or hashicorp/raft) needs, or removes all faults.
     ///
@@ -158,7 +170,10 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     /// # Errors
     ///
     /// If a fault cannot be injected.
-    fn repeat(processes: &Processes<Self>, name: NodeId) -> impl Future<Output = Result<(), Failure>> + Send {
+    fn repeat(
+        processes: &Processes<Self>,
+        name: NodeId,
+    ) -> impl Future<Output = Result<(), Failure>> + Send {
         nemesis::repeat(processes, name)
     }
 
@@ -180,7 +195,10 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     fn journals(processes: &Processes<Self>) -> Result<Journals, Failure>;
 
     /// Describes the faults that are in force at a server.
-    fn faults(processes: &Processes<Self>, name: NodeId) -> impl Future<Output = Vec<String>> + Send {
+    fn faults(
+        processes: &Processes<Self>,
+        name: NodeId,
+    ) -> impl Future<Output = Vec<String>> + Send {
         std::future::ready(nemesis::faults(processes, name))
     }
 }

@@ -23,7 +23,11 @@ pub const LEADS_WITHIN: Duration = Duration::from_secs(5);
 ///
 /// If that is not possible: there is no leader, or a server is running that must be stopped, or the other way round.
 pub async fn inject(cluster: &Cluster, fault: &Fault, is_required: bool) -> Result<(), Failure> {
-    let within = if is_required { LEADS_WITHIN } else { Duration::ZERO };
+    let within = if is_required {
+        LEADS_WITHIN
+    } else {
+        Duration::ZERO
+    };
     let _turn = cluster.backend.take_turn().await;
     let mut fault = fault.clone();
     for target in fault.targets_mut() {
@@ -46,12 +50,18 @@ pub async fn inject(cluster: &Cluster, fault: &Fault, is_required: bool) -> Resu
             }
             return started;
         }
-        Fault::MoveLog { server: Target::Server(server), .. } => {
+        Fault::MoveLog {
+            server: Target::Server(server),
+            ..
+        } => {
             cluster.stop(*server).await?;
             let moved = carry_out(cluster, &fault, is_required).await;
             return start(*server).await.and(moved);
         }
-        Fault::EditCluster { server, initial_voters } => cluster.edit(*server, initial_voters)?,
+        Fault::EditCluster {
+            server,
+            initial_voters,
+        } => cluster.edit(*server, initial_voters)?,
         Fault::Propose(Proposal::Add(server)) => cluster.add(*server)?,
         _ => {}
     }
@@ -63,13 +73,20 @@ pub async fn inject(cluster: &Cluster, fault: &Fault, is_required: bool) -> Resu
 /// # Errors
 ///
 /// If there is no such server, or no leader in time.
-pub async fn resolve(cluster: &Cluster, target: Target, within: Duration) -> Result<NodeId, Failure> {
+pub async fn resolve(
+    cluster: &Cluster,
+    target: Target,
+    within: Duration,
+) -> Result<NodeId, Failure> {
     match target {
         Target::Server(server) => cluster.run.server(server),
         Target::Leader => cluster.await_leader(within).await,
         Target::Follower => {
             let leader = cluster.await_leader(within).await?;
-            let follower = cluster.running().into_iter().find(|server| *server != leader);
+            let follower = cluster
+                .running()
+                .into_iter()
+                .find(|server| *server != leader);
             follower.ok_or_else(|| Failure::data("no running server is a follower"))
         }
     }
@@ -87,7 +104,9 @@ fn check(cluster: &Cluster, fault: &mut Fault) -> Result<(), Failure> {
                 return Err(Failure::data(format!("{both} is on both sides")));
             }
         }
-        Fault::Link { from, to, .. } | Fault::Deliver { from, to, .. } | Fault::Drop { from, to, .. }
+        Fault::Link { from, to, .. }
+        | Fault::Deliver { from, to, .. }
+        | Fault::Drop { from, to, .. }
             if from == to =>
         {
             return Err(Failure::data(format!("{from} has no link to itself")));
@@ -100,11 +119,26 @@ fn check(cluster: &Cluster, fault: &mut Fault) -> Result<(), Failure> {
         }
         Fault::Kill(Target::Server(server))
         | Fault::FailWrite(Target::Server(server))
-        | Fault::Pause { server: Target::Server(server), .. }
-        | Fault::Disk { server: Target::Server(server), .. }
-        | Fault::Skew { server: Target::Server(server), .. }
-        | Fault::Jump { server: Target::Server(server), .. }
-        | Fault::MoveLog { server: Target::Server(server), .. } => cluster.is_running(*server)?,
+        | Fault::Pause {
+            server: Target::Server(server),
+            ..
+        }
+        | Fault::Disk {
+            server: Target::Server(server),
+            ..
+        }
+        | Fault::Skew {
+            server: Target::Server(server),
+            ..
+        }
+        | Fault::Jump {
+            server: Target::Server(server),
+            ..
+        }
+        | Fault::MoveLog {
+            server: Target::Server(server),
+            ..
+        } => cluster.is_running(*server)?,
         _ => {}
     }
     Ok(())
@@ -114,8 +148,16 @@ fn check(cluster: &Cluster, fault: &mut Fault) -> Result<(), Failure> {
 async fn carry_out(cluster: &Cluster, fault: &Fault, is_required: bool) -> Result<(), Failure> {
     let (run, backend) = (&cluster.run, &cluster.backend);
     let all: Vec<_> = run.servers().into_iter().collect();
-    let servers = if matches!(fault, Fault::CutPower(None)) { all.clone() } else { fault.servers() };
-    let struck = if matches!(fault, Fault::Isolate(_)) { &all } else { &servers };
+    let servers = if matches!(fault, Fault::CutPower(None)) {
+        all.clone()
+    } else {
+        fault.servers()
+    };
+    let struck = if matches!(fault, Fault::Isolate(_)) {
+        &all
+    } else {
+        &servers
+    };
     let (fatal, counters) = (fatal_counter(fault), counters(fault));
     if fatal.is_some() || !counters.is_empty() {
         for server in struck {
@@ -131,15 +173,19 @@ async fn carry_out(cluster: &Cluster, fault: &Fault, is_required: bool) -> Resul
         }
     }
     let is_crash = matches!(fault, Fault::Kill(_) | Fault::CutPower(_));
-    let crashed: Vec<_> = servers.iter().filter(|server| is_crash && backend.is_up(**server)).collect();
+    let crashed: Vec<_> = servers
+        .iter()
+        .filter(|server| is_crash && backend.is_up(**server))
+        .collect();
     let (at_us, mut details) = (run.now(), None);
     for injection in fault.injections(&all) {
         // If the injection fails, stop expecting the fault to fire. Servers report their counts again.
         let injected = backend.inject(injection).await;
         details = details.or(injected.inspect_err(|_| *run.fault_counts() = before.clone())?);
     }
-    for (counter, server) in
-        fatal.into_iter().flat_map(|counter| servers.iter().map(move |server| (counter, server)))
+    for (counter, server) in fatal
+        .into_iter()
+        .flat_map(|counter| servers.iter().map(move |server| (counter, server)))
     {
         run.fault_counts().count(*server, counter);
     }
@@ -181,10 +227,15 @@ fn counters(fault: &Fault) -> Vec<Counter> {
             ];
             counters.into_iter().flatten().collect()
         }
-        Fault::Disk { fault: DiskFault { stall: true, .. }, .. } => vec![Counter::DiskStall],
+        Fault::Disk {
+            fault: DiskFault { stall: true, .. },
+            ..
+        } => vec![Counter::DiskStall],
         Fault::Disk { .. } => vec![Counter::DiskSlow],
         // A clock that is set right again is no fault.
-        Fault::Skew { percent, .. } if (percent - 100.0).abs() > f64::EPSILON => vec![Counter::ClockRate],
+        Fault::Skew { percent, .. } if (percent - 100.0).abs() > f64::EPSILON => {
+            vec![Counter::ClockRate]
+        }
         Fault::Jump { .. } => vec![Counter::ClockJump],
         _ => Vec::new(),
     }

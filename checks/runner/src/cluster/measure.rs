@@ -50,8 +50,22 @@ pub async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure
         return Ok(());
     }
     // Reading a missing key takes less time, so new keys are written first.
-    if !run.record().measured.rows.iter().any(|row| row.load.keys >= load.keys) {
-        window(cluster, &Load { reads: (0, 1), ..load.clone() }, || None).await?;
+    if !run
+        .record()
+        .measured
+        .rows
+        .iter()
+        .any(|row| row.load.keys >= load.keys)
+    {
+        window(
+            cluster,
+            &Load {
+                reads: (0, 1),
+                ..load.clone()
+            },
+            || None,
+        )
+        .await?;
     }
     let leader = cluster.look().await.leader();
     let work = || backend.work(leader.filter(|_| load.reads.1 == 0)?);
@@ -63,17 +77,26 @@ pub async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure
     let (report, busy) = window(cluster, load, work).await?;
     let (view, reads, failed) = (cluster.look().await, report.reads.count(), report.failed());
     if reads == 0 {
-        let message =
-            format!("nothing was measured: no read succeeded in this window, and {failed} operations failed");
-        return Err(Failure { exit: exit::UNREACHABLE, message });
+        let message = format!(
+            "nothing was measured: no read succeeded in this window, and {failed} operations failed"
+        );
+        return Err(Failure {
+            exit: exit::UNREACHABLE,
+            message,
+        });
     }
-    let followers = view.of_leader().map_or(0, |leader| leader.members.members.len() as u64 - 1);
+    let followers = view
+        .of_leader()
+        .map_or(0, |leader| leader.members.members.len() as u64 - 1);
     let per_read = |busy, idle| (float(busy) - float(idle)) / float(reads);
     // If the leader changed, its work is not comparable.
-    let costs = busy.zip(idle).filter(|_| view.leader() == leader).map(|(busy, idle)| Costs {
-        rounds_per_read: per_read(busy.appends, idle.appends) / float(followers.max(1)),
-        fsyncs_per_read: per_read(busy.syncs, idle.syncs),
-    });
+    let costs = busy
+        .zip(idle)
+        .filter(|_| view.leader() == leader)
+        .map(|(busy, idle)| Costs {
+            rounds_per_read: per_read(busy.appends, idle.appends) / float(followers.max(1)),
+            fsyncs_per_read: per_read(busy.syncs, idle.syncs),
+        });
     let sample = Sample {
         operations_per_second: report.per_second(),
         read_p50_ms: report.reads.percentile_ms(50.0),
@@ -95,7 +118,10 @@ async fn window(
     let (Cluster { run, backend, .. }, duration) = (cluster, load.duration.unwrap_or_default());
     let warm_up = duration / WARM_UP_PARTS;
     run.swap_window(Some(Report::new(run.now() + micros(warm_up))));
-    let load = Load { duration: Some(warm_up + duration), ..load.clone() };
+    let load = Load {
+        duration: Some(warm_up + duration),
+        ..load.clone()
+    };
     crate::play::act::start_load(cluster, &load, Box::new(|_| {}))
         .inspect_err(|_| _ = run.swap_window(None))?;
     backend.sleep(warm_up).await;
@@ -104,7 +130,10 @@ async fn window(
     while run.has_load() {
         backend.sleep(POLL).await;
     }
-    Ok((run.swap_window(None).unwrap_or_else(|| Report::new(0)), since(before, work())))
+    Ok((
+        run.swap_window(None).unwrap_or_else(|| Report::new(0)),
+        since(before, work()),
+    ))
 }
 
 /// Returns the work between two counts. `None` if one is missing, or the server restarted between them.

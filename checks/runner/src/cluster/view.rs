@@ -20,8 +20,11 @@ impl View {
         let follows = |status: &&StatusDocument| {
             status.term == leader.term && status.leader.as_deref() == Some(leader.server.as_str())
         };
-        let behind =
-            self.statuses().filter(|status| is_voter(leader, &status.server)).filter(follows).count();
+        let behind = self
+            .statuses()
+            .filter(|status| is_voter(leader, &status.server))
+            .filter(follows)
+            .count();
         let name = server_name(&leader.server).ok()?;
         (behind >= leader.members.quorum).then_some(name)
     }
@@ -45,20 +48,32 @@ impl View {
     pub fn may_have_leader(&self) -> bool {
         self.0.iter().any(|(name, claim)| {
             // A silent server may be the leader. The others know the voters, too.
-            let Some(known) = claim.as_ref().or(self.statuses().next()) else { return true };
+            let Some(known) = claim.as_ref().or(self.statuses().next()) else {
+                return true;
+            };
             let may_follow = |status: &StatusDocument| {
                 status.leader == Some(name.to_string())
                     && claim.as_ref().is_none_or(|claim| claim.term == status.term)
             };
-            let voters = self.0.iter().filter(|(voter, _)| is_voter(known, &voter.to_string()));
-            let behind = voters.filter(|(_, status)| status.as_ref().is_none_or(may_follow)).count();
-            claim.as_ref().is_none_or(|claim| claim.role == Role::Leader) && behind >= known.members.quorum
+            let voters = self
+                .0
+                .iter()
+                .filter(|(voter, _)| is_voter(known, &voter.to_string()));
+            let behind = voters
+                .filter(|(_, status)| status.as_ref().is_none_or(may_follow))
+                .count();
+            claim
+                .as_ref()
+                .is_none_or(|claim| claim.role == Role::Leader)
+                && behind >= known.members.quorum
         })
     }
 
     /// Returns the status of the server with the highest term among those that call themselves leaders.
     pub fn highest(&self) -> Option<&StatusDocument> {
-        self.statuses().filter(|status| status.role == Role::Leader).max_by_key(|status| status.term)
+        self.statuses()
+            .filter(|status| status.role == Role::Leader)
+            .max_by_key(|status| status.term)
     }
 
     /// Returns the status of the leader.
@@ -77,12 +92,17 @@ fn hears_majority(leader: &StatusDocument, moments: Duration) -> bool {
         .peers
         .iter()
         .filter(|peer| is_voter(leader, &peer.server))
-        .filter(|peer| peer.heard_ms_ago.is_some_and(|ago| Duration::from_millis(ago) < moments));
+        .filter(|peer| {
+            peer.heard_ms_ago
+                .is_some_and(|ago| Duration::from_millis(ago) < moments)
+        });
     let itself = usize::from(is_voter(leader, &leader.server));
     heard.count() + itself >= leader.members.quorum
 }
 
 fn is_voter(leader: &StatusDocument, server: &str) -> bool {
     let members = &leader.members.members;
-    members.iter().any(|member| member.server == server && member.standing == Standing::Voter)
+    members
+        .iter()
+        .any(|member| member.server == server && member.standing == Standing::Voter)
 }

@@ -39,8 +39,14 @@ pub async fn carry_out(cluster: &Cluster, command: &Command) -> Result<(), Failu
         Command::Operate(operate) => submit(cluster, operate).await?,
         Command::Backup { name } => cluster.backend.submit(name, Request::Backup)?,
         Command::Procedure(procedure) => procedures::carry_out(cluster, procedure).await?,
-        Command::Up { .. } | Command::Seed(_) | Command::Expect(_) | Command::Violates(_) | Command::Down => {
-            return Err(Failure::data(format!("`{command}` is only possible in a scenario")));
+        Command::Up { .. }
+        | Command::Seed(_)
+        | Command::Expect(_)
+        | Command::Violates(_)
+        | Command::Down => {
+            return Err(Failure::data(format!(
+                "`{command}` is only possible in a scenario"
+            )));
         }
     }
     Ok(())
@@ -56,18 +62,31 @@ pub fn start_load(cluster: &Cluster, load: &Load, listener: LoadListener) -> Res
         return Err(Failure::data("the run is ending"));
     }
     cluster.run.begin_load(listener)?;
-    cluster.backend.start_load(load).inspect_err(|_| cluster.run.end_load())
+    cluster
+        .backend
+        .start_load(load)
+        .inspect_err(|_| cluster.run.end_load())
 }
 
 /// Starts a request whose outcome an expectation can check later.
 async fn submit(cluster: &Cluster, operate: &Operate) -> Result<(), Failure> {
-    let Operate { name, key, action, consistency, to } = operate;
+    let Operate {
+        name,
+        key,
+        action,
+        consistency,
+        to,
+    } = operate;
     let to = match to {
         Some(target) => Some(faults::resolve(cluster, *target, faults::LEADS_WITHIN).await?),
         None => None,
     };
-    let request =
-        Request::Operation { key: key.clone(), action: action.clone(), consistency: *consistency, to };
+    let request = Request::Operation {
+        key: key.clone(),
+        action: action.clone(),
+        consistency: *consistency,
+        to,
+    };
     cluster.backend.submit(name, request)
 }
 
@@ -104,7 +123,9 @@ async fn restart(cluster: &Cluster, flags: &[String]) -> Result<(), Failure> {
     for server in &running {
         let at_us = cluster.run.now();
         cluster.begin(*server)?;
-        cluster.run.add_change(at_us, *server, ChangeKind::Started(flags.to_vec()));
+        cluster
+            .run
+            .add_change(at_us, *server, ChangeKind::Started(flags.to_vec()));
     }
     for server in &running {
         cluster.await_start(*server).await?;

@@ -47,20 +47,33 @@ struct Before {
 
 impl Before {
     fn see(&mut self, view: &View, now: u64) {
-        let is_newer =
-            |leader: &&StatusDocument| self.latest.as_ref().is_none_or(|(_, term)| leader.term > *term);
+        let is_newer = |leader: &&StatusDocument| {
+            self.latest
+                .as_ref()
+                .is_none_or(|(_, term)| leader.term > *term)
+        };
         if let Some(leader) = view.highest().filter(is_newer) {
             let previous = self.latest.replace((leader.server.clone(), leader.term));
             self.changes += u64::from(previous.is_some_and(|(server, _)| server != leader.server));
         }
         if let Some(leader) = view.of_leader() {
             let state = (leader.term, voters_of(leader));
-            self.appended = self.appended.filter(|(seen, _)| *seen == state).or(Some((state, leader.last)));
+            self.appended = self
+                .appended
+                .filter(|(seen, _)| *seen == state)
+                .or(Some((state, leader.last)));
         }
         for status in view.statuses() {
-            self.snapshots.entry(status.server.clone()).or_default().insert(status.base);
+            self.snapshots
+                .entry(status.server.clone())
+                .or_default()
+                .insert(status.base);
         }
-        let are_rivals = view.statuses().filter(|status| status.role == Role::Leader).count() > 1;
+        let are_rivals = view
+            .statuses()
+            .filter(|status| status.role == Role::Leader)
+            .count()
+            > 1;
         self.rivals_since = are_rivals.then(|| self.rivals_since.unwrap_or(now));
     }
 
@@ -80,15 +93,24 @@ impl Before {
 pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
     let began = cluster.run.now();
     let mut view = cluster.look().await;
-    let commit = view.statuses().map(|status| status.commit).max().unwrap_or(0);
-    let leads = view.of_leader().map(|leader| (leader.server.clone(), leader.term));
+    let commit = view
+        .statuses()
+        .map(|status| status.commit)
+        .max()
+        .unwrap_or(0);
+    let leads = view
+        .of_leader()
+        .map(|leader| (leader.server.clone(), leader.term));
     let mut before = Before {
         began,
         looked: began,
         commit,
         done: cluster.run.done(),
         progress: (cluster.run.done(), began),
-        sent: view.statuses().map(|status| (status.server.clone(), status.sent)).collect(),
+        sent: view
+            .statuses()
+            .map(|status| (status.server.clone(), status.sent))
+            .collect(),
         snapshots: BTreeMap::new(),
         leads,
         latest: None,
@@ -98,8 +120,15 @@ pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
     };
     // A change of leader leaves a higher term behind, so `same leader` can poll less often.
     let leaves_trace = expect.what.is_lasting()
-        && !matches!(expect.what, Expected::RequestsSucceedEvery(_) | Expected::FewSnapshots(..));
-    let interval = if leaves_trace { 10 * LOOKS_EVERY } else { LOOKS_EVERY };
+        && !matches!(
+            expect.what,
+            Expected::RequestsSucceedEvery(_) | Expected::FewSnapshots(..)
+        );
+    let interval = if leaves_trace {
+        10 * LOOKS_EVERY
+    } else {
+        LOOKS_EVERY
+    };
     loop {
         before.see(&view, cluster.run.now());
         if cluster.run.done() > before.progress.0 {
@@ -109,27 +138,56 @@ pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
         let waited = cluster.run.since(began);
         let is_over = waited >= expect.within;
         // `same leader` must be true all the time; everything else only once.
-        let is_decided = if expect.what.is_lasting() { !holds } else { holds };
+        let is_decided = if expect.what.is_lasting() {
+            !holds
+        } else {
+            holds
+        };
         if is_decided || is_over {
             let details = match &expect.what {
                 Expected::MembersIdle if !holds => unfinished_work(cluster, &view),
-                _ if !holds => {
-                    cluster.run.servers().into_iter().map(|server| describe(server, &view)).collect()
-                }
-                Expected::Outcome { name, .. } => {
-                    cluster.run.answer(name).and_then(|(_, why)| why).into_iter().collect()
-                }
+                _ if !holds => cluster
+                    .run
+                    .servers()
+                    .into_iter()
+                    .map(|server| describe(server, &view))
+                    .collect(),
+                Expected::Outcome { name, .. } => cluster
+                    .run
+                    .answer(name)
+                    .and_then(|(_, why)| why)
+                    .into_iter()
+                    .collect(),
                 _ => Vec::new(),
             };
             let after_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
-            let differs = if holds { None } else { explain(cluster, expect, &mut before).await };
-            return Checked { expect: expect.clone(), holds, after_ms, differs, details };
+            let differs = if holds {
+                None
+            } else {
+                explain(cluster, expect, &mut before).await
+            };
+            return Checked {
+                expect: expect.clone(),
+                holds,
+                after_ms,
+                differs,
+                details,
+            };
         }
-        cluster.backend.sleep(interval.min(expect.within.saturating_sub(waited))).await;
+        cluster
+            .backend
+            .sleep(interval.min(expect.within.saturating_sub(waited)))
+            .await;
         before.looked = cluster.run.now();
         // If polling the servers times out early, no leader is seen, and `same leader` would wrongly fail.
-        let waited = if expect.what.is_lasting() { Duration::ZERO } else { cluster.run.since(began) };
-        view = cluster.look_within(expect.within.saturating_sub(waited).max(ANSWERS_WITHIN)).await;
+        let waited = if expect.what.is_lasting() {
+            Duration::ZERO
+        } else {
+            cluster.run.since(began)
+        };
+        view = cluster
+            .look_within(expect.within.saturating_sub(waited).max(ANSWERS_WITHIN))
+            .await;
     }
 }
 
@@ -156,7 +214,9 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Befor
     let status_of = |server| view.0.get(server).and_then(Option::as_ref);
     match what {
         Expected::Leader(None) => leader.is_some(),
-        Expected::Leader(Some(server)) => leader.is_some_and(|leader| leader.server == server.to_string()),
+        Expected::Leader(Some(server)) => {
+            leader.is_some_and(|leader| leader.server == server.to_string())
+        }
         Expected::NoLeader => !view.may_have_leader(),
         Expected::AllCaughtUp | Expected::MembersCaughtUp => leader.is_some_and(|leader| {
             let counts = |server: &NodeId| {
@@ -164,13 +224,14 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Befor
             };
             let mut statuses = view.0.iter().filter(|(server, _)| counts(server));
             statuses.all(|(_, status)| {
-                status.as_ref().is_some_and(|status| is_caught_up(status, leader, before.index()))
+                status
+                    .as_ref()
+                    .is_some_and(|status| is_caught_up(status, leader, before.index()))
             })
         }),
         Expected::MembersIdle => unfinished_work(cluster, view).is_empty(),
-        Expected::Voters(voters) => {
-            leader.is_some_and(|leader| voters_of(leader) == *voters && leader.commit >= before.index())
-        }
+        Expected::Voters(voters) => leader
+            .is_some_and(|leader| voters_of(leader) == *voters && leader.commit >= before.index()),
         Expected::RequestSucceeds => {
             // A response that was already on its way says nothing about the cluster after the fault.
             cluster.run.done() > before.done
@@ -178,12 +239,15 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Befor
         }
         Expected::RequestsSucceedEvery(pause) => cluster.run.since(before.progress.1) <= *pause,
         Expected::KeepsUp(server, entries) => {
-            let commit = view.statuses().map(|status| status.commit).max().unwrap_or(0);
+            let commit = view
+                .statuses()
+                .map(|status| status.commit)
+                .max()
+                .unwrap_or(0);
             status_of(server).is_some_and(|status| status.applied + entries >= commit)
         }
-        Expected::Silent(server) => {
-            status_of(server).is_some_and(|status| before.sent.get(&status.server) == Some(&status.sent))
-        }
+        Expected::Silent(server) => status_of(server)
+            .is_some_and(|status| before.sent.get(&status.server) == Some(&status.sent)),
         Expected::FewSnapshots(server, count) => status_of(server)
             .and_then(|status| before.snapshots.get(&status.server))
             // The server had the first one when the waiting began.
@@ -191,9 +255,10 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Befor
         Expected::Down(server) => {
             cluster.backend.incarnation(*server) > Some(0) && !cluster.backend.is_up(*server)
         }
-        Expected::Outcome { name, outcome } => {
-            cluster.run.answer(name).is_some_and(|(answer, _)| is_expected(&answer, outcome))
-        }
+        Expected::Outcome { name, outcome } => cluster
+            .run
+            .answer(name)
+            .is_some_and(|(answer, _)| is_expected(&answer, outcome)),
         Expected::Value { key, value, at } => {
             let servers = at.map_or_else(|| cluster.running(), |at| BTreeSet::from([at]));
             for server in &servers {
@@ -203,15 +268,30 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Befor
             }
             !servers.is_empty()
         }
-        Expected::Truncated(server) => cluster.backend.has_repaired(*server, LogRepair::Truncated).await,
-        Expected::Installed(server) => cluster.backend.has_repaired(*server, LogRepair::Installed).await,
+        Expected::Truncated(server) => {
+            cluster
+                .backend
+                .has_repaired(*server, LogRepair::Truncated)
+                .await
+        }
+        Expected::Installed(server) => {
+            cluster
+                .backend
+                .has_repaired(*server, LogRepair::Installed)
+                .await
+        }
         Expected::SameLeader => {
-            let is_higher = |(_, term): &(String, u64)| view.statuses().all(|status| status.term <= *term);
-            let now = view.of_leader().map(|leader| (leader.server.clone(), leader.term));
+            let is_higher =
+                |(_, term): &(String, u64)| view.statuses().all(|status| status.term <= *term);
+            let now = view
+                .of_leader()
+                .map(|leader| (leader.server.clone(), leader.term));
             before.leads.as_ref().is_some_and(is_higher) && now == before.leads
         }
         Expected::StaysLeader(server) => {
-            let now = view.of_leader().map(|leader| (leader.server.clone(), leader.term));
+            let now = view
+                .of_leader()
+                .map(|leader| (leader.server.clone(), leader.term));
             view.leader() == Some(*server) && now == before.leads
         }
         Expected::LeaderChanges(changes) => before.changes >= *changes,
@@ -226,8 +306,13 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Befor
 
 /// Returns a sentence for each reason why the members are not idle.
 fn unfinished_work(cluster: &Cluster, view: &View) -> Vec<String> {
-    let Some(leader) = view.of_leader() else { return vec!["there is no leader".into()] };
-    let members = view.0.iter().filter(|(server, _)| standing(leader, &server.to_string()).is_some());
+    let Some(leader) = view.of_leader() else {
+        return vec!["there is no leader".into()];
+    };
+    let members = view
+        .0
+        .iter()
+        .filter(|(server, _)| standing(leader, &server.to_string()).is_some());
 
     let mut reasons = Vec::new();
     for (server, status) in members {
@@ -264,15 +349,31 @@ fn is_caught_up(status: &StatusDocument, leader: &StatusDocument, commit: u64) -
 /// server knows them.
 fn standings(status: &StatusDocument) -> Vec<(&str, Standing)> {
     let members = status.members.members.iter();
-    members.map(|member| (member.server.as_str(), member.standing)).collect()
+    members
+        .map(|member| (member.server.as_str(), member.standing))
+        .collect()
 }
 
 /// Describes the state of a server.
 fn describe(server: NodeId, view: &View) -> String {
-    let Some(status) = view.0.get(&server) else { return format!("{server}  down") };
-    let Some(status) = status else { return format!("{server}  does not answer") };
-    let StatusDocument { role, term, commit, applied, last, .. } = status;
-    let (leader, voters) = (status.leader.as_deref().unwrap_or("unknown"), voters_of(status));
+    let Some(status) = view.0.get(&server) else {
+        return format!("{server}  down");
+    };
+    let Some(status) = status else {
+        return format!("{server}  does not answer");
+    };
+    let StatusDocument {
+        role,
+        term,
+        commit,
+        applied,
+        last,
+        ..
+    } = status;
+    let (leader, voters) = (
+        status.leader.as_deref().unwrap_or("unknown"),
+        voters_of(status),
+    );
     format!(
         "{server}  {role} in term {term}, leader {leader}, commit {commit}, applied {applied}, last {last}, {voters} voters"
     )

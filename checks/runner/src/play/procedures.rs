@@ -25,7 +25,9 @@ pub fn only_simulated(procedure: &Procedure) -> String {
 /// If the backend has no procedures, or this one is not possible now.
 pub async fn carry_out(cluster: &Cluster, procedure: &Procedure) -> Result<(), Failure> {
     let Cluster { run, backend, .. } = cluster;
-    let operator = backend.operator().ok_or_else(|| Failure::usage(only_simulated(procedure)))?;
+    let operator = backend
+        .operator()
+        .ok_or_else(|| Failure::usage(only_simulated(procedure)))?;
     let founders = procedure.founders();
 
     let mut to_stop = cluster.running();
@@ -43,7 +45,12 @@ pub async fn carry_out(cluster: &Cluster, procedure: &Procedure) -> Result<(), F
 
     operator.carry_out(procedure)?;
     let kind = ChangeKind::Procedure(procedure.clone());
-    run.add(Fact::Change(Change { at_us: run.now(), server: None, kind, crashed: None }));
+    run.add(Fact::Change(Change {
+        at_us: run.now(),
+        server: None,
+        kind,
+        crashed: None,
+    }));
 
     if let Some(founders) = founders {
         for server in run.servers() {

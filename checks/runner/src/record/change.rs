@@ -63,7 +63,12 @@ pub enum ServerFailure {
 impl Change {
     /// Creates the change of one server.
     pub fn new(at_us: u64, server: NodeId, kind: ChangeKind) -> Change {
-        Change { at_us, server: Some(server), kind, crashed: None }
+        Change {
+            at_us,
+            server: Some(server),
+            kind,
+            crashed: None,
+        }
     }
 
     /// Creates the change for an injected fault. Its targets must be servers, not roles.
@@ -73,7 +78,12 @@ impl Change {
             Fault::EditCluster { server, .. } => Some(*server),
             _ => fault.servers().first().copied(),
         };
-        Change { at_us, server, kind: ChangeKind::Injected(fault, details), crashed: None }
+        Change {
+            at_us,
+            server,
+            kind: ChangeKind::Injected(fault, details),
+            crashed: None,
+        }
     }
 
     /// Returns the fault that was injected or repaired, if there is one.
@@ -94,12 +104,17 @@ impl Change {
 
     /// Returns whether this server is the affected one.
     pub fn is_at(&self, server: &str) -> bool {
-        self.server.is_some_and(|affected| affected.to_string() == server)
+        self.server
+            .is_some_and(|affected| affected.to_string() == server)
     }
 
     /// Returns whether the fault names a server: as its target, as an end of a link, or on a side of a partition.
     pub fn names(&self, server: &str) -> bool {
-        let mut named = self.fault().filter(|_| self.server.is_none()).into_iter().flat_map(Fault::servers);
+        let mut named = self
+            .fault()
+            .filter(|_| self.server.is_none())
+            .into_iter()
+            .flat_map(Fault::servers);
         self.is_at(server) || named.any(|named| named.to_string() == server)
     }
 
@@ -110,7 +125,10 @@ impl Change {
 
     /// Returns whether a process was stopped in order.
     pub fn is_stop(&self) -> bool {
-        matches!(self.kind, ChangeKind::Injected(Fault::Stop(_), _) | ChangeKind::Left)
+        matches!(
+            self.kind,
+            ChangeKind::Injected(Fault::Stop(_), _) | ChangeKind::Left
+        )
     }
 
     /// Returns whether faults were removed: all of them, or that of a disk from which the log was moved.
@@ -121,23 +139,34 @@ impl Change {
     /// Returns whether the members or the leader were changed on request.
     pub fn is_reconfiguration(&self) -> bool {
         use ChangeKind::{Injected, Learner, Removed, Transferred, Voter};
-        matches!(self.kind, Learner | Voter | Removed | Transferred | Injected(Fault::Propose(_), _))
+        matches!(
+            self.kind,
+            Learner | Voter | Removed | Transferred | Injected(Fault::Propose(_), _)
+        )
     }
 
     /// Returns whether a disk was emptied, or replaced by an old copy.
     pub fn replaces_disk(&self) -> bool {
-        matches!(self.fault(), Some(Fault::Data(_, DataFault::Wipe | DataFault::Restore)))
+        matches!(
+            self.fault(),
+            Some(Fault::Data(_, DataFault::Wipe | DataFault::Restore))
+        )
     }
 
     /// Returns whether the change can harm the cluster: it is no start, repair, reconfiguration or procedure.
     pub fn is_harmful(&self) -> bool {
-        !(self.is_start() || self.is_repair() || self.is_reconfiguration() || self.procedure().is_some())
+        !(self.is_start()
+            || self.is_repair()
+            || self.is_reconfiguration()
+            || self.procedure().is_some())
     }
 }
 
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let server = self.server.map_or(String::new(), |server| server.to_string());
+        let server = self
+            .server
+            .map_or(String::new(), |server| server.to_string());
         match &self.kind {
             ChangeKind::Injected(fault, None) => fault.fmt(f),
             ChangeKind::Injected(fault, Some(details)) => write!(f, "{fault}: {details}"),

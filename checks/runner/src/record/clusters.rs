@@ -42,7 +42,8 @@ impl Change {
 
     /// Returns whether the change ends a cluster, and begins the next one.
     pub fn begins_cluster(&self) -> bool {
-        self.procedure().is_some_and(|procedure| procedure.founders().is_some())
+        self.procedure()
+            .is_some_and(|procedure| procedure.founders().is_some())
     }
 }
 
@@ -50,7 +51,10 @@ impl Record {
     /// Returns the clusters of the run, in order. There is at least one.
     pub fn clusters(&self) -> Vec<ClusterLife<'_>> {
         let mut clusters = Vec::new();
-        let mut current = ClusterLife { period_us: 0..u64::MAX, backup: None };
+        let mut current = ClusterLife {
+            period_us: 0..u64::MAX,
+            backup: None,
+        };
         let mut last_backup = None;
 
         for entry in &self.log {
@@ -61,7 +65,10 @@ impl Record {
                     clusters.push(current);
                     let is_restore = matches!(change.procedure(), Some(Procedure::Restore(_)));
                     let backup = last_backup.filter(|_| is_restore);
-                    current = ClusterLife { period_us: change.at_us..u64::MAX, backup };
+                    current = ClusterLife {
+                        period_us: change.at_us..u64::MAX,
+                        backup,
+                    };
                 }
                 _ => {}
             }

@@ -43,7 +43,8 @@ impl Change {
     pub fn fault_kind(&self) -> Option<FaultKind> {
         let fault = match &self.kind {
             ChangeKind::Injected(fault, _) => fault,
-            ChangeKind::Left | ChangeKind::Failed(ServerFailure::Ended | ServerFailure::NoStop, _) => {
+            ChangeKind::Left
+            | ChangeKind::Failed(ServerFailure::Ended | ServerFailure::NoStop, _) => {
                 return Some(FaultKind::Down);
             }
             _ => return None,
@@ -52,8 +53,12 @@ impl Change {
             Fault::Kill(_) | Fault::Stop(_) | Fault::CutPower(_) => Some(FaultKind::Down),
             Fault::Pause { .. } => Some(FaultKind::Pause),
             Fault::Partition { .. } | Fault::Isolate(_) => Some(FaultKind::Link),
-            Fault::Link { fault, .. } => (*fault != LinkFault::default()).then_some(FaultKind::Link),
-            Fault::Disk { fault, .. } => (*fault != DiskFault::default()).then_some(FaultKind::Disk),
+            Fault::Link { fault, .. } => {
+                (*fault != LinkFault::default()).then_some(FaultKind::Link)
+            }
+            Fault::Disk { fault, .. } => {
+                (*fault != DiskFault::default()).then_some(FaultKind::Disk)
+            }
             Fault::Skew { percent, .. } => {
                 ((percent - 100.0).abs() > f64::EPSILON).then_some(FaultKind::Clock)
             }
@@ -73,10 +78,15 @@ pub fn fault_windows(record: &Record) -> Vec<FaultWindow> {
     let mut windows: Vec<FaultWindow> = Vec::new();
     let mut open: Vec<usize> = Vec::new();
     for (index, change) in record.changes.iter().enumerate() {
-        for ended in open.extract_if(.., |window| windows[*window].is_ended_by(change)).collect::<Vec<_>>() {
+        for ended in open
+            .extract_if(.., |window| windows[*window].is_ended_by(change))
+            .collect::<Vec<_>>()
+        {
             windows[ended].span.until_us = change.at_us;
         }
-        let Some(kind) = change.fault_kind() else { continue };
+        let Some(kind) = change.fault_kind() else {
+            continue;
+        };
         let until_us = match change.fault() {
             Some(Fault::Pause { duration, .. }) => change.at_us.saturating_add(micros(*duration)),
             // A clock jumps once, and then runs on at its rate.
@@ -88,7 +98,10 @@ pub fn fault_windows(record: &Record) -> Vec<FaultWindow> {
         };
         windows.push(FaultWindow {
             kind,
-            span: Span { from_us: change.at_us, until_us },
+            span: Span {
+                from_us: change.at_us,
+                until_us,
+            },
             change: change.clone(),
             index,
         });
@@ -117,7 +130,10 @@ impl FaultWindow {
 
     /// Returns the links that the fault cuts: sender and receiver.
     pub fn cut_links(&self, record: &Record) -> Vec<(String, String)> {
-        self.cut_ids(record).iter().map(|(from, to)| (from.to_string(), to.to_string())).collect()
+        self.cut_ids(record)
+            .iter()
+            .map(|(from, to)| (from.to_string(), to.to_string()))
+            .collect()
     }
 
     pub(crate) fn cut_ids(&self, record: &Record) -> Vec<(NodeId, NodeId)> {
@@ -126,16 +142,26 @@ impl FaultWindow {
             Injection::Link(from, to, fault) if fault.cut => Some((from, to)),
             _ => None,
         };
-        self.change.fault().into_iter().flat_map(|fault| fault.injections(&all)).filter_map(cut).collect()
+        self.change
+            .fault()
+            .into_iter()
+            .flat_map(|fault| fault.injections(&all))
+            .filter_map(cut)
+            .collect()
     }
 }
 
 /// Returns whether both faults are about the link between the same two servers.
 fn is_same_link(one: &Change, other: &Change) -> bool {
     match (one.fault(), other.fault()) {
-        (Some(Fault::Link { from, to, .. }), Some(Fault::Link { from: other_from, to: other_to, .. })) => {
-            (from, to) == (other_from, other_to) || (from, to) == (other_to, other_from)
-        }
+        (
+            Some(Fault::Link { from, to, .. }),
+            Some(Fault::Link {
+                from: other_from,
+                to: other_to,
+                ..
+            }),
+        ) => (from, to) == (other_from, other_to) || (from, to) == (other_to, other_from),
         _ => false,
     }
 }

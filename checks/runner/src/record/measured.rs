@@ -11,8 +11,9 @@ use serde::{Deserialize, Serialize};
 
 /// Student's t for 95 %, by degrees of freedom from 1 on. The last one is an upper bound for all others.
 const T_95: [f64; 30] = [
-    12.706, 4.303, 3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262, 2.228, 2.201, 2.179, 2.160, 2.145, 2.131,
-    2.120, 2.110, 2.101, 2.093, 2.086, 2.080, 2.074, 2.069, 2.064, 2.060, 2.056, 2.052, 2.048, 2.045, 2.042,
+    12.706, 4.303, 3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262, 2.228, 2.201, 2.179, 2.160,
+    2.145, 2.131, 2.120, 2.110, 2.101, 2.093, 2.086, 2.080, 2.074, 2.069, 2.064, 2.060, 2.056,
+    2.052, 2.048, 2.045, 2.042,
 ];
 
 /// Cell of a figure that no window has.
@@ -83,28 +84,57 @@ impl Measured {
         };
         match self.rows.iter_mut().find(is_same) {
             Some(row) => row.samples.push(sample),
-            None => self.rows.push(Row { name, load, samples: vec![sample] }),
+            None => self.rows.push(Row {
+                name,
+                load,
+                samples: vec![sample],
+            }),
         }
     }
 
     /// Returns the lines of a table with each mean, and half of its confidence interval. If the table is wider than
     /// `width`, it has fewer columns. Without samples it has no lines.
     pub fn table(&self, width: usize) -> Vec<String> {
-        let Some(head) = self.rows.first().map(|row| row.cells().map(|(title, _)| title.to_string())) else {
+        let Some(head) = self
+            .rows
+            .first()
+            .map(|row| row.cells().map(|(title, _)| title.to_string()))
+        else {
             return Vec::new();
         };
-        let rows: Vec<_> =
-            [head].into_iter().chain(self.rows.iter().map(|row| row.cells().map(|(_, cell)| cell))).collect();
-        let wide = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
+        let rows: Vec<_> = [head]
+            .into_iter()
+            .chain(
+                self.rows
+                    .iter()
+                    .map(|row| row.cells().map(|(_, cell)| cell)),
+            )
+            .collect();
+        let wide = |column: usize| {
+            rows.iter()
+                .map(|row| row[column].chars().count())
+                .max()
+                .unwrap_or(0)
+        };
         let mut columns: Vec<_> = (1..rows[0].len()).collect();
-        let empty = columns.iter().filter(|column| rows[1..].iter().all(|row| row[**column] == NONE));
+        let empty = columns
+            .iter()
+            .filter(|column| rows[1..].iter().all(|row| row[**column] == NONE));
         for least in empty.copied().chain(LEAST_IMPORTANT).collect::<Vec<_>>() {
-            if wide(0) + columns.iter().map(|column| wide(*column) + 2).sum::<usize>() > width {
+            if wide(0)
+                + columns
+                    .iter()
+                    .map(|column| wide(*column) + 2)
+                    .sum::<usize>()
+                > width
+            {
                 columns.retain(|column| *column != least);
             }
         }
         let lines = rows.iter().map(|row| {
-            let numbers = columns.iter().map(|column| format!("  {:>1$}", row[*column], wide(*column)));
+            let numbers = columns
+                .iter()
+                .map(|column| format!("  {:>1$}", row[*column], wide(*column)));
             format!("{:1$}", row[0], wide(0)) + &numbers.collect::<String>()
         });
         lines.collect()
@@ -120,7 +150,10 @@ impl Row {
     /// Returns the cells of the row, each with the title of its column.
     fn cells(&self) -> [(&'static str, String); 10] {
         let cell = |figure, write: fn(f64) -> String| match self.interval(figure) {
-            Some(Interval { mean, half: Some(half) }) => format!("{} ± {}", write(mean), write(half)),
+            Some(Interval {
+                mean,
+                half: Some(half),
+            }) => format!("{} ± {}", write(mean), write(half)),
             Some(Interval { mean, half: None }) => write(mean),
             None => NONE.into(),
         };
@@ -128,15 +161,36 @@ impl Row {
         let fraction = |value: f64| format!("{:.3}", (value * 1000.0).round() / 1000.0 + 0.0);
         [
             ("measured", self.name.clone()),
-            ("reads:writes", format!("{}:{}", self.load.reads.0, self.load.reads.1)),
+            (
+                "reads:writes",
+                format!("{}:{}", self.load.reads.0, self.load.reads.1),
+            ),
             ("clients", self.load.clients.to_string()),
             ("n", self.samples.len().to_string()),
-            ("operations/s", cell(|sample| Some(sample.operations_per_second), whole)),
-            ("read p50, ms", cell(|sample| Some(sample.read_p50_ms), fraction)),
-            ("read p99, ms", cell(|sample| Some(sample.read_p99_ms), fraction)),
-            ("fsync p50, ms", cell(|sample| Some(sample.fsync_p50_ms), fraction)),
-            ("rounds/read", cell(|sample| Some(sample.costs?.rounds_per_read), fraction)),
-            ("fsyncs/read", cell(|sample| Some(sample.costs?.fsyncs_per_read), fraction)),
+            (
+                "operations/s",
+                cell(|sample| Some(sample.operations_per_second), whole),
+            ),
+            (
+                "read p50, ms",
+                cell(|sample| Some(sample.read_p50_ms), fraction),
+            ),
+            (
+                "read p99, ms",
+                cell(|sample| Some(sample.read_p99_ms), fraction),
+            ),
+            (
+                "fsync p50, ms",
+                cell(|sample| Some(sample.fsync_p50_ms), fraction),
+            ),
+            (
+                "rounds/read",
+                cell(|sample| Some(sample.costs?.rounds_per_read), fraction),
+            ),
+            (
+                "fsyncs/read",
+                cell(|sample| Some(sample.costs?.fsyncs_per_read), fraction),
+            ),
         ]
     }
 }
@@ -156,12 +210,20 @@ impl Interval {
 impl fmt::Display for Sample {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [p50, p99] = [self.read_p50_ms, self.read_p99_ms].map(|ms| latency(ms * 1000.0));
-        write!(f, "{:.0}/s · {} failed · read p50 {p50} · p99 {p99}", self.operations_per_second, self.failed)
+        write!(
+            f,
+            "{:.0}/s · {} failed · read p50 {p50} · p99 {p99}",
+            self.operations_per_second, self.failed
+        )
     }
 }
 
 /// Formats a rate as a whole number with thousands separators.
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a rate, which is at least 0")]
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "a rate, which is at least 0"
+)]
 pub fn whole(value: f64) -> String {
     grouped(value.max(0.0).round() as u64)
 }

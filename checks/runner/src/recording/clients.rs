@@ -74,7 +74,12 @@ impl Recording {
         let plan = load.plan(self.reserve_clients(load.clients.into()), self.setup.seed);
         let (mix, value_bytes) = (Mix::Puts, measure::VALUE_BYTES);
         if self.clients.lock().window.is_some() {
-            Plan { key_prefix: measure::KEY_PREFIX, mix, value_bytes, ..plan }
+            Plan {
+                key_prefix: measure::KEY_PREFIX,
+                mix,
+                value_bytes,
+                ..plan
+            }
         } else {
             plan
         }
@@ -123,7 +128,9 @@ impl Recording {
     pub fn begin_load(&self, listener: LoadListener) -> Result<(), Failure> {
         let mut clients = self.clients.lock();
         if clients.load.is_some() {
-            return Err(Failure::data("clients are already working: `stop-load` first"));
+            return Err(Failure::data(
+                "clients are already working: `stop-load` first",
+            ));
         }
         clients.load = Some(listener);
         self.add(Fact::Load);
@@ -147,7 +154,10 @@ impl Recording {
     /// Notes that a single request is sent now. Returns the number of the request.
     pub fn begin_request(&self, name: &str, request: &Request) -> u64 {
         let operation = match request {
-            Request::Operation { consistency: Consistency::Stale, .. }
+            Request::Operation {
+                consistency: Consistency::Stale,
+                ..
+            }
             | Request::Backup
             | Request::Change(_) => None,
             Request::Operation { key, action, .. } => {
@@ -159,26 +169,44 @@ impl Recording {
         let clients = &mut *self.clients.lock();
         // The name now stands for this request, even if an earlier one with the same name ends later.
         clients.answers.remove(name);
-        let earlier = clients.in_progress.values_mut().filter(|earlier| earlier.name == name);
+        let earlier = clients
+            .in_progress
+            .values_mut()
+            .filter(|earlier| earlier.name == name);
         earlier.for_each(|earlier| earlier.name.clear());
         clients.sent += 1;
-        clients
-            .in_progress
-            .insert(clients.sent, InProgress { name: name.into(), start_us: self.now(), operation });
+        clients.in_progress.insert(
+            clients.sent,
+            InProgress {
+                name: name.into(),
+                start_us: self.now(),
+                operation,
+            },
+        );
         clients.sent
     }
 
     /// Records the answer to a single request, which ended at `end_us`.
     pub fn end_request(&self, number: u64, end_us: u64, (outcome, reason): Answer) {
         let mut clients = self.clients.lock();
-        let Some(InProgress { name, start_us, operation }) = clients.in_progress.remove(&number) else {
+        let Some(InProgress {
+            name,
+            start_us,
+            operation,
+        }) = clients.in_progress.remove(&number)
+        else {
             return;
         };
-        clients.answers.insert(name, (outcome.clone(), reason.clone()));
+        clients
+            .answers
+            .insert(name, (outcome.clone(), reason.clone()));
         drop(clients);
         if let Some((client, key, action)) = operation {
             let operation = Operation::new(client, key, action, (start_us, end_us), outcome);
-            self.add_to_history(Operation { reason, ..operation });
+            self.add_to_history(Operation {
+                reason,
+                ..operation
+            });
         }
     }
 
@@ -194,9 +222,19 @@ impl Recording {
             Some((_, _, Action::Get)) => (*number, Outcome::Failed),
             _ => (*number, Outcome::Unknown),
         };
-        let in_progress: Vec<_> = self.clients.lock().in_progress.iter().map(outcome).collect();
+        let in_progress: Vec<_> = self
+            .clients
+            .lock()
+            .in_progress
+            .iter()
+            .map(outcome)
+            .collect();
         for (number, outcome) in in_progress {
-            self.end_request(number, self.now(), (outcome, Some("the run ended before the response".into())));
+            self.end_request(
+                number,
+                self.now(),
+                (outcome, Some("the run ended before the response".into())),
+            );
         }
     }
 }
@@ -209,7 +247,12 @@ impl Tally {
             Outcome::Unknown => self.second.unknown += 1,
             _ => {
                 self.second.done += 1;
-                self.latencies_us.push(operation.end_us.unwrap_or(0).saturating_sub(operation.start_us));
+                self.latencies_us.push(
+                    operation
+                        .end_us
+                        .unwrap_or(0)
+                        .saturating_sub(operation.start_us),
+                );
             }
         }
     }
@@ -218,6 +261,11 @@ impl Tally {
     pub fn second(mut self, at_us: u64) -> Second {
         self.latencies_us.sort_unstable();
         let at = |percent| percentile(&self.latencies_us, percent);
-        Second { at_us, p50_us: at(50), p99_us: at(99), ..self.second }
+        Second {
+            at_us,
+            p50_us: at(50),
+            p99_us: at(99),
+            ..self.second
+        }
     }
 }

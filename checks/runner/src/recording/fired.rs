@@ -66,13 +66,21 @@ impl FaultCounts {
 
     /// Counts a fault that the server cannot count itself, such as a kill.
     pub fn count(&mut self, server: NodeId, fault: &str) {
-        *self.servers.entry(server).or_default().before.entry(fault.to_string()).or_default() += 1;
+        *self
+            .servers
+            .entry(server)
+            .or_default()
+            .before
+            .entry(fault.to_string())
+            .or_default() += 1;
     }
 
     /// Returns how often a fault has fired at a server.
     pub fn fired(&self, server: NodeId, fault: &str) -> u64 {
         let of = |counts: &Counts| counts.get(fault).copied().unwrap_or(0);
-        self.servers.get(&server).map_or(0, |tally| of(&tally.before) + of(&tally.last))
+        self.servers
+            .get(&server)
+            .map_or(0, |tally| of(&tally.before) + of(&tally.last))
     }
 
     /// Registers an injected fault. It has to fire from now on, at one of these servers at least.
@@ -81,8 +89,16 @@ impl FaultCounts {
     }
 
     fn declare(&mut self, text: Option<String>, servers: Vec<NodeId>, fault: &'static str) {
-        let before = servers.iter().map(|server| self.fired(*server, fault)).sum();
-        self.declared.push(ExpectedFault { text, servers, fault, before });
+        let before = servers
+            .iter()
+            .map(|server| self.fired(*server, fault))
+            .sum();
+        self.declared.push(ExpectedFault {
+            text,
+            servers,
+            fault,
+            before,
+        });
     }
 
     /// Requires that at least one fault with the counter `fault` takes effect, but not each of them. This suits random
@@ -103,10 +119,21 @@ impl FaultCounts {
     /// Returns each injected fault with its counter (`isolate n1 (link_cut)`), and how often it has fired since.
     pub fn declared(&self) -> Vec<FaultCount> {
         let count = |declared: &ExpectedFault| {
-            let ExpectedFault { text, servers, fault, before } = declared;
-            let fired: u64 = servers.iter().map(|server| self.fired(*server, fault)).sum();
+            let ExpectedFault {
+                text,
+                servers,
+                fault,
+                before,
+            } = declared;
+            let fired: u64 = servers
+                .iter()
+                .map(|server| self.fired(*server, fault))
+                .sum();
             let text = text.as_deref().unwrap_or("all faults of this kind");
-            FaultCount { fault: format!("{text} ({fault})"), fired: fired - before }
+            FaultCount {
+                fault: format!("{text} ({fault})"),
+                fired: fired - before,
+            }
         };
         self.declared.iter().map(count).collect()
     }
@@ -114,7 +141,11 @@ impl FaultCounts {
     /// Returns the counts of all servers together.
     pub fn totals(&self) -> Counts {
         let mut totals = Counts::new();
-        for (fault, fired) in self.servers.values().flat_map(|tally| tally.before.iter().chain(&tally.last)) {
+        for (fault, fired) in self
+            .servers
+            .values()
+            .flat_map(|tally| tally.before.iter().chain(&tally.last))
+        {
             *totals.entry(fault.clone()).or_default() += fired;
         }
         totals

@@ -101,18 +101,29 @@ pub struct Clients {
 impl Analysis {
     /// Derives everything from a record.
     pub fn of(record: &Record) -> Analysis {
-        let timelines: Vec<_> = record.server_names().iter().map(|server| timeline(record, server)).collect();
+        let timelines: Vec<_> = record
+            .server_names()
+            .iter()
+            .map(|server| timeline(record, server))
+            .collect();
         let (leaderships, fault_windows) = (leaderships(&timelines), fault_windows(record));
         let election_timeout_us = spec::election_timeout_us(&record.setup.flags);
         let gaps = leaderless(&leaderships, record.end_us);
-        let since_first =
-            leaderships.first().map_or(0, |first| record.end_us.saturating_sub(first.span.from_us));
+        let since_first = leaderships
+            .first()
+            .map_or(0, |first| record.end_us.saturating_sub(first.span.from_us));
         let (configurations, mut requests) = (configurations(record), record.requests());
         if record.setup.scenario.is_none() {
             requests.truncate(REQUESTS_MAX);
         }
         Analysis {
-            failovers: failovers(record, &leaderships, &fault_windows, &configurations, election_timeout_us),
+            failovers: failovers(
+                record,
+                &leaderships,
+                &fault_windows,
+                &configurations,
+                election_timeout_us,
+            ),
             servers: timelines
                 .iter()
                 .map(|timeline| server_figures(record, timeline, &leaderships))
@@ -131,44 +142,88 @@ impl Analysis {
 
     /// Returns the latest request that was sent under this name.
     pub fn request(&self, name: &str) -> Option<&Operation> {
-        self.requests.iter().rfind(|(named, _)| named == name).map(|(_, request)| request)
+        self.requests
+            .iter()
+            .rfind(|(named, _)| named == name)
+            .map(|(_, request)| request)
     }
 }
 
 /// Returns the roles of a server over time. Unlike a diagnosis, a report knows when its process was down.
 fn timeline(record: &Record, server: &str) -> Timeline {
     let observe = |change: &Change| {
-        let started = change.is_start().then_some(Observation::Started(change.at_us));
-        change.is_down().then_some(Observation::Ended(change.at_us)).or(started)
+        let started = change
+            .is_start()
+            .then_some(Observation::Started(change.at_us));
+        change
+            .is_down()
+            .then_some(Observation::Ended(change.at_us))
+            .or(started)
     };
-    let changes = record.changes.iter().filter(|change| change.is_at(server)).filter_map(observe);
+    let changes = record
+        .changes
+        .iter()
+        .filter(|change| change.is_at(server))
+        .filter_map(observe);
     let events = record
         .monitoring
         .events
         .iter()
         .filter(|line| line.event.server == server)
         .filter_map(Observation::of_event);
-    let samples =
-        record.monitoring.samples.iter().filter(|sample| sample.server == server).map(Observation::Sample);
-    let span = Span { from_us: record.start_us, until_us: record.end_us };
+    let samples = record
+        .monitoring
+        .samples
+        .iter()
+        .filter(|sample| sample.server == server)
+        .map(Observation::Sample);
+    let span = Span {
+        from_us: record.start_us,
+        until_us: record.end_us,
+    };
     Timeline::new(server, span, changes.chain(events).chain(samples).collect())
 }
 
-fn server_figures(record: &Record, timeline: &Timeline, leaderships: &[Leadership]) -> ServerFigures {
-    let samples: Vec<&Sample> =
-        record.monitoring.samples.iter().filter(|sample| sample.server == timeline.server).collect();
+fn server_figures(
+    record: &Record,
+    timeline: &Timeline,
+    leaderships: &[Leadership],
+) -> ServerFigures {
+    let samples: Vec<&Sample> = record
+        .monitoring
+        .samples
+        .iter()
+        .filter(|sample| sample.server == timeline.server)
+        .collect();
     let answers: Vec<&&Sample> = samples.iter().filter(|sample| sample.reachable).collect();
-    let led = || leaderships.iter().filter(|led| led.server == timeline.server);
-    let longest = timeline.incarnations().into_iter().max_by_key(|span| span.us());
-    let in_longest = answers.iter().filter(|sample| longest.is_some_and(|span| span.covers(sample.at_us)));
+    let led = || {
+        leaderships
+            .iter()
+            .filter(|led| led.server == timeline.server)
+    };
+    let longest = timeline
+        .incarnations()
+        .into_iter()
+        .max_by_key(|span| span.us());
+    let in_longest = answers
+        .iter()
+        .filter(|sample| longest.is_some_and(|span| span.covers(sample.at_us)));
     let memory: Vec<(f64, f64)> = in_longest
         .filter_map(|sample| Some((record.seconds(sample.at_us), float(sample.rss_bytes?))))
         .collect();
     let all = |read: fn(&Sample) -> Option<u64>| {
-        answers.iter().filter_map(|sample| read(sample)).collect::<Vec<_>>()
+        answers
+            .iter()
+            .filter_map(|sample| read(sample))
+            .collect::<Vec<_>>()
     };
     // A server reports 0 until its first fsync.
-    let fsyncs = |read| all(read).into_iter().filter(|took| *took > 0).collect::<Vec<u64>>();
+    let fsyncs = |read| {
+        all(read)
+            .into_iter()
+            .filter(|took| *took > 0)
+            .collect::<Vec<u64>>()
+    };
     ServerFigures {
         server: timeline.server.clone(),
         restarts: timeline.starts.len(),
@@ -205,22 +260,34 @@ pub fn slope(points: &[(f64, f64)]) -> Option<f64> {
         return None;
     }
     let count = float(points.len() as u64);
-    let (x, y) = points.iter().fold((0.0, 0.0), |sum, point| (sum.0 + point.0, sum.1 + point.1));
+    let (x, y) = points
+        .iter()
+        .fold((0.0, 0.0), |sum, point| (sum.0 + point.0, sum.1 + point.1));
     let (x, y) = (x / count, y / count);
     let (over, under) = points.iter().fold((0.0, 0.0), |(over, under), point| {
-        (over + (point.0 - x) * (point.1 - y), under + (point.0 - x).powi(2))
+        (
+            over + (point.0 - x) * (point.1 - y),
+            under + (point.0 - x).powi(2),
+        )
     });
     (under > 0.0).then(|| over / under)
 }
 
 fn clients(record: &Record) -> Clients {
     let load = &record.monitoring.load;
-    let done = record.history.iter().filter(|operation| operation.is_done());
+    let done = record
+        .history
+        .iter()
+        .filter(|operation| operation.is_done());
     let mut ends: Vec<u64> = done.filter_map(|operation| operation.end_us).collect();
     ends.sort_unstable();
     let sum = |read: fn(&Second) -> u64| load.iter().map(read).sum();
     let latencies = |read: fn(&Second) -> u64| {
-        load.iter().filter(|second| second.done > 0).map(read).filter(|took| *took > 0).collect::<Vec<_>>()
+        load.iter()
+            .filter(|second| second.done > 0)
+            .map(read)
+            .filter(|took| *took > 0)
+            .collect::<Vec<_>>()
     };
     Clients {
         seconds: load.len(),

@@ -32,8 +32,14 @@ pub fn options(record: &Record, cluster: &ClusterLife, of_run: &Options) -> Opti
         keys: BTreeSet::new(),
         ..of_run.clone()
     };
-    for change in record.changes.iter().filter(|change| cluster.period_us.contains(&change.at_us)) {
-        let Some(server) = change.server else { continue };
+    for change in record
+        .changes
+        .iter()
+        .filter(|change| cluster.period_us.contains(&change.at_us))
+    {
+        let Some(server) = change.server else {
+            continue;
+        };
         if change.is_start() {
             options.never_started.remove(&server);
         }
@@ -52,7 +58,10 @@ pub fn join_replays(replays: Vec<Replay>) -> Replay {
 
     for (number, replay) in (1..).zip(replays) {
         for result in &replay.checks {
-            let result = CheckResult { message: of_cluster(number, &result.message), ..result.clone() };
+            let result = CheckResult {
+                message: of_cluster(number, &result.message),
+                ..result.clone()
+            };
             match checks.iter_mut().find(|known| known.check == result.check) {
                 Some(known) if replaces(result.verdict, known.verdict) => *known = result,
                 Some(_) => {}
@@ -64,7 +73,12 @@ pub fn join_replays(replays: Vec<Replay>) -> Replay {
             shown = replay;
         }
     }
-    Replay { checks, details, writes: None, ..shown }
+    Replay {
+        checks,
+        details,
+        writes: None,
+        ..shown
+    }
 }
 
 /// Checks the history of each cluster with `judge`, and joins the results.
@@ -78,7 +92,10 @@ pub fn judge_histories(
         if is_failure(report.verdict) {
             report.summary = of_cluster(number, &report.summary);
         }
-        if joined.as_ref().is_none_or(|known| replaces(report.verdict, known.verdict)) {
+        if joined
+            .as_ref()
+            .is_none_or(|known| replaces(report.verdict, known.verdict))
+        {
             joined = Some(report);
         }
     }
@@ -86,7 +103,11 @@ pub fn judge_histories(
     // The values of backups are not the clients' work.
     let is_write = |operation: &&Operation| operation.is_done() && operation.action != Action::Get;
     let writes = record.history.iter().filter(is_write).count() as u64;
-    joined.map(|report| HistoryReport { operations: record.history.len() as u64, writes, ..report })
+    joined.map(|report| HistoryReport {
+        operations: record.history.len() as u64,
+        writes,
+        ..report
+    })
 }
 
 /// Checks that each backup is complete. Returns `None` if the run has saved none.
@@ -94,7 +115,9 @@ pub fn backups(record: &Record) -> Option<CheckResult> {
     let clusters = record.clusters();
     let mut count = 0;
     for entry in &record.log {
-        let Fact::Backup(backup) = &entry.fact else { continue };
+        let Fact::Backup(backup) = &entry.fact else {
+            continue;
+        };
         count += 1;
 
         let history = history_of(record, clusters.get(backup.cluster)?);
@@ -104,17 +127,27 @@ pub fn backups(record: &Record) -> Option<CheckResult> {
             return Some(Check::Backups.result(Verdict::Violated, brief(&message)));
         }
     }
-    let restores = clusters.iter().filter(|cluster| cluster.backup.is_some()).count();
+    let restores = clusters
+        .iter()
+        .filter(|cluster| cluster.backup.is_some())
+        .count();
     (count > 0).then(|| Check::Backups.passed(format!("{count} saved, {restores} restored")))
 }
 
 /// Describes the first key whose value in a backup from `taken_us` the history of its cluster does not admit.
 fn first_wrong_value(backup: &Backup, taken_us: u64, history: &[Operation]) -> Option<String> {
     let mut writes: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
-    for key in backup.values.keys().filter(|key| !key.starts_with(measure::KEY_PREFIX)) {
+    for key in backup
+        .values
+        .keys()
+        .filter(|key| !key.starts_with(measure::KEY_PREFIX))
+    {
         writes.insert(key, Vec::new());
     }
-    for write in history.iter().filter(|write| write.action != Action::Get && write.start_us <= taken_us) {
+    for write in history
+        .iter()
+        .filter(|write| write.action != Action::Get && write.start_us <= taken_us)
+    {
         writes.entry(&write.key).or_default().push(write);
     }
 
@@ -122,15 +155,24 @@ fn first_wrong_value(backup: &Backup, taken_us: u64, history: &[Operation]) -> O
         let found = backup.values.get(key);
         let is_required = |write: &&&Operation| {
             let has_effect = matches!(write.outcome, Outcome::Done | Outcome::Swapped);
-            has_effect && write.end_us.is_some_and(|end_us| end_us <= backup.complete_until_us)
+            has_effect
+                && write
+                    .end_us
+                    .is_some_and(|end_us| end_us <= backup.complete_until_us)
         };
-        let last_required = writes.iter().filter(is_required).max_by_key(|write| write.start_us);
+        let last_required = writes
+            .iter()
+            .filter(is_required)
+            .max_by_key(|write| write.start_us);
 
         // A stopped server's log may have entries that were never committed, so even a failed write can be in a backup.
         let is_overwritten = |write: &Operation| {
-            write.is_done() && last_required.is_some_and(|required| write.end_us < Some(required.start_us))
+            write.is_done()
+                && last_required.is_some_and(|required| write.end_us < Some(required.start_us))
         };
-        let has_source = writes.iter().any(|write| value_written(write) == found && !is_overwritten(write));
+        let has_source = writes
+            .iter()
+            .any(|write| value_written(write) == found && !is_overwritten(write));
         let is_unwritten = found.is_none() && last_required.is_none();
         if has_source || is_unwritten {
             continue;
@@ -159,18 +201,31 @@ fn value_written(write: &Operation) -> Option<&String> {
 /// Returns the operations that may have reached a cluster, after a put for each value of its backup.
 fn history_of(record: &Record, cluster: &ClusterLife) -> Vec<Operation> {
     let (from_us, until_us) = (cluster.period_us.start, cluster.period_us.end);
-    let operator = record.history.iter().map(|operation| operation.client + 1).max().unwrap_or(0);
+    let operator = record
+        .history
+        .iter()
+        .map(|operation| operation.client + 1)
+        .max()
+        .unwrap_or(0);
 
     let mut history = Vec::new();
     for (key, value) in cluster.backup.iter().flat_map(|backup| &backup.values) {
         let put = Action::Put(value.clone());
-        history.push(Operation::new(operator, key.clone(), put, (from_us, from_us), Outcome::Done));
+        history.push(Operation::new(
+            operator,
+            key.clone(),
+            put,
+            (from_us, from_us),
+            Outcome::Done,
+        ));
     }
 
     for operation in &record.history {
         // A client whose load was stopped records an unknown outcome at once, but may go on until the longest timeout.
         let timeout_us = operation.start_us + PATIENT_TIMEOUT.0;
-        let last_attempt_us = operation.gave_up_us.map(|gave_up_us| gave_up_us.max(timeout_us));
+        let last_attempt_us = operation
+            .gave_up_us
+            .map(|gave_up_us| gave_up_us.max(timeout_us));
         let end_us = operation.end_us.or(last_attempt_us).unwrap_or(u64::MAX);
         if operation.start_us > until_us || end_us <= from_us && from_us > 0 {
             continue;
@@ -183,9 +238,19 @@ fn history_of(record: &Record, cluster: &ClusterLife) -> Vec<Operation> {
         }
         // A later cluster gave the response. An earlier attempt may have taken effect in this one, too.
         if end_us > until_us && operation.is_done() {
-            let outcome = if operation.action == Action::Get { Outcome::Failed } else { Outcome::Unknown };
+            let outcome = if operation.action == Action::Get {
+                Outcome::Failed
+            } else {
+                Outcome::Unknown
+            };
             let period_us = (operation.start_us, until_us);
-            operation = Operation::new(operation.client, operation.key, operation.action, period_us, outcome);
+            operation = Operation::new(
+                operation.client,
+                operation.key,
+                operation.action,
+                period_us,
+                outcome,
+            );
         }
         history.push(operation);
     }

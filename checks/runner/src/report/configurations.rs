@@ -33,14 +33,26 @@ pub struct Configuration {
 impl Members {
     /// Returns a configuration without learners, and without an index.
     pub fn initial(voters: impl IntoIterator<Item = impl ToString>) -> Members {
-        Members { voters: voters.into_iter().map(|voter| voter.to_string()).collect(), ..Members::default() }
+        Members {
+            voters: voters.into_iter().map(|voter| voter.to_string()).collect(),
+            ..Members::default()
+        }
     }
 
     /// Returns the members that an event reports, if it does.
     pub fn of(event: &Event) -> Option<Members> {
-        let EventKind::Members { members, since } = &event.kind else { return None };
-        let learners = members.learners().map(|learner| learner.to_string()).collect();
-        Some(Members { learners, since: *since, ..Members::initial(members.voters().iter()) })
+        let EventKind::Members { members, since } = &event.kind else {
+            return None;
+        };
+        let learners = members
+            .learners()
+            .map(|learner| learner.to_string())
+            .collect();
+        Some(Members {
+            learners,
+            since: *since,
+            ..Members::initial(members.voters().iter())
+        })
     }
 
     /// Returns the size of the smallest majority.
@@ -55,37 +67,71 @@ impl Members {
 
     /// Returns the smallest number of servers that a majority of `self` and a majority of `other` can share.
     pub fn min_overlap(&self, other: &Members) -> usize {
-        let common = self.voters.iter().filter(|voter| other.voters.contains(voter)).count();
+        let common = self
+            .voters
+            .iter()
+            .filter(|voter| other.voters.contains(voter))
+            .count();
         // Each majority first takes the voters that the other configuration does not have, then the common ones.
-        let needs = |members: &Members| members.quorum().saturating_sub(members.voters.len() - common);
+        let needs = |members: &Members| {
+            members
+                .quorum()
+                .saturating_sub(members.voters.len() - common)
+        };
         (needs(self) + needs(other)).saturating_sub(common)
     }
 
     /// Describes the quorum, the tolerated failures, and the overlap with majorities of the previous configuration.
     pub fn quorums(&self, previous: Option<&Members>) -> String {
         let shares = previous.map_or(String::new(), |previous| {
-            format!("; old and new majorities share at least {}", previous.min_overlap(self))
+            format!(
+                "; old and new majorities share at least {}",
+                previous.min_overlap(self)
+            )
         });
-        format!("quorum {} of {}, tolerates {}{shares}", self.quorum(), self.voters.len(), self.tolerates())
+        format!(
+            "quorum {} of {}, tolerates {}{shares}",
+            self.quorum(),
+            self.voters.len(),
+            self.tolerates()
+        )
     }
 }
 
 impl fmt::Display for Members {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let bar = if self.learners.is_empty() { "" } else { " | " };
-        write!(f, "{{{}{bar}{}}}", self.voters.join(" "), self.learners.join(" "))
+        write!(
+            f,
+            "{{{}{bar}{}}}",
+            self.voters.join(" "),
+            self.learners.join(" ")
+        )
     }
 }
 
 /// Returns all configurations, ordered by index. The initial one comes from samples, the others from events.
 pub fn configurations(record: &Record) -> Vec<Configuration> {
     // A sample lists only voters, so it cannot describe a later configuration, which may have learners.
-    let samples = record.monitoring.samples.iter().filter(|sample| sample.config_index == Some(0));
+    let samples = record
+        .monitoring
+        .samples
+        .iter()
+        .filter(|sample| sample.config_index == Some(0));
     let initial = samples.filter_map(|sample| {
-        Some((sample.at_us, Members { since: Some(0), ..Members::initial(sample.voters.as_ref()?) }))
+        Some((
+            sample.at_us,
+            Members {
+                since: Some(0),
+                ..Members::initial(sample.voters.as_ref()?)
+            },
+        ))
     });
-    let later =
-        record.monitoring.events.iter().filter_map(|line| Some((line.at_us, Members::of(&line.event)?)));
+    let later = record
+        .monitoring
+        .events
+        .iter()
+        .filter_map(|line| Some((line.at_us, Members::of(&line.event)?)));
     let mut all: Vec<Configuration> = Vec::new();
     for (at_us, members) in initial.chain(later) {
         if all.iter().all(|known| known.members != members) {

@@ -37,7 +37,9 @@ pub struct Failover {
 impl Failover {
     /// Returns the time until the election of the next leader, in microseconds.
     pub fn took_us(&self) -> Option<u64> {
-        self.next.as_ref().map(|next| next.span.from_us.saturating_sub(self.at_us))
+        self.next
+            .as_ref()
+            .map(|next| next.span.from_us.saturating_sub(self.at_us))
     }
 }
 
@@ -50,7 +52,10 @@ pub fn failovers(
     timeout_us: u64,
 ) -> Vec<Failover> {
     let failover = |next: &Leadership| {
-        let last = leaderships.iter().filter(|led| led.term < next.term).max_by_key(|led| led.term)?;
+        let last = leaderships
+            .iter()
+            .filter(|led| led.term < next.term)
+            .max_by_key(|led| led.term)?;
         let election = Election::new(record, last, next, timeout_us);
         Some(election.failover(next, windows, configurations))
     };
@@ -62,7 +67,10 @@ pub fn failovers(
                 && window.span.from_us == last.span.until_us
         };
         // An orderly stop of the last leader is not a failover.
-        let window = windows.iter().find(is_end).filter(|window| !window.change.is_stop())?;
+        let window = windows
+            .iter()
+            .find(is_end)
+            .filter(|window| !window.change.is_stop())?;
         Some(Failover {
             server: last.server.clone(),
             term: last.term,
@@ -73,7 +81,11 @@ pub fn failovers(
             next: None,
         })
     };
-    leaderships.iter().filter_map(failover).chain(lost()).collect()
+    leaderships
+        .iter()
+        .filter_map(failover)
+        .chain(lost())
+        .collect()
 }
 
 /// An election that ended a leadership.
@@ -125,9 +137,14 @@ impl<'a> Election<'a> {
         let adopted = resigned
             .filter(|line| line.event.role_reason() == Some(RoleReason::FollowerHasNewerTerm))
             .and_then(|_| {
-                events.iter().find(|line| line.event.server == leader.server && line.event.term > leader.term)
+                events.iter().find(|line| {
+                    line.event.server == leader.server && line.event.term > leader.term
+                })
             });
-        let newer = adopted.or(resigned).map(|line| line.event.term).filter(|term| *term > leader.term);
+        let newer = adopted
+            .or(resigned)
+            .map(|line| line.event.term)
+            .filter(|term| *term > leader.term);
         let term = newer.unwrap_or(next.term);
         let candidacy = events.iter().find(|line| {
             line.event.term == term
@@ -156,7 +173,8 @@ impl<'a> Election<'a> {
     ) -> Failover {
         let is_removed = self.resigned == Some(RoleReason::Removed);
         let explained = windows.iter().filter(|window| self.is_in_time(window));
-        let explained = explained.filter_map(|window| Some((self.explain(window, configurations)?, window)));
+        let explained =
+            explained.filter_map(|window| Some((self.explain(window, configurations)?, window)));
         let fault = explained
             .min_by_key(|(how, window)| (*how, window.span.from_us))
             .filter(|_| !self.is_transfer && !is_removed);
@@ -190,18 +208,30 @@ impl<'a> Election<'a> {
             // A leader with a slow disk can lead for a long time.
             Some(_) => self.ended_us,
             // The candidate has waited for at most two election timeouts.
-            None => window.span.from_us.max(self.at_us.saturating_sub(2 * self.timeout_us)),
+            None => window
+                .span
+                .from_us
+                .max(self.at_us.saturating_sub(2 * self.timeout_us)),
         }
     }
 
     /// Returns whether the fault was in force when the candidate heard from the leader for the last time. That was at
     /// least an election timeout before the candidate's timer ran out.
     fn is_in_time(&self, window: &FaultWindow) -> bool {
-        let silent_us = self.ended_us.min(self.at_us.saturating_sub(self.timeout_us));
+        let silent_us = self
+            .ended_us
+            .min(self.at_us.saturating_sub(self.timeout_us));
         let slack_us = self.timeout_us / 4;
         // A clock fault can fire the election timer at once, so it may begin as late as the election.
-        let latest_us = if window.kind == FaultKind::Clock { self.at_us } else { silent_us + slack_us };
-        let delay_us = window.change.fault().map_or(0.0, |fault| self.delay_us(fault));
+        let latest_us = if window.kind == FaultKind::Clock {
+            self.at_us
+        } else {
+            silent_us + slack_us
+        };
+        let delay_us = window
+            .change
+            .fault()
+            .map_or(0.0, |fault| self.delay_us(fault));
         // Delayed messages are still in flight when the fault ends, so its effect lasts longer by the delay.
         let late_us = if delay_us.is_finite() { delay_us } else { 0.0 };
         window.span.from_us <= latest_us
@@ -223,12 +253,18 @@ impl<'a> Election<'a> {
         let (fault, cut) = (change.fault()?, window.cut_links(self.record));
         let lost = cut.iter().filter(|(from, _)| from == leader).count();
         let unheard = cut.iter().filter(|(_, to)| to == leader).count();
-        let configuration =
-            configurations.iter().rfind(|configuration| configuration.at_us <= window.span.from_us);
-        if configuration.is_none_or(|configuration| lost.max(unheard) > configuration.members.tolerates()) {
+        let configuration = configurations
+            .iter()
+            .rfind(|configuration| configuration.at_us <= window.span.from_us);
+        if configuration
+            .is_none_or(|configuration| lost.max(unheard) > configuration.members.tolerates())
+        {
             return Some(Explains::Silence);
         }
-        if cut.iter().any(|(from, to)| (from, &**to) == (leader, self.candidate)) {
+        if cut
+            .iter()
+            .any(|(from, to)| (from, &**to) == (leader, self.candidate))
+        {
             return Some(Explains::Candidate);
         }
         // Two late heartbeats in a row can be enough.
@@ -236,9 +272,8 @@ impl<'a> Election<'a> {
             return None;
         }
         match fault {
-            Fault::Link { .. } => {
-                (change.names(leader) && change.names(self.candidate)).then_some(Explains::Candidate)
-            }
+            Fault::Link { .. } => (change.names(leader) && change.names(self.candidate))
+                .then_some(Explains::Candidate),
             _ if hits(leader) => Some(Explains::Delay),
             _ => hits(self.candidate).then_some(Explains::Candidate),
         }
@@ -255,7 +290,11 @@ impl<'a> Election<'a> {
             Fault::Jump { ms, .. } => float(ms.unsigned_abs()),
             Fault::Skew { server, percent } => {
                 let is_leader = server.to_string() == self.leader.server;
-                let factor = if is_leader { 100.0 / percent } else { percent / 100.0 };
+                let factor = if is_leader {
+                    100.0 / percent
+                } else {
+                    percent / 100.0
+                };
                 // There are ten heartbeats in an election timeout.
                 return factor * float(self.timeout_us) / 10.0;
             }

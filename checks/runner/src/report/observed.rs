@@ -31,29 +31,68 @@ type Id = (u64, u64);
 
 /// Checks the logs of all servers, and derives the figures and events of the report. Lists the writes to `keys`.
 pub fn check(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Replay {
-    let writes = logs.values().flatten().filter(|write| !matches!(write, DiskWrite::Key(_))).count();
-    let finals: BTreeMap<_, _> = logs.iter().map(|(server, writes)| (server, Log::replay(writes))).collect();
+    let writes = logs
+        .values()
+        .flatten()
+        .filter(|write| !matches!(write, DiskWrite::Key(_)))
+        .count();
+    let finals: BTreeMap<_, _> = logs
+        .iter()
+        .map(|(server, writes)| (server, Log::replay(writes)))
+        .collect();
     let figures = figures(record, logs, &finals);
     let judged = |name, violated: Option<String>, scope: &str| match violated {
         Some(how) => Check::Property(name).result(Verdict::Violated, how),
         None => Check::Property(name).passed(scope),
     };
-    let unfounded = figures.commits.iter().find(|commit| !commit.follows_commit_rule()).map(|commit| {
-        let Commit { server, term, to, entry_term, .. } = commit;
-        let problem =
-            if entry_term == term { "without a majority" } else { "but its disk has lost the entry" };
-        format!("{server} committed index {to} in term {term}, {problem}")
-    });
+    let unfounded = figures
+        .commits
+        .iter()
+        .find(|commit| !commit.follows_commit_rule())
+        .map(|commit| {
+            let Commit {
+                server,
+                term,
+                to,
+                entry_term,
+                ..
+            } = commit;
+            let problem = if entry_term == term {
+                "without a majority"
+            } else {
+                "but its disk has lost the entry"
+            };
+            format!("{server} committed index {to} in term {term}, {problem}")
+        });
     let mut properties = vec![
-        judged("one vote per term", votes(logs), "in the votes on every disk"),
-        judged("Log Matching", matching(logs), "in every entry on every disk"),
-        judged("State Machine Safety", committed(logs), "in every committed entry on every disk"),
+        judged(
+            "one vote per term",
+            votes(logs),
+            "in the votes on every disk",
+        ),
+        judged(
+            "Log Matching",
+            matching(logs),
+            "in every entry on every disk",
+        ),
+        judged(
+            "State Machine Safety",
+            committed(logs),
+            "in every committed entry on every disk",
+        ),
     ];
     if figures.advances > 0 {
-        properties.push(judged("committed on a quorum", unfounded, "in every sample of a leader"));
+        properties.push(judged(
+            "committed on a quorum",
+            unfounded,
+            "in every sample of a leader",
+        ));
     }
     let system = record.setup.system.as_deref().unwrap_or_default();
-    let summary = format!("{system} wrote {} entries and votes", grouped(writes as u64));
+    let summary = format!(
+        "{system} wrote {} entries and votes",
+        grouped(writes as u64)
+    );
     let all = match properties.iter().find(|property| !property.is_good()) {
         Some(violated) => Check::DiskLogs.result(Verdict::Violated, &violated.message),
         None => Check::DiskLogs.passed(&summary),
@@ -70,14 +109,27 @@ pub fn check(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Replay {
 
 /// Returns a server whose log is missing, or ends before the entries that the server had applied, if there is one.
 fn incomplete(record: &Record, finals: &BTreeMap<&String, Log<'_>>) -> Option<String> {
-    let answers = record.monitoring.samples.iter().filter(|sample| sample.reachable);
-    let last: BTreeMap<_, _> = answers.map(|sample| (&sample.server, sample.applied.unwrap_or(0))).collect();
+    let answers = record
+        .monitoring
+        .samples
+        .iter()
+        .filter(|sample| sample.reachable);
+    let last: BTreeMap<_, _> = answers
+        .map(|sample| (&sample.server, sample.applied.unwrap_or(0)))
+        .collect();
     last.into_iter().find_map(|(server, applied)| {
         let file = format!("journals/{server}.jsonl");
-        let Some(log) = finals.get(server) else { return Some(format!("{file} is missing")) };
-        let end = log.entries.last().map_or(0, |((index, _), ..)| *index).max(log.snapshot.0);
-        (end < applied)
-            .then(|| format!("{file} ends at index {end}, but {server} had applied index {applied}"))
+        let Some(log) = finals.get(server) else {
+            return Some(format!("{file} is missing"));
+        };
+        let end = log
+            .entries
+            .last()
+            .map_or(0, |((index, _), ..)| *index)
+            .max(log.snapshot.0);
+        (end < applied).then(|| {
+            format!("{file} ends at index {end}, but {server} had applied index {applied}")
+        })
     })
 }
 
@@ -114,13 +166,22 @@ impl<'a> Log<'a> {
             DiskWrite::Entry { index, .. } | DiskWrite::Snapshot { index, .. }
                 if *index <= self.snapshot.0 => {}
             DiskWrite::Key(_) => {}
-            DiskWrite::Entry { index, term, kind, value, digest } => {
-                let keep = self.entries.partition_point(|((other, _), ..)| other < index);
+            DiskWrite::Entry {
+                index,
+                term,
+                kind,
+                value,
+                digest,
+            } => {
+                let keep = self
+                    .entries
+                    .partition_point(|((other, _), ..)| other < index);
                 let removed = self.entries.split_off(keep);
                 if !removed.is_empty() {
                     self.truncated.push(removed);
                 }
-                self.entries.push(((*index, *term), (*kind, value), *digest));
+                self.entries
+                    .push(((*index, *term), (*kind, value), *digest));
             }
             DiskWrite::Snapshot { index, term } => {
                 // The log stays only if it has the snapshot's last entry (§7).
@@ -134,12 +195,18 @@ impl<'a> Log<'a> {
 
     /// Returns the term of the entry with this index, if the log or its snapshot shows it.
     fn term_at(&self, index: u64) -> Option<u64> {
-        let at = self.entries.binary_search_by_key(&index, |((other, _), ..)| *other).ok();
-        at.map(|at| self.entries[at].0.1).or((self.snapshot.0 == index).then_some(self.snapshot.1))
+        let at = self
+            .entries
+            .binary_search_by_key(&index, |((other, _), ..)| *other)
+            .ok();
+        at.map(|at| self.entries[at].0.1)
+            .or((self.snapshot.0 == index).then_some(self.snapshot.1))
     }
 
     fn committed(&self) -> impl Iterator<Item = &Entry<'a>> {
-        self.entries.iter().filter(|((index, _), ..)| *index <= self.commit)
+        self.entries
+            .iter()
+            .filter(|((index, _), ..)| *index <= self.commit)
     }
 }
 
@@ -148,9 +215,17 @@ fn votes(logs: &Logs) -> Option<String> {
     logs.iter().find_map(|(server, writes)| {
         let mut votes = BTreeMap::new();
         writes.iter().find_map(|write| {
-            let DiskWrite::State { term, vote: Some(vote), .. } = write else { return None };
+            let DiskWrite::State {
+                term,
+                vote: Some(vote),
+                ..
+            } = write
+            else {
+                return None;
+            };
             let first = votes.entry(term).or_insert(vote);
-            (*first != vote).then(|| format!("{server} voted for {first} and for {vote} in term {term}"))
+            (*first != vote)
+                .then(|| format!("{server} voted for {first} and for {vote} in term {term}"))
         })
     })
 }
@@ -161,13 +236,31 @@ fn matching(logs: &Logs) -> Option<String> {
         let mut log = Log::default();
         writes.iter().filter_map(move |write| {
             log.apply(write);
-            let &DiskWrite::Entry { index, term, digest, .. } = write else { return None };
+            let &DiskWrite::Entry {
+                index,
+                term,
+                digest,
+                ..
+            } = write
+            else {
+                return None;
+            };
             let previous_term = log.term_at(index.saturating_sub(1));
-            Some((server, Placed { index, term, previous_term, value: digest }))
+            Some((
+                server,
+                Placed {
+                    index,
+                    term,
+                    previous_term,
+                    value: digest,
+                },
+            ))
         })
     });
     let ([first, second], Placed { index, term, .. }) = raft::log_matching(held).err()?;
-    Some(format!("{first} and {second} disagree about entry {index} of term {term}"))
+    Some(format!(
+        "{first} and {second} disagree about entry {index} of term {term}"
+    ))
 }
 
 /// Returns two servers that committed different entries with the same index, if there are any.
@@ -186,22 +279,33 @@ fn committed(logs: &Logs) -> Option<String> {
             log.apply(write);
         }
         ids.extend(log.committed().map(|(id, ..)| *id));
-        ids.into_iter().map(move |(index, term)| (server, index, term))
+        ids.into_iter()
+            .map(move |(index, term)| (server, index, term))
     });
     let ([first, second], index) = raft::state_machine_safety(committed).err()?;
-    Some(format!("{first} and {second} committed different entries with index {index}"))
+    Some(format!(
+        "{first} and {second} committed different entries with index {index}"
+    ))
 }
 
 /// Returns the terms and committed entries of each server, and the advances of commitIndex that the samples show.
 fn figures(record: &Record, logs: &Logs, finals: &BTreeMap<&String, Log<'_>>) -> Figures {
     let faults = record.changes.iter().map(|change| change.at_us).collect();
     let mut figures = Figures::new(faults);
-    let all: BTreeMap<u64, _> =
-        finals.values().flat_map(Log::committed).map(|entry| (entry.0.0, entry)).collect();
+    let all: BTreeMap<u64, _> = finals
+        .values()
+        .flat_map(Log::committed)
+        .map(|entry| (entry.0.0, entry))
+        .collect();
     for (server, log) in finals {
-        let mut server_figures = ServerFigures { applied: log.commit, ..ServerFigures::default() };
+        let mut server_figures = ServerFigures {
+            applied: log.commit,
+            ..ServerFigures::default()
+        };
         for write in &logs[*server] {
-            let DiskWrite::State { term, .. } = write else { continue };
+            let DiskWrite::State { term, .. } = write else {
+                continue;
+            };
             if server_figures.terms.last() != Some(term) {
                 server_figures.falls +=
                     u64::from(server_figures.terms.last().is_some_and(|last| last > term));
@@ -210,8 +314,15 @@ fn figures(record: &Record, logs: &Logs, finals: &BTreeMap<&String, Log<'_>>) ->
         }
         let mut hasher = DefaultHasher::new();
         // An installed snapshot stands for the entries that the other servers committed.
-        let first = log.entries.first().map_or(log.snapshot.0 + 1, |((index, _), ..)| *index);
-        for ((index, term), _, digest) in all.range(..first).map(|(_, entry)| *entry).chain(log.committed()) {
+        let first = log
+            .entries
+            .first()
+            .map_or(log.snapshot.0 + 1, |((index, _), ..)| *index);
+        for ((index, term), _, digest) in all
+            .range(..first)
+            .map(|(_, entry)| *entry)
+            .chain(log.committed())
+        {
             for number in [*index, *term, *digest] {
                 hasher.write_u64(number);
             }
@@ -220,9 +331,17 @@ fn figures(record: &Record, logs: &Logs, finals: &BTreeMap<&String, Log<'_>>) ->
         figures.servers.insert((*server).clone(), server_figures);
     }
     let mut latest: BTreeMap<&str, &Sample> = BTreeMap::new();
-    for sample in record.monitoring.samples.iter().filter(|sample| sample.reachable) {
+    for sample in record
+        .monitoring
+        .samples
+        .iter()
+        .filter(|sample| sample.reachable)
+    {
         let before = latest.insert(&sample.server, sample);
-        if let Some(commit) = finals.get(&sample.server).and_then(|log| advance(before, sample, log)) {
+        if let Some(commit) = finals
+            .get(&sample.server)
+            .and_then(|log| advance(before, sample, log))
+        {
             figures.add(commit);
         }
     }
@@ -237,17 +356,30 @@ fn advance(before: Option<&Sample>, sample: &Sample, log: &Log<'_>) -> Option<Co
     // A sample reads the voters after commitIndex. If the voters have changed, the two may not match.
     let has_changed = before.is_some_and(|before| before.voters != sample.voters);
     // A new leader may have learned its commitIndex from its predecessor.
-    let is_new = before.is_none_or(|before| (before.role, before.term) != (sample.role, sample.term));
+    let is_new =
+        before.is_none_or(|before| (before.role, before.term) != (sample.role, sample.term));
     let is_inherited = is_new && log.term_at(to) < Some(term);
     if sample.role != Some(Role::Leader) || to <= from || has_changed || is_inherited {
         return None;
     }
     let held = |voter: &String| {
-        let lag = if *voter == sample.server { 0 } else { sample.peer(voter)?.lag? };
+        let lag = if *voter == sample.server {
+            0
+        } else {
+            sample.peer(voter)?.lag?
+        };
         Some((voter.clone(), last.saturating_sub(lag)))
     };
-    let matched: BTreeMap<_, _> = sample.voters.iter().flatten().map(held).collect::<Option<_>>()?;
-    let (entry_term, quorum) = (log.term_at(to).unwrap_or(term), matched.len() as u64 / 2 + 1);
+    let matched: BTreeMap<_, _> = sample
+        .voters
+        .iter()
+        .flatten()
+        .map(held)
+        .collect::<Option<_>>()?;
+    let (entry_term, quorum) = (
+        log.term_at(to).unwrap_or(term),
+        matched.len() as u64 / 2 + 1,
+    );
     Some(Commit {
         at_us: sample.at_us,
         server: sample.server.clone(),
@@ -262,40 +394,73 @@ fn advance(before: Option<&Sample>, sample: &Sample, log: &Log<'_>) -> Option<Co
 
 /// Returns the events of the run, each with the states of the servers after it.
 fn events(record: &Record, logs: &Logs, figures: &Figures) -> Events {
-    let mut list: Vec<Event> = record.monitoring.events.iter().filter_map(|line| event(line, logs)).collect();
+    let mut list: Vec<Event> = record
+        .monitoring
+        .events
+        .iter()
+        .filter_map(|line| event(line, logs))
+        .collect();
     let starts = record.changes.iter().filter(|change| change.is_start());
-    let starts: Vec<_> =
-        starts.filter_map(|change| Some((change.at_us, change.server?.to_string()))).collect();
+    let starts: Vec<_> = starts
+        .filter_map(|change| Some((change.at_us, change.server?.to_string())))
+        .collect();
     for server in logs.keys() {
-        let first =
-            record.monitoring.samples.iter().find(|sample| sample.server == *server && sample.reachable);
-        let is_initial = first
-            .is_some_and(|first| !starts.iter().any(|(at, other)| other == server && *at <= first.at_us));
+        let first = record
+            .monitoring
+            .samples
+            .iter()
+            .find(|sample| sample.server == *server && sample.reachable);
+        let is_initial = first.is_some_and(|first| {
+            !starts
+                .iter()
+                .any(|(at, other)| other == server && *at <= first.at_us)
+        });
         list.extend(is_initial.then(|| start(record.start_us, server)));
     }
     list.extend(starts.iter().map(|(at, server)| start(*at, server)));
-    list.extend(figures.commits.iter().map(|Commit { at_us, server, to, .. }| Event {
-        mark: Some(Mark::Commit),
-        ..new(
-            *at_us,
-            Kind::Commit,
-            server,
-            format!("{server} commits index {to}"),
-            &[Reason::of_unseen_commit()],
-        )
-    }));
+    list.extend(figures.commits.iter().map(
+        |Commit {
+             at_us, server, to, ..
+         }| Event {
+            mark: Some(Mark::Commit),
+            ..new(
+                *at_us,
+                Kind::Commit,
+                server,
+                format!("{server} commits index {to}"),
+                &[Reason::of_unseen_commit()],
+            )
+        },
+    ));
     list.sort_by_key(|event| event.at);
-    list.push(Event { at: record.end_us, label: "the run ends".into(), ..Event::default() });
+    list.push(Event {
+        at: record.end_us,
+        label: "the run ends".into(),
+        ..Event::default()
+    });
     let since = first_seen(record);
     for (server, writes) in logs {
-        let (mut walk, mut shown) = (Shown { server, writes, done: 0, log: Log::default() }, None);
+        let (mut walk, mut shown) = (
+            Shown {
+                server,
+                writes,
+                done: 0,
+                log: Log::default(),
+            },
+            None,
+        );
         let pins = pins(record, &list, server, writes);
         for (place, event) in list.iter_mut().enumerate() {
             let at_least = pins.get(&place).copied().unwrap_or(0);
-            let at_most = pins.range(place..).next().map_or(writes.len(), |(_, count)| *count);
+            let at_most = pins
+                .range(place..)
+                .next()
+                .map_or(writes.len(), |(_, count)| *count);
             let state = walk.state(record, &since, event.at, (at_least, at_most));
             if state != shown {
-                event.after.extend(state.clone().map(|state| (server.clone(), state)));
+                event
+                    .after
+                    .extend(state.clone().map(|state| (server.clone(), state)));
                 shown = state;
             }
         }
@@ -308,19 +473,28 @@ fn events(record: &Record, logs: &Logs, figures: &Figures) -> Events {
 
 /// Maps positions in `list` to the number of disk writes that the server had made by then, where that is known exactly:
 /// just before a truncation, at it, and at the end. Samples are too far apart to show that.
-fn pins(record: &Record, list: &[Event], server: &String, writes: &[DiskWrite]) -> BTreeMap<usize, usize> {
+fn pins(
+    record: &Record,
+    list: &[Event],
+    server: &String,
+    writes: &[DiskWrite],
+) -> BTreeMap<usize, usize> {
     let mut pins = BTreeMap::from([(list.len() - 1, writes.len())]);
     let lines = record.monitoring.events.iter().filter(|line| {
         line.event.server == *server && matches!(line.event.kind, EventKind::Truncated { .. })
     });
-    let is_own = |event: &Event| event.kind == Kind::Truncate && event.server.as_ref() == Some(server);
+    let is_own =
+        |event: &Event| event.kind == Kind::Truncate && event.server.as_ref() == Some(server);
     let (mut log, mut truncations) = (Log::default(), Vec::new());
     for (count, write) in writes.iter().enumerate() {
         log.apply(write);
         truncations.extend(log.truncated.pop().map(|removed| (removed[0].0.0, count)));
     }
     for (line, place) in lines.zip((0..list.len()).filter(|place| is_own(&list[*place]))) {
-        if let Some(at) = truncations.iter().position(|(index, _)| Some(*index) == truncated_from(line)) {
+        if let Some(at) = truncations
+            .iter()
+            .position(|(index, _)| Some(*index) == truncated_from(line))
+        {
             let (_, count) = truncations.remove(at);
             pins.extend([(place.saturating_sub(1), count), (place, count + 1)]);
         }
@@ -330,15 +504,31 @@ fn pins(record: &Record, list: &[Event], server: &String, writes: &[DiskWrite]) 
 
 /// Returns the index of the first entry that was truncated.
 fn truncated_from(line: &EventLine) -> Option<u64> {
-    if let EventKind::Truncated { from, .. } = line.event.kind { from } else { None }
+    if let EventKind::Truncated { from, .. } = line.event.kind {
+        from
+    } else {
+        None
+    }
 }
 
 fn new(at: u64, kind: Kind, server: &str, label: String, because: &[Reason]) -> Event {
-    Event { at, kind, server: Some(server.to_string()), label, ..explained(because) }
+    Event {
+        at,
+        kind,
+        server: Some(server.to_string()),
+        label,
+        ..explained(because)
+    }
 }
 
 fn start(at: u64, server: &str) -> Event {
-    new(at, Kind::Restart, server, format!("{server} starts"), &[Reason::of_start()])
+    new(
+        at,
+        Kind::Restart,
+        server,
+        format!("{server} starts"),
+        &[Reason::of_start()],
+    )
 }
 
 fn event(line: &EventLine, logs: &Logs) -> Option<Event> {
@@ -355,7 +545,11 @@ fn event(line: &EventLine, logs: &Logs) -> Option<Event> {
     };
     let because = line.event.because().into_iter().collect();
     let mark = (line.role() == Some(Role::Leader)).then_some(Mark::Election);
-    Some(Event { because, mark, ..new(line.at_us, kind, server, label, &[]) })
+    Some(Event {
+        because,
+        mark,
+        ..new(line.at_us, kind, server, label, &[])
+    })
 }
 
 /// Describes the entries that a server truncated, if its disk shows them.
@@ -363,9 +557,16 @@ fn removed(line: &EventLine, logs: &Logs) -> Option<String> {
     let server = &line.event.server;
     let index = truncated_from(line)?;
     let log = Log::replay(logs.get(server)?);
-    let removed = log.truncated.into_iter().find(|entries| entries[0].0.0 == index)?;
+    let removed = log
+        .truncated
+        .into_iter()
+        .find(|entries| entries[0].0.0 == index)?;
     let ((index, term), (kind, value), _) = removed[0];
-    let value = if kind == EntryKind::NoOp { String::new() } else { format!(": {value}") };
+    let value = if kind == EntryKind::NoOp {
+        String::new()
+    } else {
+        format!(": {value}")
+    };
     Some(match removed.len() {
         1 => format!("{server} deletes an uncommitted entry{value} (index {index}, term {term})"),
         all => format!(
@@ -378,7 +579,12 @@ fn removed(line: &EventLine, logs: &Logs) -> Option<String> {
 /// Returns when a leader first showed each index in its term, by term and index. The entry exists since then.
 fn first_seen(record: &Record) -> BTreeMap<(u64, u64), u64> {
     let mut seen = BTreeMap::new();
-    for sample in record.monitoring.samples.iter().filter(|sample| sample.role == Some(Role::Leader)) {
+    for sample in record
+        .monitoring
+        .samples
+        .iter()
+        .filter(|sample| sample.role == Some(Role::Leader))
+    {
         if let (Some(term), Some(last)) = (sample.term, sample.last) {
             seen.entry((term, last)).or_insert(sample.at_us);
         }
@@ -404,15 +610,22 @@ impl Shown<'_> {
         at: u64,
         writes: (usize, usize),
     ) -> Option<ServerState> {
-        let samples = record.monitoring.samples
-            [..record.monitoring.samples.partition_point(|sample| sample.at_us <= at)]
+        let samples = record.monitoring.samples[..record
+            .monitoring
+            .samples
+            .partition_point(|sample| sample.at_us <= at)]
             .iter();
-        let sample: &Sample =
-            samples.rev().find(|sample| sample.server == *self.server && sample.reachable)?;
-        let events = record.monitoring.events
-            [..record.monitoring.events.partition_point(|line| line.at_us <= at)]
+        let sample: &Sample = samples
+            .rev()
+            .find(|sample| sample.server == *self.server && sample.reachable)?;
+        let events = record.monitoring.events[..record
+            .monitoring
+            .events
+            .partition_point(|line| line.at_us <= at)]
             .iter();
-        let event = events.rev().find(|line| line.event.server == *self.server && line.role().is_some());
+        let event = events
+            .rev()
+            .find(|line| line.event.server == *self.server && line.role().is_some());
         let event = event.filter(|line| line.at_us > sample.at_us);
         let (role, term) = match event {
             Some(event) => (event.role()?, event.event.term),
@@ -428,7 +641,11 @@ impl Shown<'_> {
             durable: true,
         };
         let entries = &self.log.entries[self.log.entries.len().saturating_sub(ENTRIES_MAX)..];
-        let peers = sample.peers.iter().flatten().filter(|_| role == Role::Leader);
+        let peers = sample
+            .peers
+            .iter()
+            .flatten()
+            .filter(|_| role == Role::Leader);
         let progress = peers.filter_map(|peer| {
             let matched = sample.last?.saturating_sub(peer.lag?);
             Some((peer.server.clone(), Progress::new(matched, matched + 1)))
@@ -448,7 +665,10 @@ impl Shown<'_> {
             commit,
             applied: sample.applied.unwrap_or(commit),
             snapshot: Some(self.log.snapshot.0).filter(|index| *index > 0),
-            members: sample.voters.as_ref().map(|voters| format!("{{{}}}", voters.join(" "))),
+            members: sample
+                .voters
+                .as_ref()
+                .map(|voters| format!("{{{}}}", voters.join(" "))),
             voters: sample.voters.clone().unwrap_or_default(),
             ..ServerState::default()
         })
@@ -469,10 +689,16 @@ impl Shown<'_> {
         while let Some(write) = self.writes[..at_most].get(self.done) {
             match write {
                 _ if self.done < at_least => self.log.apply(write),
-                DiskWrite::State { term: other, commit: index, .. } if (*other, *index) > (term, commit) => {
+                DiskWrite::State {
+                    term: other,
+                    commit: index,
+                    ..
+                } if (*other, *index) > (term, commit) => {
                     return;
                 }
-                DiskWrite::Entry { index, term: other, .. } if *other > term || !exists(*index, *other) => {
+                DiskWrite::Entry {
+                    index, term: other, ..
+                } if *other > term || !exists(*index, *other) => {
                     return;
                 }
                 _ => self.log.apply(write),

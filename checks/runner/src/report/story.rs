@@ -39,14 +39,24 @@ impl Report {
         // A server that was proposed, but never started, is not part of the story.
         let has_run = |server: &String| events.iter().any(|event| event.after.contains_key(server));
         let servers: Vec<String> = record.server_names().into_iter().filter(has_run).collect();
-        let down = ServerState { status: Status::Down, ..ServerState::default() };
-        let mut initial: BTreeMap<_, _> =
-            servers.iter().map(|server| (server.clone(), down.clone())).collect();
+        let down = ServerState {
+            status: Status::Down,
+            ..ServerState::default()
+        };
+        let mut initial: BTreeMap<_, _> = servers
+            .iter()
+            .map(|server| (server.clone(), down.clone()))
+            .collect();
         // The story begins when the first servers are running.
-        let starts = events.iter().take_while(|event| event.kind == Kind::Restart).count();
+        let starts = events
+            .iter()
+            .take_while(|event| event.kind == Kind::Restart)
+            .count();
         initial.extend(events.drain(..starts).flat_map(|event| event.after));
         let scenario = record.setup.scenario.as_ref();
-        let title = scenario.map_or("a live cluster", |scenario| &scenario.name).to_string();
+        let title = scenario
+            .map_or("a live cluster", |scenario| &scenario.name)
+            .to_string();
         let mut paragraphs = scenario
             .iter()
             .flat_map(|scenario| scenario.about.split("\n\n"))
@@ -60,12 +70,17 @@ impl Report {
         };
         // The verdict of a good run names the results itself.
         let results = results(record, &self.analysis, self.replay.as_ref()).into_iter();
-        let results = results.filter(|_| verdict.verdict != Verdict::Verified).map(|text| text + ".");
+        let results = results
+            .filter(|_| verdict.verdict != Verdict::Verified)
+            .map(|text| text + ".");
         let mut stream = Stream {
             loop_start: None,
             schema: stream::SCHEMA.to_string(),
             title,
-            verdict: Some(Badge { name: verdict.verdict, text: badge }),
+            verdict: Some(Badge {
+                name: verdict.verdict,
+                text: badge,
+            }),
             summary: [headline].into_iter().chain(results).collect(),
             about: paragraphs.collect::<Vec<_>>().join(" "),
             unit: Unit::Us,
@@ -74,7 +89,12 @@ impl Report {
             servers,
             in_flight: Vec::new(),
             events,
-            faults: self.analysis.fault_windows.iter().map(|window| fault(self, window)).collect(),
+            faults: self
+                .analysis
+                .fault_windows
+                .iter()
+                .map(|window| fault(self, window))
+                .collect(),
             curves: curves(self),
             notes: notes(self),
             details: details(self),
@@ -82,7 +102,10 @@ impl Report {
         };
         set_status(&mut stream);
         if stream.events.len() > EVENTS_MAX
-            && self.replay.as_ref().is_none_or(|replay| replay.events.all_from.is_none())
+            && self
+                .replay
+                .as_ref()
+                .is_none_or(|replay| replay.events.all_from.is_none())
         {
             shorten(&mut stream.events);
             let left = "Only elections, faults, the commits around them, deleted entries and single requests of \
@@ -96,26 +119,51 @@ impl Report {
 
 /// Returns faults, requests and the steps of the servers, in order, with times since the start of the run.
 fn events(report: &Report) -> Vec<Event> {
-    let (record, replayed) = (&report.record, report.replay.as_ref().map(|replay| &replay.events));
+    let (record, replayed) = (
+        &report.record,
+        report.replay.as_ref().map(|replay| &replay.events),
+    );
     // Starts already have events. Faults come first in the list, so that at equal times they precede their effects.
-    let changes = record.changes.iter().enumerate().filter(|(_, change)| !change.is_start());
-    let mut events: Vec<_> =
-        changes.map(|(at, change)| (change.fault(), change_event(report, at, change))).collect();
-    let requests = report.analysis.requests.iter().flat_map(|(_, request)| request_events(report, request));
-    let steps = replayed.iter().flat_map(|events| events.list.iter().cloned());
+    let changes = record
+        .changes
+        .iter()
+        .enumerate()
+        .filter(|(_, change)| !change.is_start());
+    let mut events: Vec<_> = changes
+        .map(|(at, change)| (change.fault(), change_event(report, at, change)))
+        .collect();
+    let requests = report
+        .analysis
+        .requests
+        .iter()
+        .flat_map(|(_, request)| request_events(report, request));
+    let steps = replayed
+        .iter()
+        .flat_map(|events| events.list.iter().cloned());
     events.extend(requests.chain(steps).map(|event| (None, event)));
     events.sort_by_key(|(_, event)| event.at);
-    link_faults(&mut events, replayed.map_or(&Outages::default(), |replayed| &replayed.outages));
+    link_faults(
+        &mut events,
+        replayed.map_or(&Outages::default(), |replayed| &replayed.outages),
+    );
     let mut events: Vec<_> = events.into_iter().map(|(_, event)| event).collect();
     // Add no end event while the cluster runs: the page appends later events to those that it has.
-    let end = replayed.and_then(|events| events.end.clone()).filter(|_| record.is_ended());
-    events.extend(end.map(|end| Event { at: record.end_us, ..end }));
+    let end = replayed
+        .and_then(|events| events.end.clone())
+        .filter(|_| record.is_ended());
+    events.extend(end.map(|end| Event {
+        at: record.end_us,
+        ..end
+    }));
     for event in &mut events {
         event.at = record.since_start(event.at);
     }
     if report.replay.as_ref().is_some_and(Replay::is_cut_short) {
         // Faults and requests continue after the replay has ended, but the servers would stay in their old states.
-        let replayed_us = events.iter().rfind(|event| !event.after.is_empty()).map_or(0, |event| event.at);
+        let replayed_us = events
+            .iter()
+            .rfind(|event| !event.after.is_empty())
+            .map_or(0, |event| event.at);
         events.retain(|event| event.at <= replayed_us);
     }
     events
@@ -133,7 +181,9 @@ fn notes(Report { record, replay, .. }: &Report) -> Vec<String> {
         ));
     }
     if replay.as_ref().is_some_and(Replay::is_cut_short) {
-        notes.push("The journals could not be replayed to their end, so the story ends early.".to_string());
+        notes.push(
+            "The journals could not be replayed to their end, so the story ends early.".to_string(),
+        );
     }
     notes
 }
@@ -142,11 +192,17 @@ fn notes(Report { record, replay, .. }: &Report) -> Vec<String> {
 /// before it.
 fn shorten(events: &mut Vec<Event>) {
     let is_commit = |event: &Event| event.mark == Some(Mark::Commit);
-    let faults = events.iter().enumerate().filter(|(_, event)| event.mark == Some(Mark::Fault));
+    let faults = events
+        .iter()
+        .enumerate()
+        .filter(|(_, event)| event.mark == Some(Mark::Fault));
     let kept: BTreeSet<_> = faults
         .flat_map(|(fault, _)| {
             let (before, after) = events.split_at(fault);
-            [before.iter().rposition(is_commit), after.iter().position(is_commit).map(|at| fault + at)]
+            [
+                before.iter().rposition(is_commit),
+                after.iter().position(is_commit).map(|at| fault + at),
+            ]
         })
         .flatten()
         .chain(events.len().checked_sub(1))
@@ -155,8 +211,14 @@ fn shorten(events: &mut Vec<Event>) {
     events.retain_mut(|event| {
         changed.append(&mut event.after);
         let is_kept = places.next().is_some_and(|place| kept.contains(&place))
-            || matches!(event.mark, Some(Mark::Election | Mark::Fault | Mark::Violation))
-            || matches!(event.kind, Kind::Truncate | Kind::Role | Kind::Crash | Kind::Restart | Kind::Fault)
+            || matches!(
+                event.mark,
+                Some(Mark::Election | Mark::Fault | Mark::Violation)
+            )
+            || matches!(
+                event.kind,
+                Kind::Truncate | Kind::Role | Kind::Crash | Kind::Restart | Kind::Fault
+            )
             || event.request.is_some();
         if is_kept {
             event.after = std::mem::take(&mut changed);
@@ -181,34 +243,69 @@ fn thin(curve: &mut Curve) {
 fn focus(report: &Report, events: &[Event]) -> Option<u64> {
     let violated = events.iter().find(|event| event.violation.is_some());
     let truncated = events.iter().find(|event| event.kind == Kind::Truncate);
-    let mut after_fault = events.iter().skip_while(|event| event.mark != Some(Mark::Fault)).peekable();
+    let mut after_fault = events
+        .iter()
+        .skip_while(|event| event.mark != Some(Mark::Fault))
+        .peekable();
     let fault = after_fault.peek().copied();
     let elected = after_fault.find(|event| event.mark == Some(Mark::Election));
-    let failed = elected.or(fault).filter(|_| report.record.measured.rows.is_empty());
-    let writes = report.analysis.requests.iter().filter(|(_, request)| request.outcome == Outcome::Done);
-    let written =
-        writes.filter_map(|(_, write)| write.end_us).min().map(|at_us| report.record.since_start(at_us));
-    violated.or(truncated).or(failed).map(|event| event.at).or(written)
+    let failed = elected
+        .or(fault)
+        .filter(|_| report.record.measured.rows.is_empty());
+    let writes = report
+        .analysis
+        .requests
+        .iter()
+        .filter(|(_, request)| request.outcome == Outcome::Done);
+    let written = writes
+        .filter_map(|(_, write)| write.end_us)
+        .min()
+        .map(|at_us| report.record.since_start(at_us));
+    violated
+        .or(truncated)
+        .or(failed)
+        .map(|event| event.at)
+        .or(written)
 }
 
 fn event(at: u64, kind: Kind, server: Option<String>, label: String) -> Event {
-    Event { at, kind, server, label, ..Event::default() }
+    Event {
+        at,
+        kind,
+        server,
+        label,
+        ..Event::default()
+    }
 }
 
 fn change_event(report: &Report, index: usize, change: &Change) -> Event {
-    let kind = if change.is_down() { Kind::Crash } else { Kind::Fault };
+    let kind = if change.is_down() {
+        Kind::Crash
+    } else {
+        Kind::Fault
+    };
     let consequence = followed(&report.record, &report.analysis, index);
     let label = match change.fault() {
         Some(Fault::Partition { .. }) => format!("the network splits: {change}"),
         Some(Fault::Isolate(server)) => format!("{server} is cut off from all other servers"),
-        Some(Fault::Timeout(server)) => format!("the election timer of {server} is made to fire now"),
+        Some(Fault::Timeout(server)) => {
+            format!("the election timer of {server} is made to fire now")
+        }
         Some(Fault::Heal) => "all links, disks and clocks work again".into(),
         _ => change.to_string(),
     };
     Event {
-        because: Some(consequence).filter(|text| !text.is_empty()).into_iter().collect(),
+        because: Some(consequence)
+            .filter(|text| !text.is_empty())
+            .into_iter()
+            .collect(),
         mark: change.fault_kind().map(|_| Mark::Fault),
-        ..event(change.at_us, kind, change.server.map(|server| server.to_string()), label)
+        ..event(
+            change.at_us,
+            kind,
+            change.server.map(|server| server.to_string()),
+            label,
+        )
     }
 }
 
@@ -223,7 +320,12 @@ fn request_events(report: &Report, request: &Operation) -> Vec<Event> {
     };
     // Clients get their numbers in the order of the scenario's lines. Names can repeat.
     let earlier = report.record.request_names.range(..request.client).count();
-    let to = report.record.setup.requests().nth(earlier).and_then(|line| line.to);
+    let to = report
+        .record
+        .setup
+        .requests()
+        .nth(earlier)
+        .and_then(|line| line.to);
     let client_event = |at: u64, label, answer: Option<String>| Event {
         request: Some(Request {
             client: request.client,
@@ -236,7 +338,11 @@ fn request_events(report: &Report, request: &Operation) -> Vec<Event> {
         }),
         ..event(at, Kind::Client, None, label)
     };
-    let mut events = vec![client_event(request.start_us, format!("client: {asks}"), None)];
+    let mut events = vec![client_event(
+        request.start_us,
+        format!("client: {asks}"),
+        None,
+    )];
     if let Some(end) = request.end_us.or(request.gave_up_us) {
         let answer = match &request.outcome {
             Outcome::Read(Some(value)) => format!("{key} is {value}"),
@@ -244,7 +350,9 @@ fn request_events(report: &Report, request: &Operation) -> Vec<Event> {
             other => format!("{other:?}").to_lowercase(),
         };
         let label = match (&request.outcome, &request.reason) {
-            (Outcome::Unknown, _) => format!("client: {asks}: no answer, so the outcome is unknown"),
+            (Outcome::Unknown, _) => {
+                format!("client: {asks}: no answer, so the outcome is unknown")
+            }
             (Outcome::Failed, Some(reason)) => format!("client: {asks}: failed: {reason}"),
             _ => format!("client: {asks}: {answer}"),
         };
@@ -261,15 +369,18 @@ fn request_events(report: &Report, request: &Operation) -> Vec<Event> {
 /// Returns the violation if a read returned an old value: a newer one was acknowledged before the read started. All servers
 /// that were leaders then are involved.
 fn stale_read(report: &Report, read: &Operation) -> Option<stream::Violation> {
-    let Outcome::Read(value) = &read.outcome else { return None };
+    let Outcome::Read(value) = &read.outcome else {
+        return None;
+    };
     let judged = report.history.as_ref();
     if judged.is_some_and(|judged| judged.verdict != Verdict::Violated) {
         // The requests on the page are only a part of the history.
         return None;
     }
     let requests = report.analysis.requests.iter().map(|(_, other)| other);
-    let same_key =
-        requests.chain(judged.iter().flat_map(|judged| &judged.added)).filter(|other| other.key == read.key);
+    let same_key = requests
+        .chain(judged.iter().flat_map(|judged| &judged.added))
+        .filter(|other| other.key == read.key);
     let writes = same_key.filter_map(|other| match (&other.action, &other.outcome) {
         (Action::Put(value), _) => Some((Some(value), other)),
         (Action::Delete, _) => Some((None, other)),
@@ -277,30 +388,45 @@ fn stale_read(report: &Report, read: &Operation) -> Option<stream::Violation> {
         _ => None,
     });
     // The read may have seen any write of this value that started before the read ended. Initially, a key has no value.
-    let seen = writes
-        .clone()
-        .filter(|(written, other)| *written == value.as_ref() && Some(other.start_us) <= read.end_us);
-    let written_us = seen.map(|(_, other)| other.end_us.unwrap_or(u64::MAX)).max();
+    let seen = writes.clone().filter(|(written, other)| {
+        *written == value.as_ref() && Some(other.start_us) <= read.end_us
+    });
+    let written_us = seen
+        .map(|(_, other)| other.end_us.unwrap_or(u64::MAX))
+        .max();
     let replaceable_us = written_us.or(value.is_none().then_some(0))?;
     let (newer, _) = writes.clone().find(|(_, other)| {
         other.is_done()
             && other.start_us >= replaceable_us
             && other.end_us.is_some_and(|end| end < read.start_us)
     })?;
-    let [value, newer] = [value.as_ref(), newer].map(|value| value.map_or("nothing", String::as_str));
+    let [value, newer] =
+        [value.as_ref(), newer].map(|value| value.map_or("nothing", String::as_str));
     let key = &read.key;
-    let text = format!("the client reads {key} = {value}, but {key} = {newer} was confirmed before");
-    let leaders = report.analysis.leaderships.iter().filter(|led| led.span.covers(read.start_us));
+    let text =
+        format!("the client reads {key} = {value}, but {key} = {newer} was confirmed before");
+    let leaders = report
+        .analysis
+        .leaderships
+        .iter()
+        .filter(|led| led.span.covers(read.start_us));
     let mut servers = report.record.server_names();
     servers.retain(|server| leaders.clone().any(|led| led.server == *server));
-    Some(stream::Violation { property: "linearizability".to_string(), text, servers })
+    Some(stream::Violation {
+        property: "linearizability".to_string(),
+        text,
+        servers,
+    })
 }
 
 fn fault(Report { record, .. }: &Report, window: &FaultWindow) -> stream::Fault {
-    let FaultWindow { kind, span, change, .. } = window;
-    let servers = change
-        .server
-        .map_or_else(|| change.fault().map_or(Vec::new(), Fault::servers), |server| vec![server]);
+    let FaultWindow {
+        kind, span, change, ..
+    } = window;
+    let servers = change.server.map_or_else(
+        || change.fault().map_or(Vec::new(), Fault::servers),
+        |server| vec![server],
+    );
     let repair = match kind {
         FaultKind::Down => change.fault().map(|_| Fault::Start(change.server)),
         FaultKind::Pause => None,
@@ -322,9 +448,16 @@ fn fault(Report { record, .. }: &Report, window: &FaultWindow) -> stream::Fault 
 fn tag(fault: &Fault) -> Option<String> {
     Some(match fault {
         Fault::Isolate(_) => "isolated".into(),
-        Fault::Disk { fault, .. } => if fault.stall { "disk stalled" } else { "slow disk" }.into(),
+        Fault::Disk { fault, .. } => if fault.stall {
+            "disk stalled"
+        } else {
+            "slow disk"
+        }
+        .into(),
         Fault::Skew { percent, .. } => format!("clock {percent}%"),
-        Fault::Link { fault, .. } if fault.drop > 0.0 => format!("loses {:.0}%", fault.drop * 100.0),
+        Fault::Link { fault, .. } if fault.drop > 0.0 => {
+            format!("loses {:.0}%", fault.drop * 100.0)
+        }
         Fault::Link { fault, .. } if fault.duplicate > 0.0 => "duplicates".into(),
         Fault::Link { fault, .. } => format!("delay {:.0}ms", fault.delay_ms + fault.jitter_ms),
         _ => return None,
@@ -332,16 +465,26 @@ fn tag(fault: &Fault) -> Option<String> {
 }
 
 /// Marks crashed servers as down in the states that the events show, until they restart.
-fn set_status(Stream { initial, events, .. }: &mut Stream) {
+fn set_status(
+    Stream {
+        initial, events, ..
+    }: &mut Stream,
+) {
     let mut down = BTreeSet::new();
     for at in 0..events.len() {
         let (earlier, later) = events.split_at_mut(at);
         let event = &mut later[0];
         let server = event.server.clone().unwrap_or_default();
         if event.kind == Kind::Crash {
-            let last = earlier.iter().rev().find_map(|event| event.after.get(&server));
+            let last = earlier
+                .iter()
+                .rev()
+                .find_map(|event| event.after.get(&server));
             if let Some(state) = last.or(initial.get(&server)) {
-                event.after.entry(server.clone()).or_insert_with(|| state.clone());
+                event
+                    .after
+                    .entry(server.clone())
+                    .or_insert_with(|| state.clone());
             }
             down.insert(server);
         } else if event.kind == Kind::Restart {
@@ -349,21 +492,30 @@ fn set_status(Stream { initial, events, .. }: &mut Stream) {
         }
         // A server's last steps may be listed after its crash. They must not show it as running again.
         let is_down = |(name, _): &(&String, &mut ServerState)| down.contains(*name);
-        event.after.iter_mut().filter(is_down).for_each(|(_, state)| state.status = Status::Down);
+        event
+            .after
+            .iter_mut()
+            .filter(is_down)
+            .for_each(|(_, state)| state.status = Status::Down);
     }
 }
 
 /// Shows the effects of faults that a scenario causes by hand: which message `drop n1 n2 2` drops (the second on its way
 /// from n1 to n2), and why a timer fires after `timeout n1`.
 fn link_faults(events: &mut [(Option<&Fault>, Event)], outages: &Outages) {
-    let has_drops = events.iter().any(|(fault, _)| matches!(fault, Some(Fault::Drop { .. })));
+    let has_drops = events
+        .iter()
+        .any(|(fault, _)| matches!(fault, Some(Fault::Drop { .. })));
     let (mut in_flight, mut fired) = (Vec::<(u64, stream::Message)>::new(), None);
     for (fault, event) in events {
         if event.kind == Kind::Timeout && event.server == fired {
             event.because = vec!["the scenario fires it now".to_string()];
             event.sections.clear();
         }
-        fired = event.server.clone().filter(|_| matches!(fault, Some(Fault::Timeout(_))));
+        fired = event
+            .server
+            .clone()
+            .filter(|_| matches!(fault, Some(Fault::Timeout(_))));
         if let Some(Fault::Drop { from, to, place }) = fault {
             let is_lost = |at| {
                 from.server()
@@ -374,10 +526,19 @@ fn link_faults(events: &mut [(Option<&Fault>, Event)], outages: &Outages) {
             let mut on_link = in_flight
                 .iter()
                 .filter(|(at, message)| message.from == from && message.to == to && !is_lost(*at));
-            event.dropped = on_link.nth(place.saturating_sub(1)).map(|(_, message)| message.id);
+            event.dropped = on_link
+                .nth(place.saturating_sub(1))
+                .map(|(_, message)| message.id);
         }
-        in_flight.retain(|(_, message)| ![event.delivered, event.dropped].contains(&Some(message.id)));
-        in_flight.extend(event.sent.iter().filter(|_| has_drops).map(|message| (event.at, message.clone())));
+        in_flight
+            .retain(|(_, message)| ![event.delivered, event.dropped].contains(&Some(message.id)));
+        in_flight.extend(
+            event
+                .sent
+                .iter()
+                .filter(|_| has_drops)
+                .map(|message| (event.at, message.clone())),
+        );
     }
 }
 
@@ -388,44 +549,91 @@ fn curves(Report { record, .. }: &Report) -> Vec<Curve> {
         return curves;
     }
     let mut add = |chart: &str, name: &str, unit: &str, read: &dyn Fn(&Second) -> Option<f64>| {
-        let points = load.iter().map(|second| (record.since_start(second.at_us), read(second))).collect();
-        curves.push(Curve { chart: chart.into(), name: name.into(), unit: unit.into(), points });
+        let points = load
+            .iter()
+            .map(|second| (record.since_start(second.at_us), read(second)))
+            .collect();
+        curves.push(Curve {
+            chart: chart.into(),
+            name: name.into(),
+            unit: unit.into(),
+            points,
+        });
     };
-    add("Requests per second", "done", "", &|second| Some(float(second.done)));
-    add("Requests per second", "failed", "", &|second| Some(float(second.failed)));
-    add("Requests per second", "unknown", "", &|second| Some(float(second.unknown)));
-    add("Latency of requests", "median", "ms", &|second| (second.done > 0).then(|| ms(second.p50_us)));
+    add("Requests per second", "done", "", &|second| {
+        Some(float(second.done))
+    });
+    add("Requests per second", "failed", "", &|second| {
+        Some(float(second.failed))
+    });
+    add("Requests per second", "unknown", "", &|second| {
+        Some(float(second.unknown))
+    });
+    add("Latency of requests", "median", "ms", &|second| {
+        (second.done > 0).then(|| ms(second.p50_us))
+    });
     add("Latency of requests", "99th percentile", "ms", &|second| {
         (second.done > 0).then(|| ms(second.p99_us))
     });
     let mut gauge = |chart: &str, unit: &str, read: &dyn Fn(&Sample) -> Option<f64>| {
         for server in record.server_names() {
             let samples = samples.iter().filter(|sample| sample.server == server);
-            let points: Vec<_> =
-                samples.map(|sample| (record.since_start(sample.at_us), read(sample))).collect();
-            if points.iter().any(|(_, value)| value.is_some_and(|value| value > 0.0)) {
-                curves.push(Curve { chart: chart.into(), name: server, unit: unit.into(), points });
+            let points: Vec<_> = samples
+                .map(|sample| (record.since_start(sample.at_us), read(sample)))
+                .collect();
+            if points
+                .iter()
+                .any(|(_, value)| value.is_some_and(|value| value > 0.0))
+            {
+                curves.push(Curve {
+                    chart: chart.into(),
+                    name: server,
+                    unit: unit.into(),
+                    points,
+                });
             }
         }
     };
-    gauge("Slowest fsyncs (99th percentile)", "ms", &|sample| sample.fsync_p99_us.map(ms));
-    gauge("Proposals that wait", "", &|sample| sample.pending.map(float));
+    gauge("Slowest fsyncs (99th percentile)", "ms", &|sample| {
+        sample.fsync_p99_us.map(ms)
+    });
+    gauge("Proposals that wait", "", &|sample| {
+        sample.pending.map(float)
+    });
     gauge("Term", "", &|sample| sample.term.map(float));
     let is_leader = |sample: &Sample| sample.role == Some(Role::Leader);
-    gauge("Term of the leader", "", &|sample| sample.term.filter(|_| is_leader(sample)).map(float));
+    gauge("Term of the leader", "", &|sample| {
+        sample.term.filter(|_| is_leader(sample)).map(float)
+    });
     curves
 }
 
 fn details(report: &Report) -> Vec<Detail> {
     let text = report.text();
-    let more = text.lines().nth(LINES_MAX).map(|_| "… `raftlab report` prints the rest");
-    let replay = report.replay.as_ref().map_or(Vec::new(), |replay| replay.details.clone());
+    let more = text
+        .lines()
+        .nth(LINES_MAX)
+        .map(|_| "… `raftlab report` prints the rest");
+    let replay = report
+        .replay
+        .as_ref()
+        .map_or(Vec::new(), |replay| replay.details.clone());
     let mut details = vec![
         // A run that has measurements is about them.
-        Detail { is_open: true, ..Detail::new("Measurements", report.section(Section::Measurements)) },
+        Detail {
+            is_open: true,
+            ..Detail::new("Measurements", report.section(Section::Measurements))
+        },
         Detail::new("Checks of this run", report.section(Section::Checks)),
         Detail::new("Replay of the servers' journals", replay),
-        Detail::new("Evidence", text.lines().take(LINES_MAX).chain(more).map(String::from).collect()),
+        Detail::new(
+            "Evidence",
+            text.lines()
+                .take(LINES_MAX)
+                .chain(more)
+                .map(String::from)
+                .collect(),
+        ),
         Detail::new("Repeat it", vec![report.record.setup.rerun()]),
     ];
     details.retain(|detail| !detail.lines.is_empty());

@@ -50,14 +50,23 @@ impl Report {
     /// Returns the scenario, the command that repeats it, and all sections that have lines.
     pub fn text(&self) -> String {
         let setup = &self.record.setup;
-        let script = setup.scenario.as_ref().map_or(String::new(), ToString::to_string);
+        let script = setup
+            .scenario
+            .as_ref()
+            .map_or(String::new(), ToString::to_string);
         let mut lines = vec![format!("{script}\n>> {}", setup.rerun())];
         for section in <Section as strum::VariantArray>::VARIANTS {
             let body = self.section(*section);
             lines.extend((!body.is_empty()).then(|| format!("\n-- {section}")));
-            let indent =
-                if matches!(section, Section::Transcript | Section::Measurements) { "" } else { "  " };
-            lines.extend(body.iter().map(|line| format!("{indent}{line}").trim_end().to_string()));
+            let indent = if matches!(section, Section::Transcript | Section::Measurements) {
+                ""
+            } else {
+                "  "
+            };
+            lines.extend(
+                body.iter()
+                    .map(|line| format!("{indent}{line}").trim_end().to_string()),
+            );
         }
         lines.join("\n") + "\n"
     }
@@ -75,9 +84,12 @@ impl Report {
             (Section::Commits, Some(replay)) => self.commits(&replay.figures),
             (Section::Servers | Section::Logs | Section::Commits, None) => Vec::new(),
             (Section::Faults, _) => self.faults(),
-            (Section::LeaderChanges, _) => {
-                self.analysis.failovers.iter().map(|one| self.failover(one)).collect()
-            }
+            (Section::LeaderChanges, _) => self
+                .analysis
+                .failovers
+                .iter()
+                .map(|one| self.failover(one))
+                .collect(),
             (Section::Clients, _) => self.clients(),
             (Section::Measurements, _) => self.record.measured.table(usize::MAX),
             (Section::Checks, _) => strings(&self.verdict.checks),
@@ -87,8 +99,13 @@ impl Report {
     fn configurations(&self) -> Vec<String> {
         let (mut lines, mut previous) = (Vec::new(), None);
         for configuration in &self.analysis.configurations {
-            let (members, at) = (&configuration.members, self.record.seconds(configuration.at_us));
-            let index = members.since.map_or(String::new(), |since| format!("index {since:>5}  "));
+            let (members, at) = (
+                &configuration.members,
+                self.record.seconds(configuration.at_us),
+            );
+            let index = members
+                .since
+                .map_or(String::new(), |since| format!("index {since:>5}  "));
             lines.push(format!(
                 "{index}{at:7.2} s  {members}: {}",
                 members.quorums(previous.replace(members))
@@ -97,48 +114,92 @@ impl Report {
         lines
     }
 
-    fn logs(&self, Events { list: events, end, .. }: &Events) -> Vec<String> {
+    fn logs(
+        &self,
+        Events {
+            list: events, end, ..
+        }: &Events,
+    ) -> Vec<String> {
         let truncated = events.iter().position(|event| event.kind == Kind::Truncate);
-        let fault = self.analysis.fault_windows.first().filter(|_| truncated.is_none());
+        let fault = self
+            .analysis
+            .fault_windows
+            .first()
+            .filter(|_| truncated.is_none());
         let is_later = |event: &Event| fault.is_some_and(|fault| event.at >= fault.span.from_us);
-        let until = truncated.or_else(|| events.iter().position(is_later)).unwrap_or(0);
-        let what =
-            fault.map(|fault| fault.change.to_string()).or(truncated.map(|at| events[at].label.clone()));
-        let (before, after) = (events[..until].iter().collect(), events.iter().chain(end).collect());
+        let until = truncated
+            .or_else(|| events.iter().position(is_later))
+            .unwrap_or(0);
+        let what = fault
+            .map(|fault| fault.change.to_string())
+            .or(truncated.map(|at| events[at].label.clone()));
+        let (before, after) = (
+            events[..until].iter().collect(),
+            events.iter().chain(end).collect(),
+        );
         let parts: [(&str, Vec<&Event>); 2] = [("before", before), ("after", after)];
         let row = |server: &String, (when, events): &(&str, Vec<&Event>)| {
-            let state = events.iter().rev().find_map(|event| event.after.get(server))?;
-            let entry = |entry: &LogEntry| format!("{}@{} {}", entry.index, entry.term, entry.value);
+            let state = events
+                .iter()
+                .rev()
+                .find_map(|event| event.after.get(server))?;
+            let entry =
+                |entry: &LogEntry| format!("{}@{} {}", entry.index, entry.term, entry.value);
             // The newest five entries, and the first that is not committed.
             let older = state.log.len().saturating_sub(5);
-            let shown =
-                state.log.iter().enumerate().filter(|(at, entry)| {
-                    *at >= older || (state.commit > 0 && entry.index == state.commit + 1)
-                });
-            let log = shown.map(|(_, shown)| entry(shown)).collect::<Vec<_>>().join(", ");
+            let shown = state.log.iter().enumerate().filter(|(at, entry)| {
+                *at >= older || (state.commit > 0 && entry.index == state.commit + 1)
+            });
+            let log = shown
+                .map(|(_, shown)| entry(shown))
+                .collect::<Vec<_>>()
+                .join(", ");
             let at = self.record.seconds(events.last()?.at);
-            Some(format!("{server} {when:6} {at:8.3} s  {log}; commitIndex {}", state.commit))
+            Some(format!(
+                "{server} {when:6} {at:8.3} s  {log}; commitIndex {}",
+                state.commit
+            ))
         };
         let servers = self.record.server_names();
-        let rows = servers.iter().flat_map(|server| parts.iter().filter_map(move |part| row(server, part)));
+        let rows = servers
+            .iter()
+            .flat_map(|server| parts.iter().filter_map(move |part| row(server, part)));
         what.into_iter().chain(rows).collect()
     }
 
     fn commits(&self, figures: &Figures) -> Vec<String> {
         let row = |commit: &Commit| {
-            let Commit { server, term, from, to, entry_term, quorum, .. } = commit;
-            let matched: Vec<_> =
-                commit.matched.iter().map(|(server, index)| format!("{server} {index}")).collect();
+            let Commit {
+                server,
+                term,
+                from,
+                to,
+                entry_term,
+                quorum,
+                ..
+            } = commit;
+            let matched: Vec<_> = commit
+                .matched
+                .iter()
+                .map(|(server, index)| format!("{server} {index}"))
+                .collect();
             let (at, matched) = (self.record.seconds(commit.at_us), matched.join(", "));
-            let mark = if commit.follows_commit_rule() { '✔' } else { '✗' };
+            let mark = if commit.follows_commit_rule() {
+                '✔'
+            } else {
+                '✗'
+            };
             format!(
                 "{at:8.3} s  {server} in term {term}: {from} ⇨ {to} (entry of term {entry_term}); matchIndex {matched}; \
                  quorum {quorum} {mark}"
             )
         };
         let is_short = figures.advances > figures.commits.len() as u64;
-        let listed =
-            if is_short { " (above: the first ones, those around each fault, and the last one)" } else { "" };
+        let listed = if is_short {
+            " (above: the first ones, those around each fault, and the last one)"
+        } else {
+            ""
+        };
         let (advances, unfounded) = (grouped(figures.advances), figures.unfounded);
         let total = format!(
             "{advances} advances in total{listed}, {unfounded} violate the commit rule (§5.3, §5.4.2)"
@@ -149,30 +210,46 @@ impl Report {
     fn faults(&self) -> Vec<String> {
         let lines = self.record.fired.iter().flatten().map(|count| {
             let mark = if count.fired > 0 { '✔' } else { '✗' };
-            let times =
-                if count.fired == 1 { "once".into() } else { format!("{} times", grouped(count.fired)) };
+            let times = if count.fired == 1 {
+                "once".into()
+            } else {
+                format!("{} times", grouped(count.fired))
+            };
             format!("{mark} {}: fired {times}", count.fault)
         });
         lines.collect()
     }
 
     fn failover(&self, failover: &Failover) -> String {
-        let next =
-            failover.next.as_ref().zip(failover.took_us()).map_or("no new leader".into(), |(next, took)| {
+        let next = failover.next.as_ref().zip(failover.took_us()).map_or(
+            "no new leader".into(),
+            |(next, took)| {
                 let after = match float(took) / float(self.analysis.election_timeout_us.max(1)) {
                     ..0.01 => "at once".to_string(),
                     timeouts => format!("after {timeouts:.2} election timeouts"),
                 };
                 format!("{} leads term {} {after}", next.server, next.term)
-            });
-        let (at, Failover { server, term, cause, .. }) = (self.record.seconds(failover.at_us), failover);
+            },
+        );
+        let (
+            at,
+            Failover {
+                server,
+                term,
+                cause,
+                ..
+            },
+        ) = (self.record.seconds(failover.at_us), failover);
         format!("{at:8.3} s  {server} loses leadership of term {term}: {cause}; {next}")
     }
 
     fn clients(&self) -> Vec<String> {
         let (history, load) = (&self.record.history, &self.analysis.clients);
         let name = |operation: &Operation| {
-            self.record.request_names.get(&operation.client).filter(|_| self.record.setup.scenario.is_some())
+            self.record
+                .request_names
+                .get(&operation.client)
+                .filter(|_| self.record.setup.scenario.is_some())
         };
         let shown = history
             .iter()
@@ -186,7 +263,10 @@ impl Report {
                 _ => operation.to_string(),
             };
             let at = self.record.seconds(operation.start_us);
-            format!("{at:8.3} s  client {}{name}, key {}: {text}", operation.client, operation.key)
+            format!(
+                "{at:8.3} s  client {}{name}, key {}: {text}",
+                operation.client, operation.key
+            )
         };
         let mut lines: Vec<_> = shown.map(line).collect();
         let more = (history.len() - lines.len()) as u64;
@@ -200,7 +280,10 @@ impl Report {
         }
         if let Some(judged) = &self.history {
             lines.push(format!("linearizability: {}", judged.summary));
-            let picture = judged.evidence.as_ref().map_or(String::new(), ToString::to_string);
+            let picture = judged
+                .evidence
+                .as_ref()
+                .map_or(String::new(), ToString::to_string);
             lines.extend(picture.lines().map(String::from));
         }
         lines

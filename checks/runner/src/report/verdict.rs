@@ -87,7 +87,11 @@ pub struct RunVerdict {
 impl Check {
     /// Returns a result of this check.
     pub fn result(self, verdict: Verdict, message: impl Into<String>) -> CheckResult {
-        CheckResult { check: self, verdict, message: message.into() }
+        CheckResult {
+            check: self,
+            verdict,
+            message: message.into(),
+        }
     }
 
     /// Returns the result that this check passed.
@@ -110,7 +114,10 @@ impl Serialize for Check {
 impl CheckResult {
     /// Returns whether the check passed, or found a violation that was expected.
     pub fn is_good(&self) -> bool {
-        matches!(self.verdict, Verdict::Verified | Verdict::ViolatedAsExpected)
+        matches!(
+            self.verdict,
+            Verdict::Verified | Verdict::ViolatedAsExpected
+        )
     }
 
     /// Returns whether the check found this kind of violation.
@@ -146,7 +153,11 @@ impl RunVerdict {
         history: Option<&HistoryReport>,
     ) -> RunVerdict {
         let mut checks = checks::all(record, analysis, replay, history);
-        let expected = record.setup.scenario.as_ref().map_or(Vec::new(), Scenario::violations);
+        let expected = record
+            .setup
+            .scenario
+            .as_ref()
+            .map_or(Vec::new(), Scenario::violations);
         if record.setup.scenario.is_some() {
             let result = scenario(record, &expected, &checks);
             if result.verdict == Verdict::Incomplete {
@@ -157,13 +168,17 @@ impl RunVerdict {
         }
         // Without a fault, a violation is a bug, whatever the scenario says.
         if excuses::has_faults(record, u64::MAX) {
-            let shown =
-                checks.iter_mut().filter(|result| expected.iter().any(|violation| result.shows(*violation)));
+            let shown = checks
+                .iter_mut()
+                .filter(|result| expected.iter().any(|violation| result.shows(*violation)));
             shown.for_each(|result| result.verdict = Verdict::ViolatedAsExpected);
         }
-        let verdict = checks.iter().fold(Verdict::Verified, |worst, result| worst.worse(result.verdict));
-        let is_stale_read =
-            history.and_then(|history| history.evidence.as_ref()).is_some_and(|why| why.is_stale_read);
+        let verdict = checks.iter().fold(Verdict::Verified, |worst, result| {
+            worst.worse(result.verdict)
+        });
+        let is_stale_read = history
+            .and_then(|history| history.evidence.as_ref())
+            .is_some_and(|why| why.is_stale_read);
         let name = |result: &CheckResult| match result.check {
             Check::Linearizability if is_stale_read => "stale read".to_string(),
             ref check => check.to_string(),
@@ -173,13 +188,19 @@ impl RunVerdict {
             (Verdict::Verified, _) | (_, None) => {
                 let results = results(record, analysis, replay);
                 (
-                    if results.is_empty() { "every check passed".into() } else { results.join(". ") },
+                    if results.is_empty() {
+                        "every check passed".into()
+                    } else {
+                        results.join(". ")
+                    },
                     Vec::new(),
                 )
             }
             (Verdict::ViolatedAsExpected, _) => {
-                let names: Vec<_> =
-                    worst.filter(|result| !result.check.is_of_all_properties()).map(name).collect();
+                let names: Vec<_> = worst
+                    .filter(|result| !result.check.is_of_all_properties())
+                    .map(name)
+                    .collect();
                 (names.join(", ") + &after_faults(analysis), Vec::new())
             }
             (_, Some(CheckResult { check, message, .. })) => {
@@ -192,7 +213,12 @@ impl RunVerdict {
                 (text, worst.by_ref().skip(1).map(name).collect())
             }
         };
-        RunVerdict { verdict, headline, also_failed, checks }
+        RunVerdict {
+            verdict,
+            headline,
+            also_failed,
+            checks,
+        }
     }
 
     /// Returns the headline, and the other checks that failed.
@@ -211,7 +237,11 @@ impl RunVerdict {
 
 /// Names the first faults of a run, for the end of a sentence.
 fn after_faults(analysis: &Analysis) -> String {
-    let faults = analysis.fault_windows.iter().take(CAUSES_MAX).map(|window| format!("`{}`", window.change));
+    let faults = analysis
+        .fault_windows
+        .iter()
+        .take(CAUSES_MAX)
+        .map(|window| format!("`{}`", window.change));
     faults
         .reduce(|all, fault| format!("{all}, {fault}"))
         .map_or(String::new(), |faults| format!(", after {faults}"))
@@ -221,14 +251,28 @@ fn after_faults(analysis: &Analysis) -> String {
 fn scenario(record: &Record, expected: &[Violation], checks: &[CheckResult]) -> CheckResult {
     let check = Check::Scenario;
     if let Some(failure) = &record.stopped {
-        let verdict = if failure.exit == exit::INCOMPLETE { Verdict::Incomplete } else { Verdict::Error };
+        let verdict = if failure.exit == exit::INCOMPLETE {
+            Verdict::Incomplete
+        } else {
+            Verdict::Error
+        };
         return check.result(verdict, format!("stopped: {failure}"));
     }
     let all = &record.expectations;
-    if let Some(failed) = all.iter().find(|checked| !checked.holds && checked.differs.is_none()) {
-        let message = format!("`{}` was not true after {} ms", failed.expect, failed.after_ms);
+    if let Some(failed) = all
+        .iter()
+        .find(|checked| !checked.holds && checked.differs.is_none())
+    {
+        let message = format!(
+            "`{}` was not true after {} ms",
+            failed.expect, failed.after_ms
+        );
         // The details of other expectations are the state of every server, which is no reason.
-        return match failed.details.first().filter(|_| failed.expect.what == Expected::MembersIdle) {
+        return match failed
+            .details
+            .first()
+            .filter(|_| failed.expect.what == Expected::MembersIdle)
+        {
             Some(reason) => check.result(Verdict::Unexpected, format!("{reason}; {message}")),
             None => check.result(Verdict::Unexpected, message),
         };
@@ -236,17 +280,23 @@ fn scenario(record: &Record, expected: &[Violation], checks: &[CheckResult]) -> 
     if !record.is_ended() {
         return check.result(Verdict::Incomplete, "it has not been played to its end");
     }
-    if let Some(violation) =
-        expected.iter().find(|violation| !checks.iter().any(|result| result.shows(**violation)))
+    if let Some(violation) = expected
+        .iter()
+        .find(|violation| !checks.iter().any(|result| result.shows(**violation)))
     {
         return check.result(
             Verdict::Unexpected,
-            format!("expected a violation of {}, but found none", violation.name()),
+            format!(
+                "expected a violation of {}, but found none",
+                violation.name()
+            ),
         );
     }
     let met = all.iter().filter(|checked| checked.holds).count();
-    check.passed(match all.iter().find_map(|checked| checked.differs.as_ref()) {
-        Some(why) => format!("{met} of {} expectations were met: {why}", all.len()),
-        None => format!("all {met} expectations were met"),
-    })
+    check.passed(
+        match all.iter().find_map(|checked| checked.differs.as_ref()) {
+            Some(why) => format!("{met} of {} expectations were met: {why}", all.len()),
+            None => format!("all {met} expectations were met"),
+        },
+    )
 }

@@ -70,11 +70,15 @@ impl Inner {
         loop {
             self.stops += 1;
             if self.is_exhausted() {
-                return awaited
-                    .map(|_| ClientResponse::Unknown("the simulation has reached its limit".into()));
+                return awaited.map(|_| {
+                    ClientResponse::Unknown("the simulation has reached its limit".into())
+                });
             }
             let crew = self.crew.as_ref().map_or(u64::MAX, Crew::next_at);
-            let stop = until.min(self.sample_at).min(crew).max(self.simulation.now().0);
+            let stop = until
+                .min(self.sample_at)
+                .min(crew)
+                .max(self.simulation.now().0);
             if let Some(finished) = self.simulation.run(Time(stop)) {
                 self.record_events(run);
                 if Some(finished.client) == awaited {
@@ -113,10 +117,17 @@ impl Inner {
             return;
         }
         for server in run.servers() {
-            let numbers = self.simulation.server(server).and_then(|server| server.metrics(now));
+            let numbers = self
+                .simulation
+                .server(server)
+                .and_then(|server| server.metrics(now));
             let answer = numbers.and_then(|numbers| {
                 let status = numbers.document();
-                let page = if samples == Samples::All { metrics::page(numbers).ok()? } else { String::new() };
+                let page = if samples == Samples::All {
+                    metrics::page(numbers).ok()?
+                } else {
+                    String::new()
+                };
                 Some((status, page))
             });
             run.add_sample(server, answer);
@@ -147,12 +158,19 @@ impl Inner {
     fn record_events(&mut self, run: &Recording) {
         self.record_violations(run);
         for event in self.simulation.take_events() {
-            if let (EventKind::Ended { .. }, Ok(server)) = (&event.kind, server_name(&event.server)) {
-                let incarnation = self.simulation.server(server).map(|server| server.incarnations);
+            if let (EventKind::Ended { .. }, Ok(server)) = (&event.kind, server_name(&event.server))
+            {
+                let incarnation = self
+                    .simulation
+                    .server(server)
+                    .map(|server| server.incarnations);
                 let text = format!("{server} ended by itself: {event}");
                 run.add_failure(run.now(), server, ServerFailure::Ended, text, incarnation);
             }
-            run.add(Fact::Event(EventLine { at_us: event.unix_us, event }));
+            run.add(Fact::Event(EventLine {
+                at_us: event.unix_us,
+                event,
+            }));
         }
     }
 }

@@ -28,7 +28,12 @@ pub struct Crew {
 
 impl Crew {
     /// Starts the clients. If `only` is not empty, each uses one of these servers and no other.
-    pub fn begin(simulation: &mut Simulation, run: &Recording, load: &Load, only: &[NodeId]) -> Crew {
+    pub fn begin(
+        simulation: &mut Simulation,
+        run: &Recording,
+        load: &Load,
+        only: &[NodeId],
+    ) -> Crew {
         let now = simulation.now().0;
         let mut workers = Workers::default();
         workers.add(simulation, &run.plan(load), only);
@@ -44,8 +49,14 @@ impl Crew {
 
     /// Returns the time of the next [`tick`](Crew::tick).
     pub fn next_at(&self) -> u64 {
-        let begins = if self.is_ending { u64::MAX } else { self.workers.next_at() };
-        begins.min(self.second_at).min(self.ends_at.unwrap_or(u64::MAX))
+        let begins = if self.is_ending {
+            u64::MAX
+        } else {
+            self.workers.next_at()
+        };
+        begins
+            .min(self.second_at)
+            .min(self.ends_at.unwrap_or(u64::MAX))
     }
 
     /// Sends the requests that are due, and records the second if it has ended.
@@ -69,7 +80,12 @@ impl Crew {
     }
 
     /// Records a response, if it is for one of these clients. Then sends the requests that are due.
-    pub fn receive(&mut self, simulation: &mut Simulation, run: &Recording, finished: &FinishedRequest) {
+    pub fn receive(
+        &mut self,
+        simulation: &mut Simulation,
+        run: &Recording,
+        finished: &FinishedRequest,
+    ) {
         if let Some(operation) = self.workers.receive(finished) {
             self.tally.count(&operation);
             run.add_operation(operation);

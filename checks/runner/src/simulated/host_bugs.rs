@@ -27,12 +27,16 @@ struct BuggyHost(HostBug);
 
 /// Returns why simulated servers cannot have this bug, or `None` if they can.
 pub fn why_impossible(weakening: Weakening) -> Option<&'static str> {
-    let Weakening::HostBug(bug) = weakening else { return None };
+    let Weakening::HostBug(bug) = weakening else {
+        return None;
+    };
     match bug {
         HostBug::RestartAppliesLog | HostBug::RewriteAfterError => {
             Some("the bug is inside the core, where no rule can be disabled to cause it")
         }
-        HostBug::AnswersBeforeApply => Some("the bug is between core and state machine, inside a real node"),
+        HostBug::AnswersBeforeApply => {
+            Some("the bug is between core and state machine, inside a real node")
+        }
         HostBug::EffectsOutliveApplied
         | HostBug::ApplyErrorSwallowed
         | HostBug::CommittedTakenForApplied
@@ -51,9 +55,15 @@ pub fn why_impossible(weakening: Weakening) -> Option<&'static str> {
 /// # Errors
 ///
 /// If the simulator cannot reproduce the bug.
-pub fn simulated(&Counterexample { name, weakening, .. }: &Counterexample) -> Result<Weakening, Failure> {
+pub fn simulated(
+    &Counterexample {
+        name, weakening, ..
+    }: &Counterexample,
+) -> Result<Weakening, Failure> {
     why_impossible(weakening).map_or(Ok(weakening), |why| {
-        Err(Failure::usage(format!("{name} is not simulated: {why}; see `check weaken {name}`")))
+        Err(Failure::usage(format!(
+            "{name} is not simulated: {why}; see `check weaken {name}`"
+        )))
     })
 }
 
@@ -63,7 +73,9 @@ pub fn weaken(simulation: Simulation, defect: Option<Defect>) -> Simulation {
         Some(Defect::OfModel(Weakening::Rule(rule))) => {
             simulation.with_shape(Box::new(move |config| config.without(rule)))
         }
-        Some(Defect::OfModel(Weakening::HostBug(bug))) => simulation.with_host_bugs(Arc::new(BuggyHost(bug))),
+        Some(Defect::OfModel(Weakening::HostBug(bug))) => {
+            simulation.with_host_bugs(Arc::new(BuggyHost(bug)))
+        }
         Some(Defect::OfProcedure(bug)) => simulation.with_host_bugs(Arc::new(bug)),
         None => simulation,
     }
@@ -76,9 +88,12 @@ impl HostBugs for BuggyHost {
 
     fn writes_kept(&self, writes: &[Write]) -> Option<Vec<Write>> {
         match self.0 {
-            HostBug::VoteNotPersisted | HostBug::TermNotPersisted => {
-                Some(writes.iter().filter_map(|write| self.0.disk_write(write)).collect())
-            }
+            HostBug::VoteNotPersisted | HostBug::TermNotPersisted => Some(
+                writes
+                    .iter()
+                    .filter_map(|write| self.0.disk_write(write))
+                    .collect(),
+            ),
             _ => None,
         }
     }
@@ -113,7 +128,9 @@ impl HostBugs for BuggyHost {
     }
 
     fn corrupt_request(&self, ask: &mut Request) {
-        if let (HostBug::NoSessions, Request::Execute(Command::Execute { request, .. })) = (self.0, ask) {
+        if let (HostBug::NoSessions, Request::Execute(Command::Execute { request, .. })) =
+            (self.0, ask)
+        {
             *request = None;
         }
     }
@@ -140,7 +157,10 @@ impl HostBugs for BuggyHost {
     }
 
     fn injects_messages(&self) -> bool {
-        matches!(self.0, HostBug::MatchSeeded | HostBug::RejectionTakenForMatch)
+        matches!(
+            self.0,
+            HostBug::MatchSeeded | HostBug::RejectionTakenForMatch
+        )
     }
 
     fn forge_message(&self, raft: &Raft, message: &mut Message) {
@@ -153,7 +173,9 @@ impl HostBugs for BuggyHost {
 /// A real node gets a single confirmation for a batch. So all effects that wait for this batch are released, not only
 /// those that the model releases.
 fn syncs_later(bug: HostBug, raft: &Raft, writes: &[Write]) -> bool {
-    let appends = writes.iter().any(|write| matches!(write, Write::Log { .. }));
+    let appends = writes
+        .iter()
+        .any(|write| matches!(write, Write::Log { .. }));
     match bug {
         HostBug::RequestVoteBeforeSync => matches!(raft.role(), Role::Candidate { .. }) && !appends,
         HostBug::AckBeforeSync => !raft.is_leader() && appends,
@@ -173,11 +195,23 @@ fn also_hears(
         return Vec::new();
     };
     let replies = |peer: &NodeId| !before.is_leader() || sender == *peer;
-    let body = Body::AppendReply { answer, round: Round::default(), promise: Span(0) };
+    let body = Body::AppendReply {
+        answer,
+        round: Round::default(),
+        promise: Span(0),
+    };
     after
         .peers()
         .filter(replies)
-        .map(|from| (from, Message { term: after.term(), body: body.clone() }))
+        .map(|from| {
+            (
+                from,
+                Message {
+                    term: after.term(),
+                    body: body.clone(),
+                },
+            )
+        })
         .collect()
 }
 

@@ -16,7 +16,9 @@ impl Operator for Simulated {
         let inner = &mut *self.inner();
         let simulation = &mut inner.simulation;
         match procedure {
-            Procedure::SaveBackup(server) => self.run.add(Fact::Backup(save_backup(simulation, *server)?)),
+            Procedure::SaveBackup(server) => self
+                .run
+                .add(Fact::Backup(save_backup(simulation, *server)?)),
             Procedure::Restore(servers) => {
                 if !simulation.restore(servers) {
                     return Err(Failure::data("there is no backup: `save-backup` first"));
@@ -47,11 +49,22 @@ fn save_backup(simulation: &mut Simulation, server: NodeId) -> Result<Backup, Fa
             "a backup needs the sessions of real servers: leave out `--max-sessions`",
         ));
     }
-    let backup = simulation
-        .save_backup(server)
-        .map_err(|error| Failure::data(format!("the directory of {server} gives no backup: {error}")))?;
+    let backup = simulation.save_backup(server).map_err(|error| {
+        Failure::data(format!(
+            "the directory of {server} gives no backup: {error}"
+        ))
+    })?;
 
     let text = |bytes: &Bytes| String::from_utf8_lossy(&bytes.0).into_owned();
-    let values = backup.store.pairs().map(|(key, pair)| (text(key), text(&pair.value))).collect();
-    Ok(Backup { server, cluster: backup.cluster, complete_until_us: backup.complete_until.0, values })
+    let values = backup
+        .store
+        .pairs()
+        .map(|(key, pair)| (text(key), text(&pair.value)))
+        .collect();
+    Ok(Backup {
+        server,
+        cluster: backup.cluster,
+        complete_until_us: backup.complete_until.0,
+        values,
+    })
 }

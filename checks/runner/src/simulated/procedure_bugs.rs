@@ -34,7 +34,10 @@ impl ProcedureBug {
 
     /// Returns the bug with this name.
     pub fn named(name: &str) -> Option<ProcedureBug> {
-        ProcedureBug::ALL.iter().copied().find(|bug| bug.name() == name)
+        ProcedureBug::ALL
+            .iter()
+            .copied()
+            .find(|bug| bug.name() == name)
     }
 }
 

@@ -30,7 +30,9 @@ pub const WITHOUT: &str = "--without";
 ///
 /// If there is no such rule, or simulated servers cannot run without it.
 pub fn without(flags: &[String]) -> Result<(Option<Defect>, Vec<String>), Failure> {
-    let Some(at) = flags.iter().position(|flag| flag == WITHOUT) else { return Ok((None, flags.to_vec())) };
+    let Some(at) = flags.iter().position(|flag| flag == WITHOUT) else {
+        return Ok((None, flags.to_vec()));
+    };
     let name = flags.get(at + 1).map_or("", String::as_str);
     let defect = match (Rule::named(name), ProcedureBug::named(name)) {
         (Some(rule), _) => Defect::OfModel(Weakening::Rule(rule)),
@@ -64,8 +66,12 @@ pub fn sessions_max(flags: &[String]) -> Option<NonZeroUsize> {
 /// Returns the election timeout in the flags of any system's servers, or the default, in microseconds.
 pub fn election_timeout_us(flags: &[String]) -> u64 {
     let words: Vec<&str> = flags.iter().flat_map(|flag| flag.split('=')).collect();
-    let given = words.windows(2).rfind(|pair| pair[0] == "--election-timeout");
-    given.and_then(|pair| duration(pair[1]).ok()).map_or(ELECTION_TIMEOUT_US, micros)
+    let given = words
+        .windows(2)
+        .rfind(|pair| pair[0] == "--election-timeout");
+    given
+        .and_then(|pair| duration(pair[1]).ok())
+        .map_or(ELECTION_TIMEOUT_US, micros)
 }
 
 /// Settings of a simulation.
@@ -102,16 +108,19 @@ pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
     let mut sessions_max = SESSIONS_MAX;
     let mut words = flags.iter().map(String::as_str);
     while let Some(word) = words.next() {
-        let (flag, value) = word.split_once('=').unwrap_or_else(|| (word, words.next().unwrap_or_default()));
+        let (flag, value) = word
+            .split_once('=')
+            .unwrap_or_else(|| (word, words.next().unwrap_or_default()));
         let set = match flag.strip_prefix("--").unwrap_or_default() {
             "disregard-votes" => parse(value, BOOL).map(|value| disregard_votes = value),
             "message-entries" => {
                 parse(value, NUMBER).map(|value| limits.message_entries = NonZero::get(value))
             }
-            "chunk-bytes" => parse(value, NUMBER).map(|value| chunk_bytes = Some(NonZero::get(value))),
-            "window-bytes" => {
-                window(value).map(|range| (limits.window_bytes_min, limits.window_bytes_max) = range)
+            "chunk-bytes" => {
+                parse(value, NUMBER).map(|value| chunk_bytes = Some(NonZero::get(value)))
             }
+            "window-bytes" => window(value)
+                .map(|range| (limits.window_bytes_min, limits.window_bytes_max) = range),
             "max-uncommitted" => {
                 parse(value, NUMBER).map(|value| node_limits.uncommitted = NonZero::get(value))
             }
@@ -121,7 +130,9 @@ pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
             }
             "max-sessions" => parse(value, NUMBER).map(|value| sessions_max = value),
             "kept-bytes" => size(value).map(|bytes| limits.kept_bytes = bytes),
-            "segment-bytes" => parse(value, NUMBER).map(|value| segment_bytes = NonZero::get(value)),
+            "segment-bytes" => {
+                parse(value, NUMBER).map(|value| segment_bytes = NonZero::get(value))
+            }
             "link-latency" => latency(value, durations.link).map(|value| durations.link = value),
             "sync-latency" => latency(value, durations.sync).map(|value| durations.sync = value),
             "link-bandwidth" => bandwidth(value).map(|value| durations.link_bandwidth = value),
@@ -133,9 +144,13 @@ pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
             name if FLAGS.iter().any(|(known, ..)| *known == name) => protocol.set(name, value),
             _ => return Err(unknown_flag(flag)),
         };
-        set.map_err(|error| Failure::usage(format!("invalid value '{value}' for '{flag}': {error}")))?;
+        set.map_err(|error| {
+            Failure::usage(format!("invalid value '{value}' for '{flag}': {error}"))
+        })?;
     }
-    let node = protocol.settings(0).map_err(|error| Failure::usage(error.to_string()))?;
+    let node = protocol
+        .settings(0)
+        .map_err(|error| Failure::usage(error.to_string()))?;
     let (timing, disk_io, compaction) = (node.timing, node.disk_io, node.compaction);
     let chunk_bytes_max = wire::limits(u16::MAX).chunk_bytes;
     if let Some(bytes) = chunk_bytes.filter(|bytes| *bytes > chunk_bytes_max) {
@@ -144,12 +159,30 @@ pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
         )));
     }
     let usual = wire::limits(protocol.mtu.unwrap_or(ETHERNET_MTU));
-    (limits.message_bytes, limits.chunk_bytes) =
-        (usual.message_bytes, chunk_bytes.unwrap_or(usual.chunk_bytes));
-    let features = Features { disregard_votes, ..protocol.features() };
-    let spec =
-        Spec { features, timing, disk_io, compaction, limits, segment_bytes, node_limits, sessions_max };
-    Ok(Settings { spec, durations, pins_clients, inputs_max })
+    (limits.message_bytes, limits.chunk_bytes) = (
+        usual.message_bytes,
+        chunk_bytes.unwrap_or(usual.chunk_bytes),
+    );
+    let features = Features {
+        disregard_votes,
+        ..protocol.features()
+    };
+    let spec = Spec {
+        features,
+        timing,
+        disk_io,
+        compaction,
+        limits,
+        segment_bytes,
+        node_limits,
+        sessions_max,
+    };
+    Ok(Settings {
+        spec,
+        durations,
+        pins_clients,
+        inputs_max,
+    })
 }
 
 fn unknown_flag(flag: &str) -> Failure {
@@ -168,7 +201,9 @@ fn window(text: &str) -> Result<(u64, u64), String> {
 /// Parses a size per second.
 fn bandwidth(text: &str) -> Result<Bandwidth, String> {
     let bytes = size(text)?;
-    (bytes >= 1000).then_some(Bandwidth(bytes)).ok_or("it must be at least 1KB, per second".into())
+    (bytes >= 1000)
+        .then_some(Bandwidth(bytes))
+        .ok_or("it must be at least 1KB, per second".into())
 }
 
 /// Parses the range of a latency. Outliers remain as rare as they `were`.
@@ -176,5 +211,7 @@ fn latency(text: &str, were: Latency) -> Result<Latency, String> {
     let (min, max) = text.split_once("..").unwrap_or((text, text));
     let [min, max] = [duration(min)?, duration(max)?].map(|time| Span(micros(time)));
     let is_valid = Span(0) < min && min <= max && max <= Span(10_000_000);
-    is_valid.then_some(Latency { min, max, ..were }).ok_or("it must be a range within 1us..10s".into())
+    is_valid
+        .then_some(Latency { min, max, ..were })
+        .ok_or("it must be a range within 1us..10s".into())
 }

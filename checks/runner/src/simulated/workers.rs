@@ -4,7 +4,9 @@ use raftlab_core::{NodeId, Span};
 use raftlab_judge::history::{Action, Operation, Outcome};
 use raftlab_node::kv::{Bytes, Operation as Done, Response};
 use raftlab_node::load::{Plan, Worker};
-use raftlab_sim::{ClientId, ClientOptions, ClientRequest, ClientResponse, FinishedRequest, Simulation};
+use raftlab_sim::{
+    ClientId, ClientOptions, ClientRequest, ClientResponse, FinishedRequest, Simulation,
+};
 
 /// Timeout of a request from a client that uses only one server.
 const BOUND_TIMEOUT: Span = Span(200_000);
@@ -39,15 +41,31 @@ impl Workers {
         let clients = plan.clients.clone().count();
         let mut servers = only.iter().copied().cycle().take(clients.saturating_sub(1));
         let (now, (reads, writes)) = (simulation.now().0, plan.reads);
-        let (writing, reading) =
-            (Plan { reads: (0, 1), ..plan.clone() }, Plan { reads: (1, 0), ..plan.clone() });
+        let (writing, reading) = (
+            Plan {
+                reads: (0, 1),
+                ..plan.clone()
+            },
+            Plan {
+                reads: (1, 0),
+                ..plan.clone()
+            },
+        );
         let count = clients * writes as usize / (reads as usize + writes as usize);
         let is_mixed = only.is_empty() && simulation.physics().buggify.until.0 > 0;
         let mut workers: Vec<_> = match only {
             [] => plan.workers(now).collect(),
-            _ => writing.workers(now).take(count).chain(reading.workers(now).skip(count)).collect(),
+            _ => writing
+                .workers(now)
+                .take(count)
+                .chain(reading.workers(now).skip(count))
+                .collect(),
         };
-        for (worker, bytes) in workers.iter_mut().zip(UNUSUAL_VALUE_BYTES).filter(|_| is_mixed) {
+        for (worker, bytes) in workers
+            .iter_mut()
+            .zip(UNUSUAL_VALUE_BYTES)
+            .filter(|_| is_mixed)
+        {
             worker.set_value_bytes(bytes);
         }
         for (at, worker) in workers.into_iter().enumerate() {
@@ -59,8 +77,9 @@ impl Workers {
                 is_patient,
                 swaps_commands: is_mixed && at % 4 == 2,
             };
-            let timeout_without_session =
-                only.map(|_| BOUND_TIMEOUT).or(is_patient.then_some(PATIENT_TIMEOUT));
+            let timeout_without_session = only
+                .map(|_| BOUND_TIMEOUT)
+                .or(is_patient.then_some(PATIENT_TIMEOUT));
             self.0.push(Connected {
                 worker,
                 client: simulation.client_with(options),
@@ -71,19 +90,27 @@ impl Workers {
 
     /// Returns the time of the next request, or `u64::MAX` while all clients wait for responses.
     pub fn next_at(&self) -> u64 {
-        self.0.iter().filter_map(|connected| connected.worker.due_at_us()).min().unwrap_or(u64::MAX)
+        self.0
+            .iter()
+            .filter_map(|connected| connected.worker.due_at_us())
+            .min()
+            .unwrap_or(u64::MAX)
     }
 
     /// Returns whether no client waits for a response.
     pub fn are_idle(&self) -> bool {
-        self.0.iter().all(|connected| connected.worker.due_at_us().is_some())
+        self.0
+            .iter()
+            .all(|connected| connected.worker.due_at_us().is_some())
     }
 
     /// Sends the requests that are due.
     pub fn tick(&mut self, simulation: &mut Simulation) {
         let now = simulation.now().0;
-        for connected in
-            self.0.iter_mut().filter(|connected| connected.worker.due_at_us().is_some_and(|due| due <= now))
+        for connected in self
+            .0
+            .iter_mut()
+            .filter(|connected| connected.worker.due_at_us().is_some_and(|due| due <= now))
         {
             let (key, action) = connected.worker.begin(now);
             match (request(key, action), connected.timeout_without_session) {
@@ -104,7 +131,11 @@ impl Workers {
 
     /// Returns the operation that has ended, if the response is for one of these clients.
     pub fn receive(&mut self, finished: &FinishedRequest) -> Option<Operation> {
-        let worker = &mut self.0.iter_mut().find(|connected| connected.client == finished.client)?.worker;
+        let worker = &mut self
+            .0
+            .iter_mut()
+            .find(|connected| connected.client == finished.client)?
+            .worker;
         let outcome = outcome(worker.action()?, &finished.response);
         worker.end(finished.at.0, outcome, reason(&finished.response))
     }
@@ -124,7 +155,10 @@ pub fn request(key: &str, action: &Action) -> ClientRequest {
     let bytes = |text: &Option<String>| text.as_deref().map(Bytes::from);
     match action {
         Action::Get => ClientRequest::Get(key()),
-        Action::Put(value) => ClientRequest::Execute(Done::Put { key: key(), value: value.as_str().into() }),
+        Action::Put(value) => ClientRequest::Execute(Done::Put {
+            key: key(),
+            value: value.as_str().into(),
+        }),
         Action::Delete => ClientRequest::Execute(Done::Delete { key: key() }),
         Action::Cas { expected, value } => ClientRequest::Execute(Done::CompareAndSwap {
             key: key(),
@@ -150,8 +184,11 @@ pub fn reason(response: &ClientResponse) -> Option<String> {
 
 /// Returns the outcome of an action from its response.
 pub fn outcome(action: &Action, response: &ClientResponse) -> Outcome {
-    let text =
-        |bytes: &Option<Bytes>| bytes.as_ref().map(|bytes| String::from_utf8_lossy(&bytes.0).into_owned());
+    let text = |bytes: &Option<Bytes>| {
+        bytes
+            .as_ref()
+            .map(|bytes| String::from_utf8_lossy(&bytes.0).into_owned())
+    };
     match (response, action) {
         (ClientResponse::Value(value), _) => Outcome::Read(text(value)),
         // A read changes nothing, so without a value it counts as failed, not as unknown.
@@ -162,7 +199,9 @@ pub fn outcome(action: &Action, response: &ClientResponse) -> Outcome {
         (ClientResponse::Done(Response::Mismatch { value }), _) => Outcome::Unequal(text(value)),
         (ClientResponse::Done(Response::Done { .. }), Action::Cas { .. }) => Outcome::Swapped,
         (
-            ClientResponse::Done(Response::Done { .. }) | ClientResponse::Changed | ClientResponse::Exported,
+            ClientResponse::Done(Response::Done { .. })
+            | ClientResponse::Changed
+            | ClientResponse::Exported,
             _,
         ) => Outcome::Done,
         (ClientResponse::Unknown(_), _) => Outcome::Unknown,

@@ -18,10 +18,12 @@ const NO_LEAK: &str = "an idle cluster has no pending work";
 
 /// Flags for the [checks under load](LargeCheck). A store of 2 MB takes as long on these links and disks as one of 100 MB
 /// in a data centre.
-pub const LARGE_FLAGS: &str = "--link-bandwidth 2500KB --disk-bandwidth 2500KB --snapshot-bytes 100KB";
+pub const LARGE_FLAGS: &str =
+    "--link-bandwidth 2500KB --disk-bandwidth 2500KB --snapshot-bytes 100KB";
 
 /// Load that fills a store of 2 MB, and writes 1.2 MB per second.
-const LARGE_LOAD: &str = "stop-load\nload 64 clients reads 0:1 keys 500 rate 300 values 4KB\nwait 3s\n";
+const LARGE_LOAD: &str =
+    "stop-load\nload 64 clients reads 0:1 keys 500 rate 300 values 4KB\nwait 3s\n";
 
 /// A liveness check after the recovery. Most are one fault that must not disturb the leader, or after which another server
 /// must become leader; the model checks the same properties. The others need time and sizes, which only the simulator has.
@@ -95,7 +97,9 @@ impl Check {
             (Check::RemovedServer, true),
             (Check::SingleWrite, heartbeat_ms >= 100),
         ];
-        all.into_iter().filter_map(|(check, is_guaranteed)| is_guaranteed.then_some(check)).collect()
+        all.into_iter()
+            .filter_map(|(check, is_guaranteed)| is_guaranteed.then_some(check))
+            .collect()
     }
 }
 
@@ -134,7 +138,10 @@ impl LargeCheck {
             ),
             LargeCheck::LossyLink => (
                 "a follower keeps up although packets are lost",
-                format!("link {leader} {follower} drop 2%\n{LARGE_LOAD}{}", keeps_up(follower)),
+                format!(
+                    "link {leader} {follower} drop 2%\n{LARGE_LOAD}{}",
+                    keeps_up(follower)
+                ),
             ),
             LargeCheck::ManySessions => (
                 "a small store is sent quickly",
@@ -151,11 +158,18 @@ impl LargeCheck {
 impl Plan {
     /// Returns the parts after the random faults. `known` are the initial servers, and those that may have joined.
     pub(super) fn ending(&self, known: &[NodeId]) -> Vec<Part> {
-        let may_be_gone =
-            |server: &NodeId| self.faults.iter().any(|(_, fault)| lost_by(fault) == Some(*server));
-        let (initial, joined): (Vec<_>, Vec<_>) = known.iter().partition(|server| server.0 <= self.servers);
+        let may_be_gone = |server: &NodeId| {
+            self.faults
+                .iter()
+                .any(|(_, fault)| lost_by(fault) == Some(*server))
+        };
+        let (initial, joined): (Vec<_>, Vec<_>) =
+            known.iter().partition(|server| server.0 <= self.servers);
         let (gone, members): (Vec<_>, Vec<_>) = initial.into_iter().partition(may_be_gone);
-        let repair = format!("\n# The repair.\nheal\ntry start all\n{}{RECOVERS}", each("remove", &gone));
+        let repair = format!(
+            "\n# The repair.\nheal\ntry start all\n{}{RECOVERS}",
+            each("remove", &gone)
+        );
         // Earlier requests may still change the leader or the membership.
         let settle = format!("wait {}\nwait 1s\n{RECOVERS}", self.timeouts(4));
         let mut parts = vec![(LIVENESS, repair + &settle)];
@@ -166,17 +180,32 @@ impl Plan {
         if members.len() >= 3 {
             let mut demoted = members.clone();
             demoted.retain(|server| {
-                self.faults.iter().any(|(_, fault)| *fault == Fault::Propose(Proposal::Demote(*server)))
+                self.faults
+                    .iter()
+                    .any(|(_, fault)| *fault == Fault::Propose(Proposal::Demote(*server)))
             });
             let load = Command::Load(self.load.clone());
             parts.push((
                 LIVENESS,
-                format!("{}{}{load}\n", each("promote", &demoted), each("remove", &joined)),
+                format!(
+                    "{}{}{load}\n",
+                    each("promote", &demoted),
+                    each("remove", &joined)
+                ),
             ));
 
-            let unused = |place| NodeId(known.iter().map(|server| server.0).max().unwrap_or(0) + place);
-            parts.extend(self.check.into_iter().flat_map(|check| self.withstand(check, &members, unused(1))));
-            parts.extend(self.loss.into_iter().flat_map(|loss| self.lose_data(loss, &members, unused(2))));
+            let unused =
+                |place| NodeId(known.iter().map(|server| server.0).max().unwrap_or(0) + place);
+            parts.extend(
+                self.check
+                    .into_iter()
+                    .flat_map(|check| self.withstand(check, &members, unused(1))),
+            );
+            parts.extend(
+                self.loss
+                    .into_iter()
+                    .flat_map(|loss| self.lose_data(loss, &members, unused(2))),
+            );
             parts.extend(self.operate(&members, known));
             parts.extend(become_idle());
         }
@@ -187,7 +216,12 @@ impl Plan {
     fn withstand(&self, check: Check, members: &[NodeId], unused: NodeId) -> Vec<Part> {
         let (leader, follower, other) = (members[0], members[1], members[2]);
         let quiet = "stop-load\nwait 1s\nexpect all caught up within 20s\n";
-        let stays = |timeouts| format!("expect {leader} stays leader for {}\n", self.timeouts(timeouts));
+        let stays = |timeouts| {
+            format!(
+                "expect {leader} stays leader for {}\n",
+                self.timeouts(timeouts)
+            )
+        };
         let is_replaced = "expect 1 leader change within 20s\nexpect a request succeeds within 20s\n\
                            put next yes to leader\nexpect next done within 20s\n";
         let (property, lines) = match check {
@@ -198,11 +232,18 @@ impl Plan {
             // Stop the writes: otherwise the follower's log falls behind, and it could not win an election anyway.
             Check::CutLink => (
                 "one cut link cannot depose the leader",
-                format!("stop-load\nwait 1s\npartition {leader} | {follower}\n{}", stays(8)),
+                format!(
+                    "stop-load\nwait 1s\npartition {leader} | {follower}\n{}",
+                    stays(8)
+                ),
             ),
             Check::DeafFollower => (
                 "a server that receives nothing cannot depose the leader",
-                format!("partition {leader},{} | {follower} one-way\n{}", list(&members[2..]), stays(8)),
+                format!(
+                    "partition {leader},{} | {follower} one-way\n{}",
+                    list(&members[2..]),
+                    stays(8)
+                ),
             ),
             // A leader without anything to write cannot notice the stall.
             Check::StalledDisk => (
@@ -212,7 +253,10 @@ impl Plan {
             Check::OneLink if members.len() < 5 => return Vec::new(),
             Check::OneLink => (
                 "a leader with one working link is replaced",
-                format!("kill {follower}\npartition {leader} | {}\n{is_replaced}", list(&members[3..])),
+                format!(
+                    "kill {follower}\npartition {leader} | {}\n{is_replaced}",
+                    list(&members[3..])
+                ),
             ),
             Check::LostTimeoutNow => (
                 "a transfer survives a lost message",
@@ -241,9 +285,13 @@ impl Plan {
             // A heartbeat may come just in time for one of the writes, but hardly for all.
             Check::SingleWrite => (
                 "followers learn of a commit at once",
-                ["first", "second", "third"].iter().fold(quiet.to_string(), |lines, key| {
-                    lines + &write(key) + &format!("expect {key} = yes within 60ms\nwait 70ms\n")
-                }),
+                ["first", "second", "third"]
+                    .iter()
+                    .fold(quiet.to_string(), |lines, key| {
+                        lines
+                            + &write(key)
+                            + &format!("expect {key} = yes within 60ms\nwait 70ms\n")
+                    }),
             ),
             Check::Large(check) => check.part(members, unused),
         };
@@ -267,23 +315,40 @@ impl Plan {
             self.timeouts(4),
             write("copied"),
         );
-        let outage = format!("cut-power all\n{}\n", Fault::Data(Target::Server(victim), loss));
-        let refuses =
-            format!("try start {victim}\nwait {}\nexpect {victim} down within 0s\n", self.timeouts(6));
+        let outage = format!(
+            "cut-power all\n{}\n",
+            Fault::Data(Target::Server(victim), loss)
+        );
+        let refuses = format!(
+            "try start {victim}\nwait {}\nexpect {victim} down within 0s\n",
+            self.timeouts(6)
+        );
         let read = "get kept as read\nexpect read reads yes within 20s\n";
         let again = format!("propose-add {victim} as again\nexpect again failed within 20s\n");
         vec![
-            (LIVENESS, prepare + &lead(leader) + &each("kill", behind) + &write("kept") + &outage),
-            ("a server that has lost data does not run", each("start", behind) + &refuses),
             (
                 LIVENESS,
-                format!("start {leader}\n{}expect all caught up within 20s\n", each("start", informed)),
+                prepare + &lead(leader) + &each("kill", behind) + &write("kept") + &outage,
+            ),
+            (
+                "a server that has lost data does not run",
+                each("start", behind) + &refuses,
+            ),
+            (
+                LIVENESS,
+                format!(
+                    "start {leader}\n{}expect all caught up within 20s\n",
+                    each("start", informed)
+                ),
             ),
             ("an acknowledged write survives", read.to_string()),
             (LIVENESS, format!("remove {victim}\n")),
             ("a removed server is not added again", again),
             // With one entry per message, a long log takes longer than a recovery may.
-            (LIVENESS, format!("propose add {unused}\nexpect all caught up within 5m\n")),
+            (
+                LIVENESS,
+                format!("propose add {unused}\nexpect all caught up within 5m\n"),
+            ),
         ]
     }
 
@@ -295,7 +360,9 @@ impl Plan {
 /// Returns the server that a fault may remove from the cluster, or leave without its log.
 pub(super) fn lost_by(fault: &Fault) -> Option<NodeId> {
     match *fault {
-        Fault::Propose(Proposal::Remove(server)) | Fault::Data(Target::Server(server), _) => Some(server),
+        Fault::Propose(Proposal::Remove(server)) | Fault::Data(Target::Server(server), _) => {
+            Some(server)
+        }
         _ => None,
     }
 }
@@ -303,7 +370,10 @@ pub(super) fn lost_by(fault: &Fault) -> Option<NodeId> {
 /// Returns the parts in which the clients stop, and the servers must finish all their work.
 fn become_idle() -> [Part; 2] {
     [
-        (LIVENESS, "stop-load\nexpect members caught up within 1m\n".into()),
+        (
+            LIVENESS,
+            "stop-load\nexpect members caught up within 1m\n".into(),
+        ),
         (NO_LEAK, "expect members idle within 20s\n".into()),
     ]
 }
@@ -320,5 +390,9 @@ pub(super) fn write(key: &str) -> String {
 
 /// Returns a line with this verb for each server.
 pub(super) fn each(verb: &str, servers: &[NodeId]) -> String {
-    servers.iter().map(|server| format!("{verb} {server}\n")).collect::<Vec<_>>().concat()
+    servers
+        .iter()
+        .map(|server| format!("{verb} {server}\n"))
+        .collect::<Vec<_>>()
+        .concat()
 }

@@ -34,15 +34,30 @@ impl Faults {
     /// `lease_drift_percent` is their `--max-clock-drift`, and clocks drift almost that far apart.
     pub fn new(random: Random, initial_voters: u64, lease_drift_percent: Option<u64>) -> Faults {
         // Clocks with the rates 1 - x and 1 + x differ by the share d if x = d / (2 - d). Stay 7 % below that.
-        let lease_drift_ppm = lease_drift_percent.map(|percent| 930_000 * percent / (200 - percent));
+        let lease_drift_ppm =
+            lease_drift_percent.map(|percent| 930_000 * percent / (200 - percent));
         let (joined, intact) = (initial_voters, (1..=initial_voters).map(NodeId).collect());
         let (at, timeline) = (Duration::ZERO, Vec::new());
-        Faults { random, initial_voters, joined, lease_drift_ppm, intact, has_rotted: false, at, timeline }
+        Faults {
+            random,
+            initial_voters,
+            joined,
+            lease_drift_ppm,
+            intact,
+            has_rotted: false,
+            at,
+            timeline,
+        }
     }
 
     /// Returns the faults of episodes that start within `duration`, each with its time. If `repairs_each`, no fault
     /// outlasts its episode.
-    pub fn draw(mut self, duration: Duration, pause_ms: u64, repairs_each: bool) -> Vec<(Duration, Fault)> {
+    pub fn draw(
+        mut self,
+        duration: Duration,
+        pause_ms: u64,
+        repairs_each: bool,
+    ) -> Vec<(Duration, Fault)> {
         while self.at < duration {
             self.episode(pause_ms);
             if repairs_each {
@@ -67,7 +82,10 @@ impl Faults {
             0 | 1 => self.crash(),
             2 => {
                 let (server, ms) = (self.target(), self.random.between(50, 3000));
-                self.add(Fault::Pause { server, duration: Duration::from_millis(ms) });
+                self.add(Fault::Pause {
+                    server,
+                    duration: Duration::from_millis(ms),
+                });
             }
             3 => {
                 let server = self.target();
@@ -83,8 +101,19 @@ impl Faults {
                 let server = self.target();
                 let stall = self.random.one_in(4);
                 let sync_delay_ms = float(self.random.between(1, 800));
-                let sync_jitter_ms = if self.random.one_in(2) { sync_delay_ms } else { 0.0 };
-                self.add(Fault::Disk { server, fault: DiskFault { sync_delay_ms, sync_jitter_ms, stall } });
+                let sync_jitter_ms = if self.random.one_in(2) {
+                    sync_delay_ms
+                } else {
+                    0.0
+                };
+                self.add(Fault::Disk {
+                    server,
+                    fault: DiskFault {
+                        sync_delay_ms,
+                        sync_jitter_ms,
+                        stall,
+                    },
+                });
             }
             9 => self.wrong_clock(),
             10 => {
@@ -136,7 +165,11 @@ impl Faults {
 
     /// Returns the leader in half of the cases, and a random server in the others.
     fn target(&mut self) -> Target {
-        if self.random.one_in(2) { Target::Leader } else { Target::Server(self.any_server()) }
+        if self.random.one_in(2) {
+            Target::Leader
+        } else {
+            Target::Server(self.any_server())
+        }
     }
 
     /// Cuts off a leader that may still read by its lease, while clients reach it. The other servers must not elect a
@@ -145,7 +178,11 @@ impl Faults {
     fn attack_lease(&mut self, drift_ppm: u64) {
         let slow = self.server();
         for server in self.servers() {
-            let ppm = if server == slow { 1_000_000 - drift_ppm } else { 1_000_000 + drift_ppm };
+            let ppm = if server == slow {
+                1_000_000 - drift_ppm
+            } else {
+                1_000_000 + drift_ppm
+            };
             self.skew(server, ppm);
         }
         self.add(Fault::Propose(Proposal::MoveLeader(slow)));
@@ -161,13 +198,23 @@ impl Faults {
             // The leader is paused, and resumes after another one was elected.
             2 => {
                 let duration = Duration::from_millis(self.random.between(300, 3000));
-                self.add(Fault::Pause { server: Target::Server(slow), duration });
+                self.add(Fault::Pause {
+                    server: Target::Server(slow),
+                    duration,
+                });
             }
             // The leader receives old messages.
             3 => {
                 let delay_ms = float(self.random.between(50, 500));
                 for server in self.servers().filter(|server| *server != slow) {
-                    self.link(server, slow, LinkFault { delay_ms, ..LinkFault::default() });
+                    self.link(
+                        server,
+                        slow,
+                        LinkFault {
+                            delay_ms,
+                            ..LinkFault::default()
+                        },
+                    );
                 }
                 self.wait(300, 1500);
             }
@@ -183,9 +230,16 @@ impl Faults {
     fn forget_promises(&mut self, leader: NodeId) {
         let deaf = self.other(leader);
         let (from, to) = (vec![Target::Server(leader)], vec![Target::Server(deaf)]);
-        self.add(Fault::Partition { from, to, is_one_way: true });
+        self.add(Fault::Partition {
+            from,
+            to,
+            is_one_way: true,
+        });
         self.wait(300, 3000);
-        for server in self.servers().filter(|server| ![leader, deaf].contains(server)) {
+        for server in self
+            .servers()
+            .filter(|server| ![leader, deaf].contains(server))
+        {
             self.add(Fault::Kill(Target::Server(server)));
         }
         self.add(Fault::Start(None));
@@ -220,7 +274,9 @@ impl Faults {
         if !self.has_rotted && self.random.one_in(8) && self.give_up(server, true) {
             let server = Target::Server(server);
             self.add(Fault::Kill(server));
-            let damage = self.random.choose(&[Damage::Bit, Damage::Zeros, Damage::LastSegment]);
+            let damage = self
+                .random
+                .choose(&[Damage::Bit, Damage::Zeros, Damage::LastSegment]);
             self.add(Fault::Data(server, DataFault::Rot(damage)));
         }
         self.wait(50, 1500);
@@ -246,7 +302,11 @@ impl Faults {
         self.wait(300, 2500);
         self.add(Fault::Heal);
         let is_killed = self.random.one_in(2);
-        self.add(if is_killed { Fault::Kill(Target::Leader) } else { Fault::Isolate(Target::Leader) });
+        self.add(if is_killed {
+            Fault::Kill(Target::Leader)
+        } else {
+            Fault::Isolate(Target::Leader)
+        });
         self.wait(500, 3000);
         self.repair();
     }
@@ -254,8 +314,16 @@ impl Faults {
     /// Drops the replies to a leader, and then isolates it. Its successor commits entries that its clients still wait for.
     fn hide_commits(&mut self) {
         for from in self.servers().map(Target::Server) {
-            let fault = LinkFault { drop: 1.0, ..LinkFault::default() };
-            self.add(Fault::Link { from, to: Target::Leader, fault, is_one_way: true });
+            let fault = LinkFault {
+                drop: 1.0,
+                ..LinkFault::default()
+            };
+            self.add(Fault::Link {
+                from,
+                to: Target::Leader,
+                fault,
+                is_one_way: true,
+            });
         }
         self.wait(50, 300);
         self.add(Fault::Isolate(Target::Leader));
@@ -267,25 +335,53 @@ impl Faults {
     fn partition(&mut self) {
         let (mut from, mut to) = (Vec::new(), Vec::new());
         for server in (1..=self.joined + 1).map(|server| Target::Server(NodeId(server))) {
-            if self.random.one_in(2) { from.push(server) } else { to.push(server) }
+            if self.random.one_in(2) {
+                from.push(server)
+            } else {
+                to.push(server)
+            }
         }
         let is_one_way = !self.random.one_in(2);
-        self.add(Fault::Partition { from, to, is_one_way });
+        self.add(Fault::Partition {
+            from,
+            to,
+            is_one_way,
+        });
     }
 
     fn bad_link(&mut self) {
         let (from, to) = (self.any_server(), self.any_server());
         // Some links are so slow that a message arrives in a later term.
         let max_jitter = if self.random.one_in(3) { 2000 } else { 100 };
-        let (delay_ms, jitter_ms) = (float(self.random.below(30)), float(self.random.below(max_jitter)));
-        let (drop, duplicate) =
-            (float(self.random.between(1, 60)) / 100.0, float(self.random.between(1, 40)) / 100.0);
-        self.link(from, to, LinkFault { cut: false, drop, duplicate, delay_ms, jitter_ms });
+        let (delay_ms, jitter_ms) = (
+            float(self.random.below(30)),
+            float(self.random.below(max_jitter)),
+        );
+        let (drop, duplicate) = (
+            float(self.random.between(1, 60)) / 100.0,
+            float(self.random.between(1, 40)) / 100.0,
+        );
+        self.link(
+            from,
+            to,
+            LinkFault {
+                cut: false,
+                drop,
+                duplicate,
+                delay_ms,
+                jitter_ms,
+            },
+        );
     }
 
     fn link(&mut self, from: NodeId, to: NodeId, fault: LinkFault) {
         let (from, to) = (Target::Server(from), Target::Server(to));
-        self.add(Fault::Link { from, to, fault, is_one_way: true });
+        self.add(Fault::Link {
+            from,
+            to,
+            fault,
+            is_one_way: true,
+        });
     }
 
     fn wrong_clock(&mut self) {
@@ -297,15 +393,22 @@ impl Faults {
         if self.random.one_in(2) {
             let ms = i64::try_from(self.random.between(0, 3000)).unwrap_or(0);
             let is_back = self.random.one_in(2);
-            return self
-                .add(Fault::Jump { server: Target::Server(server), ms: if is_back { -ms } else { ms } });
+            return self.add(Fault::Jump {
+                server: Target::Server(server),
+                ms: if is_back { -ms } else { ms },
+            });
         }
-        let ppm = self.random.choose(&[0, 500_000, 900_000, 1_200_000, 3_000_000]);
+        let ppm = self
+            .random
+            .choose(&[0, 500_000, 900_000, 1_200_000, 3_000_000]);
         self.skew(server, ppm);
     }
 
     fn skew(&mut self, server: NodeId, ppm: u64) {
-        self.add(Fault::Skew { server: Target::Server(server), percent: float(ppm) / 10_000.0 });
+        self.add(Fault::Skew {
+            server: Target::Server(server),
+            percent: float(ppm) / 10_000.0,
+        });
     }
 
     fn change_membership(&mut self) {
@@ -321,7 +424,9 @@ impl Faults {
             // The leader must refuse these if the server is already a voter, or is still a learner.
             4 => {
                 let server = self.any_server();
-                let proposal = self.random.choose(&[Proposal::Promote(server), Proposal::MoveLeader(server)]);
+                let proposal = self
+                    .random
+                    .choose(&[Proposal::Promote(server), Proposal::MoveLeader(server)]);
                 self.add(Fault::Propose(proposal));
             }
             _ => self.add(Fault::Propose(Proposal::MoveLeader(server))),
@@ -353,7 +458,11 @@ impl Faults {
         self.wait(300, 1000);
 
         let is_killed = self.random.one_in(2);
-        self.add(if is_killed { Fault::Kill(absent) } else { Fault::Isolate(absent) });
+        self.add(if is_killed {
+            Fault::Kill(absent)
+        } else {
+            Fault::Isolate(absent)
+        });
         let voter = self.server();
         let change = match self.random.below(5) {
             0 => Proposal::Remove(present),
@@ -388,6 +497,9 @@ impl Faults {
         if self.random.one_in(2) {
             self.wait(0, 300);
         }
-        self.add(Fault::Data(Target::Server(leader), DataFault::Rot(Damage::Snapshot)));
+        self.add(Fault::Data(
+            Target::Server(leader),
+            DataFault::Rot(Damage::Snapshot),
+        ));
     }
 }

@@ -107,17 +107,41 @@ impl Plan {
         let reads = random.choose(&["log", "lease", "index"]);
         let lease_drift = (reads == "lease").then_some(10);
         let flags = [
-            format!("--election-timeout {election_ms}ms --heartbeat-interval {}ms", election_ms / 4),
-            format!("--pre-vote {} --check-quorum {}", !random.one_in(3), !random.one_in(4)),
+            format!(
+                "--election-timeout {election_ms}ms --heartbeat-interval {}ms",
+                election_ms / 4
+            ),
+            format!(
+                "--pre-vote {} --check-quorum {}",
+                !random.one_in(3),
+                !random.one_in(4)
+            ),
             format!("--read-mode {reads} --max-clock-drift 10%"),
             format!("--snapshot-count {}", random.choose(&[0, 20, 100])),
             format!("--segment-bytes {}", random.choose(&[4 << 10, 64 << 10])),
-            format!("--link-latency 100us..{}us --reorder {}", random.between(500, 8000), random.one_in(2)),
-            format!("--buggify {}", Time(if random.one_in(2) { Duration::ZERO } else { 2 * duration })),
+            format!(
+                "--link-latency 100us..{}us --reorder {}",
+                random.between(500, 8000),
+                random.one_in(2)
+            ),
+            format!(
+                "--buggify {}",
+                Time(if random.one_in(2) {
+                    Duration::ZERO
+                } else {
+                    2 * duration
+                })
+            ),
             format!("--max-inputs {INPUTS_MAX}"),
         ];
-        let load = Load { keys: 12, rate: Some(random.choose(&[5, 20, 50])), ..Load::default() };
-        let tasks = (0..random.between(3, 7)).map(|_| Task::draw(&mut random, lease_drift)).collect();
+        let load = Load {
+            keys: 12,
+            rate: Some(random.choose(&[5, 20, 50])),
+            ..Load::default()
+        };
+        let tasks = (0..random.between(3, 7))
+            .map(|_| Task::draw(&mut random, lease_drift))
+            .collect();
 
         let duration = duration / 5;
         let mut faults = Faults::new(random, servers, lease_drift).draw(duration, 1500, false);
@@ -168,11 +192,21 @@ impl Plan {
 impl Task {
     fn draw(random: &mut Random, lease_drift: Option<u64>) -> Task {
         let duration = Duration::from_millis(random.choose(&[0, 1000, 3000]));
-        let generator = Faults::new(Random::new(random.below(u64::MAX)), random.choose(&[3, 5]), lease_drift);
+        let generator = Faults::new(
+            Random::new(random.below(u64::MAX)),
+            random.choose(&[3, 5]),
+            lease_drift,
+        );
         let mut faults = generator.draw(duration, 600, false);
         // The operator must know the members, and which disks are intact.
-        faults.retain(|(at, fault)| *at < duration && !matches!(fault, Fault::Propose(_) | Fault::Data(..)));
-        Task { faults, job: random.choose(&JOBS), seed: random.below(u64::MAX) }
+        faults.retain(|(at, fault)| {
+            *at < duration && !matches!(fault, Fault::Propose(_) | Fault::Data(..))
+        });
+        Task {
+            faults,
+            job: random.choose(&JOBS),
+            seed: random.below(u64::MAX),
+        }
     }
 }
 
@@ -211,7 +245,9 @@ impl Operator<'_> {
         let server = self.random.choose(&self.members);
         self.add(format!("# A backup of {server}.\n"));
         if self.random.one_in(2) {
-            self.add(format!("try kill {server}\nsave-backup {server}\ntry start {server}\n"));
+            self.add(format!(
+                "try kill {server}\nsave-backup {server}\ntry start {server}\n"
+            ));
         } else {
             self.add(format!("save-backup {server}\n"));
         }
@@ -219,7 +255,10 @@ impl Operator<'_> {
 
         // New clients open sessions of which the backup knows nothing, and keep them over a restore.
         if !self.random.one_in(4) {
-            self.add(format!("stop-load\n{}\n", Command::Load(self.plan.load.clone())));
+            self.add(format!(
+                "stop-load\n{}\n",
+                Command::Load(self.plan.load.clone())
+            ));
         }
         self.pause(4000);
     }
@@ -247,15 +286,24 @@ impl Operator<'_> {
     fn start_new_cluster(&mut self) {
         let servers = self.draw_founders();
         self.add("# A new cluster on the same machines.\n");
-        self.found(&Procedure::NewCluster { servers, absent: Vec::new() });
+        self.found(&Procedure::NewCluster {
+            servers,
+            absent: Vec::new(),
+        });
         self.start_among_old_machines();
     }
 
     fn relocate(&mut self) {
         let is_whole_cluster = !self.random.one_in(3);
-        let servers =
-            if is_whole_cluster { self.members.clone() } else { vec![self.random.choose(&self.members)] };
-        self.add(format!("# New addresses.\nrelocate {}\ntry start all\n", list(&servers)));
+        let servers = if is_whole_cluster {
+            self.members.clone()
+        } else {
+            vec![self.random.choose(&self.members)]
+        };
+        self.add(format!(
+            "# New addresses.\nrelocate {}\ntry start all\n",
+            list(&servers)
+        ));
         self.pause(2000);
         self.repair(WORKS_AFTER_MOVE);
     }
@@ -270,14 +318,19 @@ impl Operator<'_> {
     fn replace_lost_server(&mut self, faults: &[(Duration, Fault)]) {
         self.settle();
         let server = self.random.choose(&self.members);
-        self.add(format!("# {server} is lost, and is replaced.\nkill {server}\n"));
+        self.add(format!(
+            "# {server} is lost, and is replaced.\nkill {server}\n"
+        ));
         if self.random.one_in(2) {
             self.add(format!("wipe-disk {server}\n"));
         }
 
         self.inject(faults);
         if self.random.one_in(2) {
-            self.add(format!("try start {server}\nwait {}\n", self.plan.timeouts(3)));
+            self.add(format!(
+                "try start {server}\nwait {}\n",
+                self.plan.timeouts(3)
+            ));
         }
         self.add(format!("try propose remove {server}\n"));
         self.pause(1000);
@@ -297,12 +350,17 @@ impl Operator<'_> {
         let victim = members[1];
         let (informed, behind) = members[2..].split_at(members.len() / 2 - 1);
 
-        self.add(format!("# {victim} returns from an old copy, twice, and is replaced.\n"));
+        self.add(format!(
+            "# {victim} returns from an old copy, twice, and is replaced.\n"
+        ));
         self.add(lead(leader) + &each("kill", behind) + &format!("copy-disk {victim}\n"));
         self.write_marker();
-        self.add(format!("kill {victim}\nrestore-disk {victim}\nstart {victim}\n"));
+        self.add(format!(
+            "kill {victim}\nrestore-disk {victim}\nstart {victim}\n"
+        ));
         let refusal = format!("expect {victim} down within 20s\n");
-        self.parts.push(("a server that has lost data does not run", refusal));
+        self.parts
+            .push(("a server that has lost data does not run", refusal));
 
         self.add(format!("kill {leader}\n") + &each("kill", informed) + &each("start", behind));
         self.add(format!("try start {victim}\n"));
@@ -340,7 +398,10 @@ impl Operator<'_> {
         let (survivors, lost) = members.split_at((members.len() - 1) / 2);
 
         self.add("# A majority loses its disks, and returns before the survivors.\n");
-        self.found(&Procedure::NewCluster { servers: lost.to_vec(), absent: survivors.to_vec() });
+        self.found(&Procedure::NewCluster {
+            servers: lost.to_vec(),
+            absent: survivors.to_vec(),
+        });
         self.add("start all\n");
         self.settle();
 
@@ -373,13 +434,16 @@ impl Operator<'_> {
         if self.random.one_in(4) {
             return self.members.clone();
         }
-        (1..=self.random.choose(&[1, 2, 3, 3, 3, 3, 5, 5])).map(NodeId).collect()
+        (1..=self.random.choose(&[1, 2, 3, 3, 3, 3, 5, 5]))
+            .map(NodeId)
+            .collect()
     }
 
     fn found(&mut self, procedure: &Procedure) {
         self.add(format!("{procedure}\n"));
         self.members = procedure.founders().unwrap_or_default().to_vec();
-        self.earlier_founders.push(std::mem::replace(&mut self.founders, self.members.clone()));
+        self.earlier_founders
+            .push(std::mem::replace(&mut self.founders, self.members.clone()));
         self.machines.extend(&self.members);
         self.is_restored = matches!(procedure, Procedure::Restore(_));
         self.may_be_empty = !self.is_restored;
@@ -390,8 +454,12 @@ impl Operator<'_> {
         // Beside an old cluster with the same initial members, a first start cannot be told from the loss of all disks.
         // So the operator stops the old machines until the new cluster has been founded, as the guide says.
         if self.earlier_founders.contains(&self.founders) {
-            let old: Vec<_> =
-                self.machines.iter().copied().filter(|machine| !self.members.contains(machine)).collect();
+            let old: Vec<_> = self
+                .machines
+                .iter()
+                .copied()
+                .filter(|machine| !self.members.contains(machine))
+                .collect();
             self.add(each("halt", &old) + "try start all\n");
             self.settle();
             return self.boot_old_machines();
@@ -418,7 +486,8 @@ impl Operator<'_> {
 
     /// Ends all faults. The cluster must then work, or `property` is violated.
     fn repair(&mut self, property: &'static str) {
-        self.parts.push((property, format!("heal\ntry start all\n{RECOVERS}")));
+        self.parts
+            .push((property, format!("heal\ntry start all\n{RECOVERS}")));
         self.may_be_empty = false;
         self.read_markers();
         self.write_marker();
@@ -438,7 +507,12 @@ impl Operator<'_> {
 
     /// Reads the first and the last marker, and waits for as long as a client tries. The reads need not succeed.
     fn read_markers(&mut self) {
-        let ends: BTreeSet<_> = self.markers.first().into_iter().chain(self.markers.last()).collect();
+        let ends: BTreeSet<_> = self
+            .markers
+            .first()
+            .into_iter()
+            .chain(self.markers.last())
+            .collect();
         let reads: Vec<_> = ends.into_iter().map(|key| format!("get {key}\n")).collect();
         self.add(reads.concat() + "wait 3s\n");
     }
@@ -449,8 +523,12 @@ impl Operator<'_> {
             // A position beyond the last member becomes a name that no server has, so `attempt` leaves it out.
             let mut fault = fault.clone();
             for target in fault.targets_mut() {
-                let Target::Server(server) = target else { continue };
-                let member = (1..).zip(&self.members).find(|(position, _)| *position == server.0);
+                let Target::Server(server) = target else {
+                    continue;
+                };
+                let member = (1..)
+                    .zip(&self.members)
+                    .find(|(position, _)| *position == server.0);
                 *server = member.map_or(NodeId(0), |(_, member)| *member);
             }
             self.add(wait(at.saturating_sub(now)) + &attempt(fault, &mut self.members.clone()));

@@ -14,7 +14,12 @@ const PAUSE_MAX_MS: u64 = 6000;
 
 /// Returns requests within `duration`, each with its time. They read the keys of `load`, and name only the initial
 /// `servers`.
-pub fn draw(random: &mut Random, duration: Duration, servers: u64, load: &Load) -> Vec<(Duration, Command)> {
+pub fn draw(
+    random: &mut Random,
+    duration: Duration,
+    servers: u64,
+    load: &Load,
+) -> Vec<(Duration, Command)> {
     let mut requests = Vec::new();
     let mut at = Duration::ZERO;
     loop {
@@ -26,12 +31,20 @@ pub fn draw(random: &mut Random, duration: Duration, servers: u64, load: &Load) 
         let key = format!("{KEY_PREFIX}{}", random.below(load.keys.into()));
         let to = Some(Target::Server(NodeId(random.between(1, servers))));
         let read = |consistency| {
-            Command::Operate(Operate { name: key.clone(), key, action: Action::Get, consistency, to })
+            Command::Operate(Operate {
+                name: key.clone(),
+                key,
+                action: Action::Get,
+                consistency,
+                to,
+            })
         };
         let request = match random.below(3) {
             0 => read(Consistency::Stale),
             1 => read(Consistency::Lease),
-            _ => Command::Backup { name: "backup".into() },
+            _ => Command::Backup {
+                name: "backup".into(),
+            },
         };
         requests.push((at, request));
     }

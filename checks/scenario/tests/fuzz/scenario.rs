@@ -100,6 +100,12 @@ fn shuffled(source: &mut Source) -> String {
 
 fn lines() -> &'static [&'static str] {
     static LINES: OnceLock<Vec<&'static str>> = OnceLock::new();
-    let usages = || syntax().into_iter().take(3).flat_map(|(_, forms)| forms).map(|(usage, _)| usage);
+    let usages = || {
+        syntax()
+            .into_iter()
+            .take(3)
+            .flat_map(|(_, forms)| forms)
+            .map(|(usage, _)| usage)
+    };
     LINES.get_or_init(|| DEMO.lines().skip(4).chain(usages()).collect())
 }

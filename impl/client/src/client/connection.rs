@@ -74,7 +74,12 @@ type Driver = Option<http1::Connection<TokioIo<TcpStream>, Full<Bytes>>>;
 impl HttpRequest {
     /// Returns a request without a body.
     pub fn get(path: &'static str) -> HttpRequest {
-        HttpRequest { method: Method::GET, path, body: Bytes::new(), token: None }
+        HttpRequest {
+            method: Method::GET,
+            path,
+            body: Bytes::new(),
+            token: None,
+        }
     }
 
     /// Returns a request with a JSON body.
@@ -83,8 +88,14 @@ impl HttpRequest {
     ///
     /// Panics if `document` cannot be converted to JSON. All documents of the API can.
     pub fn post(path: &'static str, document: &impl serde::Serialize) -> HttpRequest {
-        let body = serde_json::to_vec(document).expect("every document of the API can be converted to JSON");
-        HttpRequest { method: Method::POST, path, body: body.into(), token: None }
+        let body = serde_json::to_vec(document)
+            .expect("every document of the API can be converted to JSON");
+        HttpRequest {
+            method: Method::POST,
+            path,
+            body: body.into(),
+            token: None,
+        }
     }
 }
 
@@ -95,12 +106,18 @@ impl Connection {
     ///
     /// Never panics: an address is always a valid header value.
     pub fn new(server: SocketAddr, read_error: ReadError) -> Connection {
-        let host = HeaderValue::try_from(server.to_string()).expect("an address is a valid header value");
+        let host =
+            HeaderValue::try_from(server.to_string()).expect("an address is a valid header value");
         let headers = HeaderMap::from_iter([
             (HOST, host),
             (CONTENT_TYPE, HeaderValue::from_static("application/json")),
         ]);
-        Connection { server, read_error, headers, open: None }
+        Connection {
+            server,
+            read_error,
+            headers,
+            open: None,
+        }
     }
 
     /// Returns the server's address for clients.
@@ -113,9 +130,17 @@ impl Connection {
     /// # Errors
     ///
     /// Returns an error if there is no response, or its status is not 200.
-    pub async fn send_ok(&mut self, request: &HttpRequest, deadline: Instant) -> Result<Bytes, Reason> {
+    pub async fn send_ok(
+        &mut self,
+        request: &HttpRequest,
+        deadline: Instant,
+    ) -> Result<Bytes, Reason> {
         let (status, body) = self.send(request, deadline).await?;
-        if status == 200 { Ok(body) } else { Err(self.error_reason(status, &body)) }
+        if status == 200 {
+            Ok(body)
+        } else {
+            Err(self.error_reason(status, &body))
+        }
     }
 
     /// Sends a request, and returns the status and body of the response.
@@ -123,7 +148,11 @@ impl Connection {
     /// # Errors
     ///
     /// Returns an error if there is no response.
-    pub async fn send(&mut self, request: &HttpRequest, deadline: Instant) -> Result<(u16, Bytes), Reason> {
+    pub async fn send(
+        &mut self,
+        request: &HttpRequest,
+        deadline: Instant,
+    ) -> Result<(u16, Bytes), Reason> {
         let began = Instant::now();
         let (status, stream) = self.start(request, deadline).await?;
         let read = timeout_at(deadline, stream.read_to_end()).await;
@@ -138,31 +167,61 @@ impl Connection {
     /// # Errors
     ///
     /// Returns an error if there is no response, or its status is not 200.
-    pub async fn stream(mut self, request: &HttpRequest, deadline: Instant) -> Result<Stream, Reason> {
+    pub async fn stream(
+        mut self,
+        request: &HttpRequest,
+        deadline: Instant,
+    ) -> Result<Stream, Reason> {
         let (status, stream) = self.start(request, deadline).await?;
         if status == 200 {
             return Ok(stream);
         }
-        let body = timeout_at(deadline, stream.read_to_end()).await.ok().and_then(Result::ok);
+        let body = timeout_at(deadline, stream.read_to_end())
+            .await
+            .ok()
+            .and_then(Result::ok);
         Err(self.error_reason(status, &body.map(|(body, _)| body).unwrap_or_default()))
     }
 
     /// Sends a request, and returns the status of the response with its unread body.
-    async fn start(&mut self, request: &HttpRequest, deadline: Instant) -> Result<(u16, Stream), Reason> {
+    async fn start(
+        &mut self,
+        request: &HttpRequest,
+        deadline: Instant,
+    ) -> Result<(u16, Stream), Reason> {
         let (server, began) = (self.server, Instant::now());
         let unreachable = |error: String| Reason::Unreachable { server, error };
         let open = timeout_at(deadline, self.idle_or_new()).await;
-        let open = open
-            .map_err(|_| unreachable(format!("no connection within {} ms", began.elapsed().as_millis())))?;
+        let open = open.map_err(|_| {
+            unreachable(format!(
+                "no connection within {} ms",
+                began.elapsed().as_millis()
+            ))
+        })?;
         let mut open = open.map_err(|error| unreachable(error.to_string()))?;
         let sent = open.sender.try_send_request(self.hyper_request(request));
         let response = timeout_at(deadline, drive(&mut open.driver, sent)).await;
-        let response = response.map_err(|_| self.no_response(began))?.map_err(|mut error| {
-            // The error contains the request only if it was not sent.
-            let (is_sent, error) = (error.take_message().is_none(), error.into_error().to_string());
-            if is_sent { Reason::ConnectionLost { server, error } } else { unreachable(error) }
-        })?;
-        Ok((response.status().as_u16(), Stream { open, body: response.into_body() }))
+        let response = response
+            .map_err(|_| self.no_response(began))?
+            .map_err(|mut error| {
+                // The error contains the request only if it was not sent.
+                let (is_sent, error) = (
+                    error.take_message().is_none(),
+                    error.into_error().to_string(),
+                );
+                if is_sent {
+                    Reason::ConnectionLost { server, error }
+                } else {
+                    unreachable(error)
+                }
+            })?;
+        Ok((
+            response.status().as_u16(),
+            Stream {
+                open,
+                body: response.into_body(),
+            },
+        ))
     }
 
     /// Returns the open connection, or a new one if there is none or the server has closed it.
@@ -175,30 +234,54 @@ impl Connection {
         let stream = TcpStream::connect(self.server).await?;
         // Disable Nagle's algorithm: a request is a single write, so there is nothing to wait for.
         stream.set_nodelay(true)?;
-        let (sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
-        Ok(Box::new(OpenConnection { server: self.server, sender, driver: Some(connection) }))
+        let (sender, connection) = http1::handshake(TokioIo::new(stream))
+            .await
+            .map_err(io::Error::other)?;
+        Ok(Box::new(OpenConnection {
+            server: self.server,
+            sender,
+            driver: Some(connection),
+        }))
     }
 
     fn hyper_request(&self, request: &HttpRequest) -> hyper::Request<Full<Bytes>> {
-        let HttpRequest { method, path, body, token } = request.clone();
+        let HttpRequest {
+            method,
+            path,
+            body,
+            token,
+        } = request.clone();
         let mut request = hyper::Request::new(Full::new(body));
         *request.method_mut() = method;
         *request.uri_mut() = Uri::from_static(path);
         *request.headers_mut() = self.headers.clone();
-        request.headers_mut().extend(token.map(|token| (AUTHORIZATION, token)));
+        request
+            .headers_mut()
+            .extend(token.map(|token| (AUTHORIZATION, token)));
         request
     }
 
     fn no_response(&self, began: Instant) -> Reason {
-        Reason::NoResponse { server: self.server, waited: began.elapsed() }
+        Reason::NoResponse {
+            server: self.server,
+            waited: began.elapsed(),
+        }
     }
 
     fn error_reason(&self, status: u16, body: &[u8]) -> Reason {
         let server = self.server;
         match (self.read_error)(status, body) {
-            Some(ErrorDocument { code, error, leader: _, leader_http: leader }) => {
-                Reason::ErrorResponse { server, code, error, leader }
-            }
+            Some(ErrorDocument {
+                code,
+                error,
+                leader: _,
+                leader_http: leader,
+            }) => Reason::ErrorResponse {
+                server,
+                code,
+                error,
+                leader,
+            },
             None => Reason::InvalidResponse { server, status },
         }
     }
@@ -227,7 +310,9 @@ impl Stream {
     ///
     /// Returns an error if the connection breaks.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Reason> {
-        let frame = drive(&mut self.open.driver, self.body.frame()).await.transpose();
+        let frame = drive(&mut self.open.driver, self.body.frame())
+            .await
+            .transpose();
         let frame = frame.map_err(|error| self.open.lost(&error))?;
         Ok(frame.map(|frame| frame.into_data().unwrap_or_default()))
     }
@@ -235,13 +320,20 @@ impl Stream {
     /// Reads the whole body, and returns it with the connection.
     async fn read_to_end(self) -> Result<(Bytes, Box<OpenConnection>), Reason> {
         let Stream { mut open, body } = self;
-        let body = drive(&mut open.driver, Limited::new(body, BODY_BYTES_MAX).collect()).await;
+        let body = drive(
+            &mut open.driver,
+            Limited::new(body, BODY_BYTES_MAX).collect(),
+        )
+        .await;
         Ok((body.map_err(|error| open.lost(&error))?.to_bytes(), open))
     }
 }
 
 impl OpenConnection {
     fn lost(&self, error: &impl ToString) -> Reason {
-        Reason::ConnectionLost { server: self.server, error: error.to_string() }
+        Reason::ConnectionLost {
+            server: self.server,
+            error: error.to_string(),
+        }
     }
 }

@@ -31,20 +31,37 @@ pub enum EndpointError {
 /// Returns an error if the list is empty, or an endpoint is not an address.
 pub fn endpoints(text: &str) -> Result<Vec<SocketAddr>, EndpointError> {
     let mut found = Vec::new();
-    for endpoint in text.split(',').map(str::trim).filter(|endpoint| !endpoint.is_empty()) {
-        let malformed = |error: String| EndpointError::Malformed { endpoint: endpoint.to_string(), error };
+    for endpoint in text
+        .split(',')
+        .map(str::trim)
+        .filter(|endpoint| !endpoint.is_empty())
+    {
+        let malformed = |error: String| EndpointError::Malformed {
+            endpoint: endpoint.to_string(),
+            error,
+        };
         if endpoint.starts_with("https://") {
             return Err(malformed("servers do not support TLS".to_string()));
         }
-        let address = endpoint.strip_prefix("http://").unwrap_or(endpoint).trim_end_matches('/');
-        let all: Vec<_> = address.to_socket_addrs().map_err(|error| malformed(error.to_string()))?.collect();
+        let address = endpoint
+            .strip_prefix("http://")
+            .unwrap_or(endpoint)
+            .trim_end_matches('/');
+        let all: Vec<_> = address
+            .to_socket_addrs()
+            .map_err(|error| malformed(error.to_string()))?
+            .collect();
         let chosen = choose(&all).filter(|address| address.port() != 0);
         let chosen = chosen.ok_or_else(|| malformed("the port must not be 0".to_string()))?;
         if !found.contains(&chosen) {
             found.push(chosen);
         }
     }
-    if found.is_empty() { Err(EndpointError::Empty) } else { Ok(found) }
+    if found.is_empty() {
+        Err(EndpointError::Empty)
+    } else {
+        Ok(found)
+    }
 }
 
 /// Resolves an address that a server has named. Returns `None` if that fails, or takes longer than `timeout`.
@@ -58,5 +75,8 @@ pub async fn resolve(address: &HostPort, timeout: Duration) -> Option<SocketAddr
 
 /// Prefers IPv4: `localhost` can be IPv4 or IPv6, and servers usually listen on 127.0.0.1.
 fn choose(all: &[SocketAddr]) -> Option<SocketAddr> {
-    all.iter().find(|address| address.is_ipv4()).or(all.first()).copied()
+    all.iter()
+        .find(|address| address.is_ipv4())
+        .or(all.first())
+        .copied()
 }

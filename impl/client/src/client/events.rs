@@ -20,7 +20,10 @@ pub struct Events {
 
 impl Events {
     pub(super) fn new(stream: Stream) -> Events {
-        Events { stream, bytes: VecDeque::new() }
+        Events {
+            stream,
+            bytes: VecDeque::new(),
+        }
     }
 
     /// Returns the next event, or `None` if the server has ended the stream. Skips lines without an event, such as
@@ -41,7 +44,9 @@ impl Events {
             if self.bytes.len() > LINE_BYTES_MAX {
                 self.bytes.clear();
             }
-            let Some(bytes) = self.stream.next().await? else { return Ok(None) };
+            let Some(bytes) = self.stream.next().await? else {
+                return Ok(None);
+            };
             self.bytes.extend(bytes);
         }
     }

@@ -116,8 +116,14 @@ impl Reason {
 
     /// Returns whether a retry is pointless, because every server would respond with the same error at any time.
     pub(crate) fn is_final(&self) -> bool {
-        let temporary =
-            [Code::NotLeader, Code::Busy, Code::Stopping, Code::Replaced, Code::Unknown, Code::TimedOut];
+        let temporary = [
+            Code::NotLeader,
+            Code::Busy,
+            Code::Stopping,
+            Code::Replaced,
+            Code::Unknown,
+            Code::TimedOut,
+        ];
         self.code().is_some_and(|code| !temporary.contains(&code))
     }
 

@@ -35,7 +35,11 @@ impl Client {
     /// # Errors
     ///
     /// Returns an error if the request had no effect, or the outcome is unknown.
-    pub(super) async fn send(&mut self, request: &Request, deadline: Instant) -> Result<Bytes, RequestError> {
+    pub(super) async fn send(
+        &mut self,
+        request: &Request,
+        deadline: Instant,
+    ) -> Result<Bytes, RequestError> {
         let began = Instant::now();
         let since = |at: Instant| Time(micros(at.saturating_duration_since(began)));
         self.retry.begin(since(deadline));
@@ -55,8 +59,17 @@ impl Client {
                 request.is_change && reason.may_be_done() && reason.code() != Some(Code::Expired);
             let is_final = reason.is_final() || may_be_done && !request.can_retry;
             let next = self.next_server(&reason, deadline).await;
-            let failed = FailedAttempt { may_be_done, is_final, next };
-            let mut step = self.retry.fail(failed, self.servers.len(), since(Instant::now()), &mut self.rng);
+            let failed = FailedAttempt {
+                may_be_done,
+                is_final,
+                next,
+            };
+            let mut step = self.retry.fail(
+                failed,
+                self.servers.len(),
+                since(Instant::now()),
+                &mut self.rng,
+            );
             let reason = match reported.take() {
                 Some(reported) if !is_final && reason.rank() < reported.rank() => reported,
                 _ => reason,
@@ -76,15 +89,24 @@ impl Client {
     /// Returns the server for the attempt after one that failed for this reason.
     async fn next_server(&mut self, reason: &Reason, deadline: Instant) -> NextServer {
         match reason {
-            Reason::ErrorResponse { code: Code::Busy, .. } => NextServer::Overloaded,
-            Reason::ErrorResponse { code: Code::Replaced, .. } => NextServer::Same,
+            Reason::ErrorResponse {
+                code: Code::Busy, ..
+            } => NextServer::Overloaded,
+            Reason::ErrorResponse {
+                code: Code::Replaced,
+                ..
+            } => NextServer::Same,
             reason if reason.is_final() => NextServer::Same,
-            Reason::ErrorResponse { code: Code::NotLeader, leader: Some(leader), .. }
-                if self.options.follows_redirects =>
-            {
+            Reason::ErrorResponse {
+                code: Code::NotLeader,
+                leader: Some(leader),
+                ..
+            } if self.options.follows_redirects => {
                 // A slow lookup must leave time to try the known servers.
                 let timeout = deadline.saturating_duration_since(Instant::now()) / 2;
-                resolve(leader, timeout).await.map_or(NextServer::Following, |leader| self.leader(leader))
+                resolve(leader, timeout)
+                    .await
+                    .map_or(NextServer::Following, |leader| self.leader(leader))
             }
             _ => NextServer::Following,
         }
@@ -93,13 +115,18 @@ impl Client {
     /// Returns the leader as the next server, and adds it to the known servers if it is new. If there is no room for
     /// it, returns the next known server instead.
     fn leader(&mut self, leader: SocketAddr) -> NextServer {
-        if let Some(at) = self.servers.iter().position(|known| known.server() == leader) {
+        if let Some(at) = self
+            .servers
+            .iter()
+            .position(|known| known.server() == leader)
+        {
             return NextServer::Leader(at);
         }
         if self.servers.len() >= SERVERS_MAX {
             return NextServer::Following;
         }
-        self.servers.push(Connection::new(leader, self.options.read_error));
+        self.servers
+            .push(Connection::new(leader, self.options.read_error));
         NextServer::Leader(self.servers.len() - 1)
     }
 }
@@ -107,11 +134,20 @@ impl Client {
 impl Request {
     /// Returns a request that changes nothing.
     pub fn read(http: HttpRequest) -> Request {
-        Request { http, attempt: None, is_change: false, can_retry: true }
+        Request {
+            http,
+            attempt: None,
+            is_change: false,
+            can_retry: true,
+        }
     }
 
     /// Returns a request that changes something.
     pub fn change(http: HttpRequest, can_retry: bool) -> Request {
-        Request { is_change: true, can_retry, ..Request::read(http) }
+        Request {
+            is_change: true,
+            can_retry,
+            ..Request::read(http)
+        }
     }
 }

@@ -23,7 +23,10 @@ pub struct Server {
 impl Server {
     /// Returns a connection to the server with this client address. Each request may take `timeout`.
     pub fn new(server: SocketAddr, timeout: Duration) -> Server {
-        Server { connection: Connection::new(server, read_error), timeout }
+        Server {
+            connection: Connection::new(server, read_error),
+            timeout,
+        }
     }
 
     /// Returns the server's address for clients.
@@ -65,9 +68,17 @@ impl Server {
     ///
     /// Returns an error if the fault was not injected, or [may have been](Reason::may_be_done). The request can be
     /// repeated, except for a jump of the clock.
-    pub async fn set_chaos(&mut self, request: &ChaosRequest, token: &str) -> Result<ChaosDocument, Reason> {
+    pub async fn set_chaos(
+        &mut self,
+        request: &ChaosRequest,
+        token: &str,
+    ) -> Result<ChaosDocument, Reason> {
         let token = HeaderValue::try_from(format!("Bearer {token}")).ok();
-        self.read(&HttpRequest { token, ..HttpRequest::post("/v1/chaos", request) }).await
+        self.read(&HttpRequest {
+            token,
+            ..HttpRequest::post("/v1/chaos", request)
+        })
+        .await
     }
 
     /// Returns `Ok(Ok(()))` if the server can serve clients or redirect them to the leader. Otherwise the inner error
@@ -78,9 +89,16 @@ impl Server {
     /// Returns an error if there is no response.
     pub async fn ready(&mut self) -> Result<Result<(), String>, Reason> {
         let deadline = Instant::now() + self.timeout;
-        let (status, body) = self.connection.send(&HttpRequest::get("/readyz"), deadline).await?;
+        let (status, body) = self
+            .connection
+            .send(&HttpRequest::get("/readyz"), deadline)
+            .await?;
         let message = || String::from_utf8_lossy(&body).trim().to_string();
-        Ok(if status == 200 { Ok(()) } else { Err(message()) })
+        Ok(if status == 200 {
+            Ok(())
+        } else {
+            Err(message())
+        })
     }
 
     /// Returns the metrics in the text format of Prometheus.
@@ -91,7 +109,10 @@ impl Server {
     pub async fn metrics(&mut self) -> Result<String, Reason> {
         let text = self.request(&HttpRequest::get("/metrics")).await?;
         let server = self.address();
-        String::from_utf8(text.into()).map_err(|_| Reason::InvalidResponse { server, status: 200 })
+        String::from_utf8(text.into()).map_err(|_| Reason::InvalidResponse {
+            server,
+            status: 200,
+        })
     }
 
     /// Subscribes to the events of the server from now on.
@@ -101,7 +122,10 @@ impl Server {
     /// Returns an error if there is no response.
     pub async fn events(self) -> Result<Events, Reason> {
         let deadline = Instant::now() + self.timeout;
-        self.connection.stream(&HttpRequest::get("/events"), deadline).await.map(Events::new)
+        self.connection
+            .stream(&HttpRequest::get("/events"), deadline)
+            .await
+            .map(Events::new)
     }
 
     async fn read<T: DeserializeOwned>(&mut self, request: &HttpRequest) -> Result<T, Reason> {
@@ -115,6 +139,8 @@ impl Server {
     ///
     /// Returns an error if there is no response, or its status is not 200.
     pub async fn request(&mut self, request: &HttpRequest) -> Result<hyper::body::Bytes, Reason> {
-        self.connection.send_ok(request, Instant::now() + self.timeout).await
+        self.connection
+            .send_ok(request, Instant::now() + self.timeout)
+            .await
     }
 }

@@ -30,7 +30,12 @@ const EXITS: &str = "Exit codes: 0 success · 2 invalid flags · 65 invalid data
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
 pub struct Common {
     /// Client addresses of servers; one is enough to find the leader [default: the running cluster, else 127.0.0.1:9001]
-    #[arg(long, global = true, env = "RAFTLAB_ENDPOINTS", value_name = "HOST:PORT,…")]
+    #[arg(
+        long,
+        global = true,
+        env = "RAFTLAB_ENDPOINTS",
+        value_name = "HOST:PORT,…"
+    )]
     pub endpoints: Option<String>,
     /// For `endpoint` and `watch`: use all members of the cluster, not only the endpoints
     #[arg(long, global = true)]
@@ -45,7 +50,14 @@ pub struct Common {
     #[arg(long, global = true, value_name = "TOKEN")]
     pub expect_token: Option<String>,
     /// Output format
-    #[arg(short, long, global = true, value_enum, default_value_t, value_name = "HOW")]
+    #[arg(
+        short,
+        long,
+        global = true,
+        value_enum,
+        default_value_t,
+        value_name = "HOW"
+    )]
     pub write_out: WriteOut,
     /// Time after which a request fails, including retries
     #[arg(long, global = true, default_value = "5s", value_parser = duration, value_name = "TIME")]
@@ -96,7 +108,12 @@ pub enum Command {
         #[arg(group = "after", allow_hyphen_values = true)]
         value: Option<String>,
         /// Expected value: write only if the key has this value
-        #[arg(long, group = "before", value_name = "VALUE", allow_hyphen_values = true)]
+        #[arg(
+            long,
+            group = "before",
+            value_name = "VALUE",
+            allow_hyphen_values = true
+        )]
         expected: Option<String>,
         /// Write only if the key does not exist
         #[arg(long, group = "before")]

@@ -26,27 +26,45 @@ struct Response<T> {
 impl Context<'_> {
     /// Prints role, term, log position and disk latency of each server.
     pub async fn status(&mut self) -> Result<(), Failure> {
-        let responses = self.query_all(async |mut server| server.status().await.map(Ok)).await?;
+        let responses = self
+            .query_all(async |mut server| server.status().await.map(Ok))
+            .await?;
         let columns = "endpoint, server, role, term, leader, commit, applied, last, base, keys, waiting, \
                        fsync p50, fsync p99, reads, version";
         self.print_responses(&responses, columns, |Response { result, .. }| {
-            let cells = result.as_ref().map_or_else(|error| vec![error.clone()], status_cells);
+            let cells = result
+                .as_ref()
+                .map_or_else(|error| vec![error.clone()], status_cells);
             (json!({ "status": result.as_ref().ok() }), cells)
         })
     }
 
     /// Prints whether each server can serve clients.
     pub async fn health(&mut self) -> Result<(), Failure> {
-        let responses = self.query_all(async |mut server| server.ready().await).await?;
+        let responses = self
+            .query_all(async |mut server| server.ready().await)
+            .await?;
         self.print_responses(
             &responses,
             "endpoint, health, took, error",
             |Response { took, result, .. }| {
-                let (health, took_ms) =
-                    (if result.is_ok() { "healthy" } else { "unhealthy" }, took.as_secs_f64() * 1e3);
-                let cells =
-                    vec![health.into(), latency(took_ms * 1e3), result.clone().err().unwrap_or_default()];
-                (json!({ "healthy": result.is_ok(), "took_ms": took_ms }), cells)
+                let (health, took_ms) = (
+                    if result.is_ok() {
+                        "healthy"
+                    } else {
+                        "unhealthy"
+                    },
+                    took.as_secs_f64() * 1e3,
+                );
+                let cells = vec![
+                    health.into(),
+                    latency(took_ms * 1e3),
+                    result.clone().err().unwrap_or_default(),
+                ];
+                (
+                    json!({ "healthy": result.is_ok(), "took_ms": took_ms }),
+                    cells,
+                )
             },
         )
     }
@@ -63,7 +81,11 @@ impl Context<'_> {
                 Err(name) => (name, Ok(Err("its client address is unknown".into()))),
             };
             let result = result.unwrap_or_else(|reason| Err(reason.to_string()));
-            Response { endpoint, took: began.elapsed(), result }
+            Response {
+                endpoint,
+                took: began.elapsed(),
+                result,
+            }
         };
         Ok(join_all(self.selected_servers().await?.into_iter().map(query)).await)
     }
@@ -86,7 +108,10 @@ impl Context<'_> {
         self.print_rows(json!({ "servers": servers }), columns, &rows)?;
         if responses.iter().any(|response| response.result.is_err()) {
             let message = "at least one server cannot be reached, or is not healthy".into();
-            return Err(Failure { exit: exit::UNREACHABLE, message });
+            return Err(Failure {
+                exit: exit::UNREACHABLE,
+                message,
+            });
         }
         Ok(())
     }
@@ -98,12 +123,19 @@ impl Context<'_> {
             return Ok(self.endpoints.iter().copied().map(Ok).collect());
         }
         let members = self.members().await?.members;
-        let name =
-            async |address: &SocketAddr| Some((self.server(*address).status().await.ok()?.server, *address));
-        let known: BTreeMap<_, _> =
-            join_all(self.endpoints.iter().map(name)).await.into_iter().flatten().collect();
+        let name = async |address: &SocketAddr| {
+            Some((self.server(*address).status().await.ok()?.server, *address))
+        };
+        let known: BTreeMap<_, _> = join_all(self.endpoints.iter().map(name))
+            .await
+            .into_iter()
+            .flatten()
+            .collect();
         let address = async |member: Member| {
-            self.client_address(&member).await.or(known.get(&member.server).copied()).ok_or(member.server)
+            self.client_address(&member)
+                .await
+                .or(known.get(&member.server).copied())
+                .ok_or(member.server)
         };
         Ok(join_all(members.into_iter().map(address)).await)
     }
@@ -127,8 +159,20 @@ impl Context<'_> {
 
 fn status_cells(status: &StatusDocument) -> Vec<String> {
     let leader = status.leader.clone().unwrap_or("none".into());
-    let mut cells = vec![status.server.clone(), status.role.to_string(), status.term.to_string(), leader];
-    let counts = [status.commit, status.applied, status.last, status.base, status.keys, status.waiting];
+    let mut cells = vec![
+        status.server.clone(),
+        status.role.to_string(),
+        status.term.to_string(),
+        leader,
+    ];
+    let counts = [
+        status.commit,
+        status.applied,
+        status.last,
+        status.base,
+        status.keys,
+        status.waiting,
+    ];
     cells.extend(counts.map(|count| count.to_string()));
     cells.extend([status.fsync_p50_us, status.fsync_p99_us].map(|us| latency(float(us))));
     cells.extend([status.read_mode.clone(), status.version.clone()]);

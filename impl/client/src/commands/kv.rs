@@ -32,7 +32,10 @@ impl Context<'_> {
         expected: Option<String>,
         new: Option<String>,
     ) -> Result<(), Failure> {
-        let result = self.client()?.cas(key, expected.as_deref(), new.as_deref()).await?;
+        let result = self
+            .client()?
+            .cas(key, expected.as_deref(), new.as_deref())
+            .await?;
         let text = match &result.value {
             _ if result.swapped => "swapped".to_string(),
             _ if result.value_omitted => {

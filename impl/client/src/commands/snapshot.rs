@@ -7,7 +7,9 @@ use std::path::{self, Path, PathBuf};
 
 use raftlab_core::LogId;
 use raftlab_node::backup::{self, Salvaged};
-use raftlab_node::disk::{Directory, Disk, LOST_AND_FOUND, create_durably, replace_file, sync_parent};
+use raftlab_node::disk::{
+    Directory, Disk, LOST_AND_FOUND, create_durably, replace_file, sync_parent,
+};
 use raftlab_node::kv::{RestoreError, Store};
 use raftlab_node::peers::Address;
 use raftlab_node::wal::{Identity, segment_number};
@@ -26,14 +28,23 @@ impl Context<'_> {
         check_outside_log(file)?;
         let temporary = temporary_name(file);
         let saved = self.download(&temporary).await.and_then(|bytes| {
-            let (store, _) = read(&temporary, "the server sent an invalid snapshot, which was not saved")?;
+            let (store, _) = read(
+                &temporary,
+                "the server sent an invalid snapshot, which was not saved",
+            )?;
             let renamed = fs::rename(&temporary, file).and_then(|()| sync_parent(file));
             renamed.map_err(|error| Failure::at(file, &error))?;
             Ok((store.len(), store.applied().index.0, bytes))
         });
         let (keys, index, bytes) = saved.inspect_err(|_| _ = fs::remove_file(&temporary))?;
-        let text = format!("saved {keys} keys up to index {index} ({bytes} bytes) to {}", file.display());
-        self.print(json!({ "keys": keys, "index": index, "bytes": bytes }), &text)
+        let text = format!(
+            "saved {keys} keys up to index {index} ({bytes} bytes) to {}",
+            file.display()
+        );
+        self.print(
+            json!({ "keys": keys, "index": index, "bytes": bytes }),
+            &text,
+        )
     }
 
     /// Writes the leader's snapshot to a file as it arrives, and returns its length. The timeout applies to each piece,
@@ -44,7 +55,10 @@ impl Context<'_> {
         let (mut stream, mut bytes) = (client.snapshot().await?, 0);
         let (server, waited) = (client.server(), self.flags.timeout);
         let silent = |_| Reason::NoResponse { server, waited };
-        while let Some(piece) = tokio::time::timeout(waited, stream.next()).await.map_err(silent)?? {
+        while let Some(piece) = tokio::time::timeout(waited, stream.next())
+            .await
+            .map_err(silent)??
+        {
             file.write_all(&piece).map_err(failed)?;
             bytes += piece.len();
         }
@@ -55,10 +69,15 @@ impl Context<'_> {
     pub fn salvage_snapshot(&mut self, file: &Path, dir: &Path) -> Result<(), Failure> {
         check_outside_log(file)?;
         let Salvaged { store, refusal } = backup::from_log(&wal::open(dir)?).map_err(|error| {
-            Failure::data(format!("no snapshot was saved from {}: {error}", dir.display()))
+            Failure::data(format!(
+                "no snapshot was saved from {}: {error}",
+                dir.display()
+            ))
         })?;
         if let Some(proof) = refusal {
-            self.note(&format!("warning: {proof}. Use this snapshot only if no server has newer data"));
+            self.note(&format!(
+                "warning: {proof}. Use this snapshot only if no server has newer data"
+            ));
         }
 
         let keys = store.len();
@@ -73,14 +92,26 @@ impl Context<'_> {
             "saved {keys} keys up to term {term}, index {index} ({bytes} bytes) to {}",
             file.display()
         );
-        self.print(json!({ "keys": keys, "term": term, "index": index, "bytes": bytes }), &text)
+        self.print(
+            json!({ "keys": keys, "term": term, "index": index, "bytes": bytes }),
+            &text,
+        )
     }
 
     /// Creates the directories of one server of a new cluster, and prints the command that starts it.
     pub fn restore_snapshot(&mut self, args: &RestoreArgs) -> Result<(), Failure> {
-        let RestoreArgs { file, name, data_dir, initial_cluster, wal_dir, .. } = args;
+        let RestoreArgs {
+            file,
+            name,
+            data_dir,
+            initial_cluster,
+            wal_dir,
+            ..
+        } = args;
         let address = initial_cluster.get(*name).ok_or_else(|| {
-            Failure::usage(format!("--name {name} is not in --initial-cluster {initial_cluster}: add it"))
+            Failure::usage(format!(
+                "--name {name} is not in --initial-cluster {initial_cluster}: add it"
+            ))
         })?;
         check_server_flags(&args.server_flags)?;
         check_empty("--data-dir", data_dir)?;
@@ -105,7 +136,10 @@ impl Context<'_> {
         let disk = Directory::open(&log_dir).map_err(|error| Failure::at(&log_dir, &error))?;
         backup::restore(
             disk,
-            Identity { cluster: cluster_id(&token), server: *name },
+            Identity {
+                cluster: cluster_id(&token),
+                server: *name,
+            },
             store,
             initial_cluster,
         )?;
@@ -117,7 +151,10 @@ impl Context<'_> {
             data_dir.display()
         ));
         let command = start_command(args, &address, &token);
-        self.print(json!({ "keys": keys, "index": last.index, "token": token, "command": command }), &command)
+        self.print(
+            json!({ "keys": keys, "index": last.index, "token": token, "command": command }),
+            &command,
+        )
     }
 }
 
@@ -153,8 +190,12 @@ fn read(path: &Path, consequence: &str) -> Result<(Store, [u8; 4]), Failure> {
 /// Refuses a file in a directory with a server's log, where it could replace a part of that log.
 fn check_outside_log(file: &Path) -> Result<(), Failure> {
     let absolute = path::absolute(file).map_err(|error| Failure::at(file, &error))?;
-    let Some(dir) = absolute.parent() else { return Ok(()) };
-    let names = Directory::open_unlocked(dir).and_then(|disk| disk.names()).unwrap_or_default();
+    let Some(dir) = absolute.parent() else {
+        return Ok(());
+    };
+    let names = Directory::open_unlocked(dir)
+        .and_then(|disk| disk.names())
+        .unwrap_or_default();
     if names.iter().any(|name| segment_number(name).is_some()) {
         return Err(Failure::usage(format!(
             "{} contains the log of a server: save the snapshot somewhere else",
@@ -170,7 +211,9 @@ fn check_server_flags(words: &[String]) -> Result<(), Failure> {
         let flag = word.split_once('=').map_or(word.as_str(), |(flag, _)| flag);
         match flag {
             "--name" | "--data-dir" | "--wal-dir" | "--initial-cluster" => {
-                return Err(Failure::usage(format!("the restore needs to know {flag}: put it before `--`")));
+                return Err(Failure::usage(format!(
+                    "the restore needs to know {flag}: put it before `--`"
+                )));
             }
             "--initial-cluster-token" | "--initial-cluster-state" => {
                 return Err(Failure::usage(format!(
@@ -185,8 +228,11 @@ fn check_server_flags(words: &[String]) -> Result<(), Failure> {
 
 /// Refuses a directory that has any content, apart from what a new file system has.
 fn check_empty(flag: &str, dir: &Path) -> Result<(), Failure> {
-    let is_content =
-        |entry: &io::Result<DirEntry>| !entry.as_ref().is_ok_and(|entry| entry.file_name() == LOST_AND_FOUND);
+    let is_content = |entry: &io::Result<DirEntry>| {
+        !entry
+            .as_ref()
+            .is_ok_and(|entry| entry.file_name() == LOST_AND_FOUND)
+    };
     match fs::read_dir(dir).map(|mut entries| entries.find(is_content)) {
         Ok(Some(_)) => Err(Failure::usage(format!(
             "{flag} {} is not empty: choose a new directory, or move this one away",
@@ -200,18 +246,29 @@ fn check_empty(flag: &str, dir: &Path) -> Result<(), Failure> {
 /// Returns the command that starts the restored server. Unless the user's flags say otherwise, it listens for clients on
 /// loopback.
 fn start_command(args: &RestoreArgs, Address { peer, http }: &Address, token: &str) -> String {
-    let listen_peer = peer.socket_addr().unwrap_or(SocketAddr::from((Ipv4Addr::UNSPECIFIED, peer.port())));
-    let http_port = http.as_ref().map_or(9000 + args.name.0 % 1000, |http| http.port().into());
-    let defaults =
-        [("--listen-peer", listen_peer.to_string()), ("--listen-http", format!("127.0.0.1:{http_port}"))];
+    let listen_peer = peer
+        .socket_addr()
+        .unwrap_or(SocketAddr::from((Ipv4Addr::UNSPECIFIED, peer.port())));
+    let http_port = http
+        .as_ref()
+        .map_or(9000 + args.name.0 % 1000, |http| http.port().into());
+    let defaults = [
+        ("--listen-peer", listen_peer.to_string()),
+        ("--listen-http", format!("127.0.0.1:{http_port}")),
+    ];
 
-    let mut command =
-        ShellCommand::new("raftlab-server").flag("--name", args.name).path("--data-dir", &args.data_dir);
+    let mut command = ShellCommand::new("raftlab-server")
+        .flag("--name", args.name)
+        .path("--data-dir", &args.data_dir);
     if let Some(wal_dir) = &args.wal_dir {
         command = command.path("--wal-dir", wal_dir);
     }
     for (flag, value) in defaults {
-        if !args.server_flags.iter().any(|given| given.starts_with(flag)) {
+        if !args
+            .server_flags
+            .iter()
+            .any(|given| given.starts_with(flag))
+        {
             command = command.flag(flag, value);
         }
     }

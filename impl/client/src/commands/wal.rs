@@ -16,7 +16,12 @@ impl Context<'_> {
     /// Checks a log, and prints what a server would recover from it.
     pub fn verify(&mut self, dir: &Path) -> Result<(), Failure> {
         let inspected = inspect(&open(dir)?, &mut |_| {});
-        if let Err(OpenError::Damaged { file, offset, record, what }) = &inspected
+        if let Err(OpenError::Damaged {
+            file,
+            offset,
+            record,
+            what,
+        }) = &inspected
             && self.is_json()
         {
             self.print(
@@ -24,17 +29,26 @@ impl Context<'_> {
                 "",
             )?;
         }
-        let Inspected { identity, durable, known, recovery } = inspected?.ok_or_else(|| no_log(dir))?;
+        let Inspected {
+            identity,
+            durable,
+            known,
+            recovery,
+        } = inspected?.ok_or_else(|| no_log(dir))?;
         if let Some(proof) = known.refusal() {
             if self.is_json() {
                 self.print(json!({ "good": false, "what": proof.to_string() }), "")?;
             }
-            return Err(Failure::data(format!("{proof}. No server will start from this log")));
+            return Err(Failure::data(format!(
+                "{proof}. No server will start from this log"
+            )));
         }
 
         let Identity { server, cluster } = identity;
         let (cluster, term, last) = (format!("{cluster:032x}"), durable.term, durable.log.last());
-        let text = format!("good: {server} of cluster {cluster}; {recovery}; term {term}, last entry {last}");
+        let text = format!(
+            "good: {server} of cluster {cluster}; {recovery}; term {term}, last entry {last}"
+        );
         let json = json!({
             "good": true, "server": server.to_string(), "cluster": cluster,
             "term": term, "last": last.index, "recovery": recovery,
@@ -45,15 +59,26 @@ impl Context<'_> {
     /// Prints the records of a log, up to its end or the first damage.
     pub fn dump(&mut self, dir: &Path) -> Result<(), Failure> {
         let mut printed = Ok(());
-        let inspected = inspect(&open(dir)?, &mut |found @ Record { file, offset, record, writes }| {
-            let writes: Vec<_> = writes.iter().map(describe).collect();
-            let line = format!("{file}\t{offset}\t#{record}\t{}", writes.join(" · "));
-            printed = printed.clone().and_then(|()| self.print(found, &line));
-        });
+        let inspected =
+            inspect(&open(dir)?, &mut |found @ Record {
+                                           file,
+                                           offset,
+                                           record,
+                                           writes,
+                                       }| {
+                let writes: Vec<_> = writes.iter().map(describe).collect();
+                let line = format!("{file}\t{offset}\t#{record}\t{}", writes.join(" · "));
+                printed = printed.clone().and_then(|()| self.print(found, &line));
+            });
         printed?;
         if let Some(torn) = inspected?.ok_or_else(|| no_log(dir))?.recovery.torn {
-            let problem = format!("{} ends in a partial record at byte {}", torn.file, torn.offset);
-            self.note(&format!("{problem}, left by a crash: the next start removes it"));
+            let problem = format!(
+                "{} ends in a partial record at byte {}",
+                torn.file, torn.offset
+            );
+            self.note(&format!(
+                "{problem}, left by a crash: the next start removes it"
+            ));
         }
         Ok(())
     }
@@ -76,7 +101,9 @@ fn no_log(dir: &Path) -> Failure {
 
 /// Describes a write: `term 3 vote n1`, or `after 7: 8@3 put "a" = "1", 9@3 no-op`.
 fn describe(write: &Write) -> String {
-    let Write::Log { after, entries } = write else { return write.to_string() };
+    let Write::Log { after, entries } = write else {
+        return write.to_string();
+    };
     let entry = |Entry { id, payload }: &Entry| match payload {
         Payload::Command(bytes) => match kv::Command::decode(bytes) {
             Ok(command) => format!(" {id} {command}"),
@@ -84,5 +111,8 @@ fn describe(write: &Write) -> String {
         },
         _ => format!(" {id} {payload}"),
     };
-    format!("after {after}:{}", entries.iter().map(entry).collect::<Vec<_>>().join(","))
+    format!(
+        "after {after}:{}",
+        entries.iter().map(entry).collect::<Vec<_>>().join(",")
+    )
 }

@@ -22,8 +22,14 @@ impl Context<'_> {
         let (sender, mut receiver) = mpsc::channel(QUEUE_MAX);
         for server in self.selected_servers().await? {
             match server {
-                Ok(address) => drop(tokio::spawn(follow(address, self.flags.timeout, sender.clone()))),
-                Err(name) => self.note(&format!("{name} is skipped: its client address is unknown")),
+                Ok(address) => drop(tokio::spawn(follow(
+                    address,
+                    self.flags.timeout,
+                    sender.clone(),
+                ))),
+                Err(name) => {
+                    self.note(&format!("{name} is skipped: its client address is unknown"))
+                }
             }
         }
         drop(sender);
@@ -41,7 +47,11 @@ impl Context<'_> {
 
 /// Forwards the events of one server until the receiver is gone. A lost connection is reported once, and restored
 /// when possible.
-async fn follow(server: SocketAddr, timeout: Duration, sender: mpsc::Sender<Result<Event, String>>) {
+async fn follow(
+    server: SocketAddr,
+    timeout: Duration,
+    sender: mpsc::Sender<Result<Event, String>>,
+) {
     let mut is_reported = false;
     while !sender.is_closed() {
         let forward = async {
@@ -52,7 +62,9 @@ async fn follow(server: SocketAddr, timeout: Duration, sender: mpsc::Sender<Resu
             }
             Ok(format!("{server} closed the connection"))
         };
-        let lost = forward.await.unwrap_or_else(|reason: Reason| reason.to_string());
+        let lost = forward
+            .await
+            .unwrap_or_else(|reason: Reason| reason.to_string());
         if !std::mem::replace(&mut is_reported, true) {
             let _ = sender.send(Err(lost)).await;
         }
@@ -62,7 +74,10 @@ async fn follow(server: SocketAddr, timeout: Duration, sender: mpsc::Sender<Resu
 
 /// Formats an event as `14:03:07.120406  n2  term 4  leader  n2 leads`, in UTC.
 fn line(event: &Event) -> String {
-    let (seconds, us) = (event.unix_us / 1_000_000 % 86_400, event.unix_us % 1_000_000);
+    let (seconds, us) = (
+        event.unix_us / 1_000_000 % 86_400,
+        event.unix_us % 1_000_000,
+    );
     let (hours, minutes, seconds) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
     let (server, term, kind) = (&event.server, event.term, event.kind.name());
     format!("{hours:02}:{minutes:02}:{seconds:02}.{us:06}\t{server}\tterm {term}\t{kind}\t{event}")

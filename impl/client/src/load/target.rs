@@ -30,7 +30,10 @@ impl Target for Client {
     async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, RequestError> {
         match action {
             Action::Get => {
-                let read = self.get(key, Consistency::Linearizable).await.map_err(RequestError::NotDone)?;
+                let read = self
+                    .get(key, Consistency::Linearizable)
+                    .await
+                    .map_err(RequestError::NotDone)?;
                 Ok(Outcome::Read(read.value))
             }
             Action::Put(value) => self.put(key, value).await.map(|_| Outcome::Done),

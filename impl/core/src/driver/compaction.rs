@@ -44,7 +44,13 @@ pub struct Growth {
 
 impl Growth {
     pub(super) fn new(compaction: Compaction) -> Growth {
-        Growth { compaction, applied: Index(0), entries: 0, bytes: 0, is_saving: false }
+        Growth {
+            compaction,
+            applied: Index(0),
+            entries: 0,
+            bytes: 0,
+            is_saving: false,
+        }
     }
 
     /// Counts what the state machine is given.
@@ -83,14 +89,21 @@ impl Driver {
     ///
     /// Returns false if a snapshot is being taken, there is nothing to compact, or the driver has no [`Compaction`].
     pub fn ask_for_snapshot(&mut self) -> bool {
-        let Some(growth) = self.growth else { return false };
+        let Some(growth) = self.growth else {
+            return false;
+        };
         let through = growth.applied;
 
         // A durable state machine may be ahead of the entries that this process has seen committed.
         let is_possible =
             !growth.is_saving && through >= self.applied_before && self.raft.can_compact(through);
         if is_possible {
-            self.growth = Some(Growth { entries: 0, bytes: 0, is_saving: true, ..growth });
+            self.growth = Some(Growth {
+                entries: 0,
+                bytes: 0,
+                is_saving: true,
+                ..growth
+            });
             self.ready.apply.push(Apply::TakeSnapshot(through));
         }
         is_possible
@@ -104,7 +117,11 @@ impl Driver {
             return;
         }
         let may_wait = growth.bytes < length.saturating_mul(2).max(WAIT_BYTES_MIN);
-        if !rule!(raft, CompactionWaitsForTransfer, may_wait && self.is_follower_catching_up()) {
+        if !rule!(
+            raft,
+            CompactionWaitsForTransfer,
+            may_wait && self.is_follower_catching_up()
+        ) {
             self.ask_for_snapshot();
         }
     }
@@ -112,7 +129,13 @@ impl Driver {
     /// Returns whether a follower that makes progress still lacks entries that the last snapshot covers.
     fn is_follower_catching_up(&self) -> bool {
         let base = self.raft.log().base().index;
-        let advances = |peer| self.timers.as_ref().is_none_or(|timers| !timers.is_stalled(peer));
-        self.raft.all_progress().any(|(peer, progress)| progress.match_index < base && advances(peer))
+        let advances = |peer| {
+            self.timers
+                .as_ref()
+                .is_none_or(|timers| !timers.is_stalled(peer))
+        };
+        self.raft
+            .all_progress()
+            .any(|(peer, progress)| progress.match_index < base && advances(peer))
     }
 }

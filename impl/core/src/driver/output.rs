@@ -53,7 +53,10 @@ pub struct Batch {
 
 impl Batch {
     pub(super) fn new(writes: Vec<Write>, confirmation: Persisted) -> Batch {
-        Batch { writes, confirmation }
+        Batch {
+            writes,
+            confirmation,
+        }
     }
 
     /// Returns the writes, in order. There is at least one.
@@ -80,7 +83,11 @@ impl Output {
 
     /// Adds a message. If it continues the last message to the same server, and both fit into one, they are joined.
     pub(super) fn send(&mut self, to: NodeId, message: Message, limits: &Limits) {
-        let last = self.messages.iter_mut().rev().find(|(receiver, _)| *receiver == to);
+        let last = self
+            .messages
+            .iter_mut()
+            .rev()
+            .find(|(receiver, _)| *receiver == to);
         if !last.is_some_and(|(_, last)| join(last, &message, limits)) {
             self.messages.push((to, message));
         }
@@ -92,8 +99,18 @@ impl Output {
 /// The result is a message that the leader could have sent in place of the later one.
 fn join(earlier: &mut Message, later: &Message, limits: &Limits) -> bool {
     let (
-        Body::AppendEntries { prev, entries, commit, round },
-        Body::AppendEntries { prev: start, entries: more, commit: later_commit, round: later_round },
+        Body::AppendEntries {
+            prev,
+            entries,
+            commit,
+            round,
+        },
+        Body::AppendEntries {
+            prev: start,
+            entries: more,
+            commit: later_commit,
+            round: later_round,
+        },
     ) = (&mut earlier.body, &later.body)
     else {
         return false;
@@ -101,8 +118,9 @@ fn join(earlier: &mut Message, later: &Message, limits: &Limits) -> bool {
     let end = entries.last().map_or(*prev, |last| last.id);
     let size: u64 = entries.iter().chain(more).map(Entry::size).sum();
     let fits = entries.len() + more.len() <= limits.message_entries && size <= limits.message_bytes;
-    let joins =
-        earlier.term == later.term && end == *start && (fits || entries.is_empty() || more.is_empty());
+    let joins = earlier.term == later.term
+        && end == *start
+        && (fits || entries.is_empty() || more.is_empty());
     if joins {
         entries.extend_from_slice(more);
         (*commit, *round) = (*later_commit, *later_round);

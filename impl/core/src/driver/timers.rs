@@ -61,9 +61,15 @@ impl Timing {
             return Err(TimingError::Zero);
         }
         if election <= heartbeat {
-            return Err(TimingError::ElectionTooShort { election, heartbeat });
+            return Err(TimingError::ElectionTooShort {
+                election,
+                heartbeat,
+            });
         }
-        Ok(Timing { heartbeat, election })
+        Ok(Timing {
+            heartbeat,
+            election,
+        })
     }
 
     /// Returns the heartbeat interval.
@@ -118,7 +124,11 @@ struct Link {
 impl Driver {
     /// Returns the timer that is most overdue at the time `now`, if any. Pass it back as [`Input::Timeout`].
     pub fn due(&self, now: Time) -> Option<Timer> {
-        self.timers.as_ref()?.next().filter(|(due, _)| *due <= now).map(|(_, timer)| timer)
+        self.timers
+            .as_ref()?
+            .next()
+            .filter(|(due, _)| *due <= now)
+            .map(|(_, timer)| timer)
     }
 
     /// Returns the time at which the next timer is due.
@@ -129,26 +139,42 @@ impl Driver {
     /// Returns the time of a follower's last message to this leader. Before the first one, that is when the leader began
     /// to replicate to it. Returns `None` if this server does not replicate to `peer`, or has no timers.
     pub fn last_heard(&self, peer: NodeId) -> Option<Time> {
-        self.timers.as_ref()?.links.get(&peer).map(|link| link.heard)
+        self.timers
+            .as_ref()?
+            .links
+            .get(&peer)
+            .map(|link| link.heard)
     }
 }
 
 impl Timers {
     pub(crate) fn new(timing: Timing, seed: u64) -> Timers {
-        Timers { timing, seed, deadlines: Vec::new(), links: BTreeMap::new(), now: Time(0) }
+        Timers {
+            timing,
+            seed,
+            deadlines: Vec::new(),
+            links: BTreeMap::new(),
+            now: Time(0),
+        }
     }
 
     /// Returns the next deadline. Of timers that are due at the same time, `Election` fires last: `LeaderContact` first
     /// ends the promise that blocks elections.
     fn next(&self) -> Option<(Time, Timer)> {
-        self.deadlines.iter().copied().min_by_key(|(due, timer)| (*due, *timer == Timer::Election))
+        self.deadlines
+            .iter()
+            .copied()
+            .min_by_key(|(due, timer)| (*due, *timer == Timer::Election))
     }
 
     /// Returns whether a follower has sent nothing for an election timeout, or answers without getting any further.
     pub(super) fn is_stalled(&self, peer: NodeId) -> bool {
         let patience = Span(self.timing.election.0.saturating_mul(STALLED_AFTER));
         self.links.get(&peer).is_none_or(|link| {
-            link.heard.after(self.timing.election).min(link.advanced.after(patience)) <= self.now
+            link.heard
+                .after(self.timing.election)
+                .min(link.advanced.after(patience))
+                <= self.now
         })
     }
 
@@ -158,16 +184,23 @@ impl Timers {
             Input::Timeout(timer) => {
                 self.deadlines.retain(|(_, running)| *running != timer);
                 if let Timer::Retry(peer) = timer {
-                    self.links.entry(peer).and_modify(|link| link.retries = link.retries.saturating_add(1));
+                    self.links
+                        .entry(peer)
+                        .and_modify(|link| link.retries = link.retries.saturating_add(1));
                 }
             }
             Input::Receive { from, .. } => {
-                let Some(link) = self.links.get_mut(&from) else { return };
+                let Some(link) = self.links.get_mut(&from) else {
+                    return;
+                };
                 let had_backed_off = link.retries > 0;
                 (link.retries, link.heard) = (0, now);
                 if had_backed_off {
                     let soon = now.after(self.retry_timeout(from));
-                    let retry = self.deadlines.iter_mut().filter(|(_, timer)| *timer == Timer::Retry(from));
+                    let retry = self
+                        .deadlines
+                        .iter_mut()
+                        .filter(|(_, timer)| *timer == Timer::Retry(from));
                     retry.for_each(|(due, _)| *due = soon.min(*due));
                 }
             }
@@ -180,11 +213,18 @@ impl Timers {
         self.now = now;
         self.links.retain(|peer, _| raft.progress(*peer).is_some());
         for (peer, progress) in raft.all_progress() {
-            let link =
-                self.links.entry(peer).or_insert(Link { heard: now, advanced: now, ..Link::default() });
+            let link = self.links.entry(peer).or_insert(Link {
+                heard: now,
+                advanced: now,
+                ..Link::default()
+            });
             let reached = (
                 progress.match_index,
-                if let Flow::Snapshot { held, .. } = progress.flow { held } else { 0 },
+                if let Flow::Snapshot { held, .. } = progress.flow {
+                    held
+                } else {
+                    0
+                },
             );
             if reached > core::mem::replace(&mut link.reached, reached) {
                 link.advanced = now;
@@ -201,7 +241,8 @@ impl Timers {
             }
             link.next_index = progress.next_index;
         }
-        self.deadlines.retain(|(_, timer)| raft.runs(*timer) && !effects.restart.contains(timer));
+        self.deadlines
+            .retain(|(_, timer)| raft.runs(*timer) && !effects.restart.contains(timer));
         for timer in effects.restart.iter().filter(|timer| raft.runs(**timer)) {
             let due = now.after(self.duration(*timer, raft.promise()));
             self.deadlines.retain(|(_, running)| running != timer);
@@ -244,7 +285,10 @@ impl Link {
     fn measure(&mut self, sent: Time, now: Time) {
         let took = now.0.saturating_sub(sent.0).min(u64::from(u32::MAX));
         let (mean, deviation) = self.round_trip.unwrap_or((took, took / 2));
-        self.round_trip = Some(((7 * mean + took) / 8, (3 * deviation + mean.abs_diff(took)) / 4));
+        self.round_trip = Some((
+            (7 * mean + took) / 8,
+            (3 * deviation + mean.abs_diff(took)) / 4,
+        ));
         self.measured = None;
     }
 }
@@ -253,7 +297,10 @@ impl fmt::Display for TimingError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             TimingError::Zero => f.write_str("the heartbeat interval must not be 0"),
-            TimingError::ElectionTooShort { election, heartbeat } => write!(
+            TimingError::ElectionTooShort {
+                election,
+                heartbeat,
+            } => write!(
                 f,
                 "the election timeout ({} ms) must be longer than the heartbeat interval ({} ms): make it ten times \
                  as long",

@@ -46,7 +46,11 @@ impl Directory {
     #[must_use]
     pub fn without_faults(&self) -> Directory {
         let healthy = SharedDiskFault::default();
-        let profile = if self.profile.skips_syncs { healthy.without_syncs() } else { healthy };
+        let profile = if self.profile.skips_syncs {
+            healthy.without_syncs()
+        } else {
+            healthy
+        };
         self.clone().with_faults(profile.into())
     }
 
@@ -68,11 +72,20 @@ impl Directory {
     pub fn open(path: impl Into<PathBuf>) -> io::Result<Directory> {
         let path = path.into();
         create_durably(&path)?;
-        let lock =
-            OpenOptions::new().create(true).truncate(false).read(true).write(true).open(path.join(LOCK))?;
+        let lock = OpenOptions::new()
+            .create(true)
+            .truncate(false)
+            .read(true)
+            .write(true)
+            .open(path.join(LOCK))?;
         let lock = Lock::take(lock, &path)?;
         let handle = fs::File::open(&path)?.into();
-        Ok(Directory { path, handle, _lock: Some(lock.into()), profile: Arc::default() })
+        Ok(Directory {
+            path,
+            handle,
+            _lock: Some(lock.into()),
+            profile: Arc::default(),
+        })
     }
 
     /// Locks an existing directory for reading. Creates and changes nothing.
@@ -89,7 +102,12 @@ impl Directory {
             Err(error) if error.kind() == ErrorKind::NotFound => None,
             Err(error) => return Err(error),
         };
-        Ok(Directory { path, handle, _lock: lock.map(Arc::new), profile: Arc::default() })
+        Ok(Directory {
+            path,
+            handle,
+            _lock: lock.map(Arc::new),
+            profile: Arc::default(),
+        })
     }
 
     /// Opens a directory without its lock, to inject a fault into the files of a running server.
@@ -100,12 +118,24 @@ impl Directory {
     pub fn open_unlocked(path: impl Into<PathBuf>) -> io::Result<Directory> {
         let path = path.into();
         let handle = fs::File::open(&path)?.into();
-        Ok(Directory { path, handle, _lock: None, profile: Arc::default() })
+        Ok(Directory {
+            path,
+            handle,
+            _lock: None,
+            profile: Arc::default(),
+        })
     }
 
     fn open_file(&self, name: &str, is_new: bool) -> io::Result<ProfiledFile> {
-        let file = OpenOptions::new().read(true).write(true).create_new(is_new).open(self.path.join(name))?;
-        Ok(ProfiledFile { file, profile: Arc::clone(&self.profile) })
+        let file = OpenOptions::new()
+            .read(true)
+            .write(true)
+            .create_new(is_new)
+            .open(self.path.join(name))?;
+        Ok(ProfiledFile {
+            file,
+            profile: Arc::clone(&self.profile),
+        })
     }
 }
 
@@ -169,7 +199,9 @@ pub fn replace_file(path: &Path, contents: impl AsRef<[u8]>) -> io::Result<()> {
 ///
 /// Returns the operating system's error.
 pub fn sync_parent(path: &Path) -> io::Result<()> {
-    let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+    let parent = path
+        .parent()
+        .filter(|parent| !parent.as_os_str().is_empty());
     fs::File::open(parent.unwrap_or(Path::new(".")))?.sync_all()
 }
 
@@ -178,9 +210,12 @@ impl Disk for Directory {
 
     fn names(&self) -> io::Result<Vec<String>> {
         let entries = fs::read_dir(&self.path)?.collect::<io::Result<Vec<_>>>()?;
-        let names = entries.iter().map(|entry| entry.file_name().to_string_lossy().into_owned());
-        let mut names: Vec<String> =
-            names.filter(|name| ![LOCK, PROFILE, LOST_AND_FOUND].contains(&name.as_str())).collect();
+        let names = entries
+            .iter()
+            .map(|entry| entry.file_name().to_string_lossy().into_owned());
+        let mut names: Vec<String> = names
+            .filter(|name| ![LOCK, PROFILE, LOST_AND_FOUND].contains(&name.as_str()))
+            .collect();
         names.sort_unstable();
         Ok(names)
     }
@@ -215,6 +250,10 @@ impl Disk for Directory {
 
     fn sync(&self) -> io::Result<()> {
         self.profile.sync()?;
-        if self.profile.skips_syncs { Ok(()) } else { self.handle.sync_all() }
+        if self.profile.skips_syncs {
+            Ok(())
+        } else {
+            self.handle.sync_all()
+        }
     }
 }

@@ -91,8 +91,16 @@ impl MemoryDisk {
     /// and each unsynced file creation, rename or removal, and returns whether to keep it.
     #[must_use]
     pub fn crash(&self, mut survives: impl FnMut() -> bool) -> MemoryDisk {
-        let State { files, synced_names, changes, .. } = self.0.lock().clone();
-        let files = files.into_iter().map(|file| file.crash(&mut survives)).collect();
+        let State {
+            files,
+            synced_names,
+            changes,
+            ..
+        } = self.0.lock().clone();
+        let files = files
+            .into_iter()
+            .map(|file| file.crash(&mut survives))
+            .collect();
         let mut names = synced_names;
         for (change, cached) in changes {
             if cached == CacheState::Synced || survives() {
@@ -100,7 +108,12 @@ impl MemoryDisk {
             }
         }
         let synced_names = names.clone();
-        MemoryDisk::of(State { files, names, synced_names, ..State::default() })
+        MemoryDisk::of(State {
+            files,
+            names,
+            synced_names,
+            ..State::default()
+        })
     }
 
     /// Returns the disk as the next process finds it after this one has ended. The page cache is unchanged, and so is
@@ -146,7 +159,11 @@ impl MemoryDisk {
 
     /// Runs `work`, and returns its result with a copy of the disk from before its operation with this number, counted
     /// from 1. There is no copy if it has fewer operations.
-    pub fn copy_during<T>(&self, operation: u64, work: impl FnOnce() -> T) -> (T, Option<MemoryDisk>) {
+    pub fn copy_during<T>(
+        &self,
+        operation: u64,
+        work: impl FnOnce() -> T,
+    ) -> (T, Option<MemoryDisk>) {
         let before = self.operations() + operation;
         self.0.lock().copies_before = before;
         let (result, mut state) = (work(), self.0.lock());
@@ -180,9 +197,15 @@ impl MemoryDisk {
         state.operations += 1;
         let now = state.operations;
         if now == state.copies_before {
-            state.copy = Some(Box::new(State { copies_before: 0, ..state.clone() }));
+            state.copy = Some(Box::new(State {
+                copies_before: 0,
+                ..state.clone()
+            }));
         }
-        let fault = state.fault.filter(|(at, _)| *at == now).map(|(_, fault)| fault);
+        let fault = state
+            .fault
+            .filter(|(at, _)| *at == now)
+            .map(|(_, fault)| fault);
         state.has_failed |= fault.is_some();
         (state, fault)
     }
@@ -197,14 +220,23 @@ impl MemoryDisk {
     }
 
     fn file(&self, name: &str) -> io::Result<usize> {
-        self.0.lock().names.get(name).copied().ok_or_else(|| io::Error::from(ErrorKind::NotFound))
+        self.0
+            .lock()
+            .names
+            .get(name)
+            .copied()
+            .ok_or_else(|| io::Error::from(ErrorKind::NotFound))
     }
 }
 
 impl State {
     /// Frees the contents of the files that have no name, and cannot get one back in a crash.
     fn free_unnamed(&mut self) {
-        let named = self.names.values().chain(self.synced_names.values()).copied();
+        let named = self
+            .names
+            .values()
+            .chain(self.synced_names.values())
+            .copied();
         let created = self.changes.iter().filter_map(|(change, _)| match change {
             NameChange::Create(_, file) => Some(*file),
             NameChange::Rename(..) | NameChange::Remove(_) => None,
@@ -273,10 +305,17 @@ impl Contents {
 
     fn crash(mut self, survives: &mut impl FnMut() -> bool) -> Contents {
         self.fail_to_sync();
-        for sector in std::mem::take(&mut self.lost).into_iter().filter(|_| survives()) {
+        for sector in std::mem::take(&mut self.lost)
+            .into_iter()
+            .filter(|_| survives())
+        {
             self.sync_sector(sector);
         }
-        Contents { now: self.synced.clone(), synced: self.synced, ..Contents::default() }
+        Contents {
+            now: self.synced.clone(),
+            synced: self.synced,
+            ..Contents::default()
+        }
     }
 }
 
@@ -309,11 +348,17 @@ impl Disk for MemoryDisk {
             state.files.len() - 1
         };
         self.change(NameChange::Create(name.to_string(), file))?;
-        Ok(MemoryFile { disk: self.clone(), file })
+        Ok(MemoryFile {
+            disk: self.clone(),
+            file,
+        })
     }
 
     fn open(&self, name: &str) -> io::Result<MemoryFile> {
-        Ok(MemoryFile { disk: self.clone(), file: self.file(name)? })
+        Ok(MemoryFile {
+            disk: self.clone(),
+            file: self.file(name)?,
+        })
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
@@ -334,12 +379,22 @@ impl Disk for MemoryDisk {
             None if state.skips_syncs => return Ok(()),
             None => CacheState::Synced,
         };
-        for (_, cached) in state.changes.iter_mut().filter(|(_, cached)| *cached == CacheState::Dirty) {
+        for (_, cached) in state
+            .changes
+            .iter_mut()
+            .filter(|(_, cached)| *cached == CacheState::Dirty)
+        {
             *cached = new_state;
         }
-        let State { changes, synced_names, .. } = &mut *state;
+        let State {
+            changes,
+            synced_names,
+            ..
+        } = &mut *state;
         // Keep all changes after a lost one, because a crash replays them in order.
-        let first_lost = changes.iter().position(|(_, cached)| *cached != CacheState::Synced);
+        let first_lost = changes
+            .iter()
+            .position(|(_, cached)| *cached != CacheState::Synced);
         for (change, _) in changes.drain(..first_lost.unwrap_or(changes.len())) {
             change.apply(synced_names);
         }

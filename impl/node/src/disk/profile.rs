@@ -81,7 +81,10 @@ impl SharedDiskFault {
     /// Disables all syncs. This is fast, but a crash of the machine loses acknowledged data.
     #[must_use]
     pub fn without_syncs(self) -> SharedDiskFault {
-        SharedDiskFault { skips_syncs: true, ..self }
+        SharedDiskFault {
+            skips_syncs: true,
+            ..self
+        }
     }
 
     /// Sets the fault. It is stored in a file before it takes effect, and so survives a restart.
@@ -99,7 +102,10 @@ impl SharedDiskFault {
             } else {
                 // Write a temporary file and rename it, so that a reader finds the old or the new fault.
                 let temporary = path.with_extension("tmp");
-                fs::write(&temporary, serde_json::to_vec(&fault).map_err(io::Error::other)?)?;
+                fs::write(
+                    &temporary,
+                    serde_json::to_vec(&fault).map_err(io::Error::other)?,
+                )?;
                 fs::rename(&temporary, path)?;
             }
         }
@@ -122,11 +128,20 @@ impl SharedDiskFault {
         let mut unsynced = self.unsynced.lock();
         self.is_cut.store(true, Ordering::Relaxed);
         let mut newest_first = unsynced.drain(..).rev();
-        newest_first.try_for_each(|Overwritten { file, offset, bytes }| file.write_all_at(&bytes, offset))
+        newest_first.try_for_each(
+            |Overwritten {
+                 file,
+                 offset,
+                 bytes,
+             }| file.write_all_at(&bytes, offset),
+        )
     }
 
     /// Calls `operation` with the unsynced writes. After a power cut, waits for the end of the process instead.
-    fn with_power(&self, operation: impl FnOnce(&mut Vec<Overwritten>) -> io::Result<()>) -> io::Result<()> {
+    fn with_power(
+        &self,
+        operation: impl FnOnce(&mut Vec<Overwritten>) -> io::Result<()>,
+    ) -> io::Result<()> {
         let mut unsynced = self.unsynced.lock();
         if !self.is_cut.load(Ordering::Relaxed) {
             return operation(&mut unsynced);
@@ -146,7 +161,9 @@ impl SharedDiskFault {
         }
         while fault.stall {
             if self.is_stopping.load(Ordering::Relaxed) {
-                return Err(io::Error::other("the disk was blocked until the process ended"));
+                return Err(io::Error::other(
+                    "the disk was blocked until the process ended",
+                ));
             }
             self.changed.wait_for(&mut fault, STALL_POLL_INTERVAL);
             // During startup a server cannot receive the request that ends the fault. So read the file again.
@@ -187,7 +204,11 @@ impl File for ProfiledFile {
                 let mut old = vec![0; bytes.len()];
                 let len = self.file.read_at(&mut old, offset)?;
                 old.truncate(len);
-                unsynced.push(Overwritten { file: self.file.try_clone()?, offset, bytes: old });
+                unsynced.push(Overwritten {
+                    file: self.file.try_clone()?,
+                    offset,
+                    bytes: old,
+                });
             }
             self.file.write_all_at(bytes, offset)
         })
@@ -199,6 +220,10 @@ impl File for ProfiledFile {
             unsynced.clear();
             Ok(())
         })?;
-        if self.profile.skips_syncs { Ok(()) } else { self.file.sync_data() }
+        if self.profile.skips_syncs {
+            Ok(())
+        } else {
+            self.file.sync_data()
+        }
     }
 }

@@ -102,7 +102,10 @@ fn open_contents(path: &Path) -> io::Result<(Box<dyn Contents>, u64)> {
     if first != GZIP {
         return Ok((Box::new(file), len));
     }
-    Ok((Box::new(GzDecoder::new(file)), u32::from_le_bytes(original_len).into()))
+    Ok((
+        Box::new(GzDecoder::new(file)),
+        u32::from_le_bytes(original_len).into(),
+    ))
 }
 
 impl Reader {
@@ -112,13 +115,26 @@ impl Reader {
     ///
     /// Returns an error if the file is not a journal, or if its header is damaged.
     pub fn open(path: &Path) -> Result<Reader, ReadError> {
-        let file = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
-        let of = |error| ReadError::Io { file: file.clone(), error };
+        let file = path
+            .file_name()
+            .unwrap_or(path.as_os_str())
+            .to_string_lossy()
+            .into_owned();
+        let of = |error| ReadError::Io {
+            file: file.clone(),
+            error,
+        };
         let (contents, len) = open_contents(path).map_err(of)?;
         let mut bytes = BufReader::with_capacity(64 << 10, contents);
         let head = match len {
             0 => return Err(ReadError::Empty(file)),
-            _ if len < FILE_HEAD_BYTES as u64 => return Err(ReadError::Cut { file, offset: 0, record: 0 }),
+            _ if len < FILE_HEAD_BYTES as u64 => {
+                return Err(ReadError::Cut {
+                    file,
+                    offset: 0,
+                    record: 0,
+                });
+            }
             _ => {
                 let mut head = [0; FILE_HEAD_BYTES];
                 bytes.read_exact(&mut head).map_err(of)?;
@@ -126,7 +142,16 @@ impl Reader {
             }
         };
         let at = FILE_HEAD_BYTES as u64;
-        Ok(Reader { file, bytes, head, len, at, record: 0, has_ended: false, payload: Vec::new() })
+        Ok(Reader {
+            file,
+            bytes,
+            head,
+            len,
+            at,
+            record: 0,
+            has_ended: false,
+            payload: Vec::new(),
+        })
     }
 
     /// Returns the name of the file.
@@ -150,12 +175,15 @@ impl Reader {
     ///
     /// Returns an error if the next record is damaged or incomplete.
     pub fn next_record(&mut self) -> Result<Option<Record>, ReadError> {
-        let Some(len) = self.next_len()? else { return Ok(None) };
+        let Some(len) = self.next_len()? else {
+            return Ok(None);
+        };
         if self.has_ended {
             return Err(self.damaged("it follows the end record"));
         }
         let record = self.payload.get(..len).and_then(record::decode);
-        let record = record.ok_or_else(|| self.damaged("this version of the program cannot decode it"))?;
+        let record =
+            record.ok_or_else(|| self.damaged("this version of the program cannot decode it"))?;
         self.pass(len);
         self.has_ended = matches!(record, Record::End { .. });
         Ok(Some(record))
@@ -168,7 +196,9 @@ impl Reader {
     ///
     /// Returns an error if the next record is damaged or incomplete.
     pub fn skip_record(&mut self) -> Result<Option<Kind>, ReadError> {
-        let Some(len) = self.next_len()? else { return Ok(None) };
+        let Some(len) = self.next_len()? else {
+            return Ok(None);
+        };
         let kind = self.payload.first().and_then(|kind| Kind::from_repr(*kind));
         let kind = kind.ok_or_else(|| self.damaged("its kind is unknown"))?;
         self.pass(len);
@@ -185,17 +215,24 @@ impl Reader {
             return Err(self.cut());
         }
         let mut head = [0; HEAD_BYTES];
-        self.bytes.read_exact(&mut head).map_err(|error| self.io(error))?;
-        let word = |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]);
+        self.bytes
+            .read_exact(&mut head)
+            .map_err(|error| self.io(error))?;
+        let word =
+            |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]);
         let (len, check) = (word(0), word(4));
         if head != record::head(self.head.seed(), self.record, len, check) {
-            return Err(self.damaged("its header does not match its checksum, its position or its file"));
+            return Err(
+                self.damaged("its header does not match its checksum, its position or its file")
+            );
         }
         if rest - (HEAD_BYTES as u64) < u64::from(len) {
             return Err(self.cut());
         }
         self.payload.resize(len as usize, 0);
-        self.bytes.read_exact(&mut self.payload).map_err(|error| self.io(error))?;
+        self.bytes
+            .read_exact(&mut self.payload)
+            .map_err(|error| self.io(error))?;
         if crc32c::crc32c(&self.payload) != check {
             return Err(self.damaged("it does not match its checksum"));
         }
@@ -208,30 +245,61 @@ impl Reader {
     }
 
     fn io(&self, error: io::Error) -> ReadError {
-        ReadError::Io { file: self.file.clone(), error }
+        ReadError::Io {
+            file: self.file.clone(),
+            error,
+        }
     }
 
     fn cut(&self) -> ReadError {
-        ReadError::Cut { file: self.file.clone(), offset: self.at, record: self.record }
+        ReadError::Cut {
+            file: self.file.clone(),
+            offset: self.at,
+            record: self.record,
+        }
     }
 
     fn damaged(&self, what: &'static str) -> ReadError {
-        ReadError::Damaged { file: self.file.clone(), offset: self.at, record: self.record, what }
+        ReadError::Damaged {
+            file: self.file.clone(),
+            offset: self.at,
+            record: self.record,
+            what,
+        }
     }
 }
 
 fn decode_head(file: &str, bytes: &[u8; FILE_HEAD_BYTES]) -> Result<Head, ReadError> {
-    let damaged = |what| ReadError::Damaged { file: file.to_string(), offset: 0, record: 0, what };
+    let damaged = |what| ReadError::Damaged {
+        file: file.to_string(),
+        offset: 0,
+        record: 0,
+        what,
+    };
     if &bytes[..8] != MAGIC {
         return Err(damaged("it is not a journal"));
     }
     let found = u32::from_le_bytes(bytes[8..12].try_into().unwrap_or_default());
     if found != FORMAT {
-        return Err(ReadError::OtherFormat { file: file.to_string(), found, known: FORMAT });
+        return Err(ReadError::OtherFormat {
+            file: file.to_string(),
+            found,
+            known: FORMAT,
+        });
     }
     let word = |at: usize| u64::from_le_bytes(bytes[at..at + 8].try_into().unwrap_or_default());
     let cluster = u128::from(word(16)) | u128::from(word(24)) << 64;
-    let head = Head { identity: Identity { cluster, server: NodeId(word(32)) }, incarnation: word(40) };
+    let head = Head {
+        identity: Identity {
+            cluster,
+            server: NodeId(word(32)),
+        },
+        incarnation: word(40),
+    };
     // Encoding the decoded header must give the same bytes. This also checks the checksum and the zeros.
-    if head.encode() == *bytes { Ok(head) } else { Err(damaged("its header does not match its checksum")) }
+    if head.encode() == *bytes {
+        Ok(head)
+    } else {
+        Err(damaged("its header does not match its checksum"))
+    }
 }

@@ -1,8 +1,8 @@
 //! Records of a journal and their encoding. The tables in [`journal`](super) describe the format.
 
 use raftlab_core::{
-    Config, ConfigError, DiskIo, Durable, Effects, Features, Index, Input, Limits, LogId, Part, Raft, Term,
-    Time, Voters,
+    Config, ConfigError, DiskIo, Durable, Effects, Features, Index, Input, Limits, LogId, Part,
+    Raft, Term, Time, Voters,
 };
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -133,7 +133,11 @@ impl CoreConfig {
     /// Returns an error if the configuration is invalid. No core can have run with it.
     pub fn config(&self, id: raftlab_core::NodeId) -> Result<Config, ConfigError> {
         let voters = self.initial_voters.clone();
-        let config = if voters.is_empty() { Config::joining(id) } else { Config::new(id, voters)? };
+        let config = if voters.is_empty() {
+            Config::joining(id)
+        } else {
+            Config::new(id, voters)?
+        };
         config.with(self.features).with_limits(self.limits)
     }
 }
@@ -146,7 +150,12 @@ impl StepDigest {
             put(scratch, &effects.part(part));
             crc32c::crc32c(scratch)
         });
-        StepDigest { parts, term: raft.term(), commit: raft.commit(), last: raft.log().last() }
+        StepDigest {
+            parts,
+            term: raft.term(),
+            commit: raft.commit(),
+            last: raft.log().last(),
+        }
     }
 }
 
@@ -188,7 +197,10 @@ pub fn head(seed: u32, number: u64, len: u32, payload: u32) -> [u8; HEAD_BYTES] 
     let mut head = [0; HEAD_BYTES];
     head[..4].copy_from_slice(&len.to_le_bytes());
     head[4..8].copy_from_slice(&payload.to_le_bytes());
-    let check = crc32c::crc32c_append(crc32c::crc32c_append(seed, &number.to_le_bytes()), &head[..8]);
+    let check = crc32c::crc32c_append(
+        crc32c::crc32c_append(seed, &number.to_le_bytes()),
+        &head[..8],
+    );
     head[8..].copy_from_slice(&check.to_le_bytes());
     head
 }
@@ -200,14 +212,21 @@ pub fn decode(payload: &[u8]) -> Option<Record> {
         Kind::Begin => {
             let ((real, config, durable), rest) = postcard::take_from_bytes(body).ok()?;
             let outcome = Some(decode_all(rest)?);
-            Some(Record::CoreStart(Box::new(CoreStart { real_time: real, config, durable, outcome })))
+            Some(Record::CoreStart(Box::new(CoreStart {
+                real_time: real,
+                config,
+                durable,
+                outcome,
+            })))
         }
         Kind::Step => {
             let (step, rest) = postcard::take_from_bytes(body).ok()?;
             Some(Record::Step(step, Some(decode_all(rest)?)))
         }
         Kind::Output => body.is_empty().then_some(Record::Output),
-        Kind::End => Some(Record::End { steps: decode_all(body)? }),
+        Kind::End => Some(Record::End {
+            steps: decode_all(body)?,
+        }),
         Kind::Unfinished => Some(Record::Unfinished(decode_all(body)?)),
     }
 }

@@ -133,14 +133,34 @@ impl Command {
     pub fn bytes_max(&self) -> usize {
         const AROUND_BYTES_MAX: usize = 64;
         let bytes = match self {
-            Command::Execute { operation: Operation::Put { key, value }, .. } => key.0.len() + value.0.len(),
-            Command::Execute { operation: Operation::Delete { key }, .. } => key.0.len(),
-            Command::Execute { operation: Operation::CompareAndSwap { key, expected, value }, .. } => {
+            Command::Execute {
+                operation: Operation::Put { key, value },
+                ..
+            } => key.0.len() + value.0.len(),
+            Command::Execute {
+                operation: Operation::Delete { key },
+                ..
+            } => key.0.len(),
+            Command::Execute {
+                operation:
+                    Operation::CompareAndSwap {
+                        key,
+                        expected,
+                        value,
+                    },
+                ..
+            } => {
                 let len = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, |bytes| bytes.0.len());
                 key.0.len() + len(expected) + len(value)
             }
             Command::Note { address, .. } | Command::Prepare(MemberChange::Add(_, address)) => {
-                address.http.iter().chain([&address.peer]).filter_map(HostPort::name).map(str::len).sum()
+                address
+                    .http
+                    .iter()
+                    .chain([&address.peer])
+                    .filter_map(HostPort::name)
+                    .map(str::len)
+                    .sum()
             }
             Command::Open
             | Command::Found(_)
@@ -191,13 +211,26 @@ impl Operation {
             Operation::Put { key, value } => {
                 // The value is the last field of the command.
                 let start = encoded.len() - value.0.len();
-                (key, Some(Stored { bytes: Arc::clone(encoded), start, revision: at }))
+                (
+                    key,
+                    Some(Stored {
+                        bytes: Arc::clone(encoded),
+                        start,
+                        revision: at,
+                    }),
+                )
             }
             Operation::Delete { key } => (key, None),
-            Operation::CompareAndSwap { key, expected, value } => {
+            Operation::CompareAndSwap {
+                key,
+                expected,
+                value,
+            } => {
                 let present = shard.get(&key).map(Stored::value);
                 if present != expected.as_ref().map(|expected| &*expected.0) {
-                    return Response::Mismatch { value: present.map(Bytes::from) };
+                    return Response::Mismatch {
+                        value: present.map(Bytes::from),
+                    };
                 }
                 (key, value.map(|value| Stored::new(value.0, at)))
             }
@@ -206,7 +239,10 @@ impl Operation {
             Some(value) => shard.insert(key, value),
             None => shard.remove(&key),
         };
-        Response::Done { revision: at, existed: before.is_some() }
+        Response::Done {
+            revision: at,
+            existed: before.is_some(),
+        }
     }
 }
 
@@ -243,7 +279,9 @@ impl Borrow<[u8]> for Bytes {
 impl fmt::Debug for Bytes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0.split_at_checked(SHOWN_BYTES_MAX) {
-            Some((shown, [_, ..])) => write!(f, "\"{}…\" ({} bytes)", shown.escape_ascii(), self.0.len()),
+            Some((shown, [_, ..])) => {
+                write!(f, "\"{}…\" ({} bytes)", shown.escape_ascii(), self.0.len())
+            }
             _ => write!(f, "\"{}\"", self.0.escape_ascii()),
         }
     }
@@ -257,8 +295,11 @@ impl fmt::Display for FoundingId {
 
 impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let shown =
-            |bytes: &Option<Bytes>| bytes.as_ref().map_or("nothing".into(), |bytes| format!("{bytes:?}"));
+        let shown = |bytes: &Option<Bytes>| {
+            bytes
+                .as_ref()
+                .map_or("nothing".into(), |bytes| format!("{bytes:?}"))
+        };
         match self {
             Command::Open => f.write_str("open"),
             Command::Probe(learner) => write!(f, "probe {learner}"),
@@ -266,14 +307,25 @@ impl fmt::Display for Command {
             Command::Prepare(MemberChange::Add(server, at)) => {
                 write!(f, "prepare to add {server} at {}", at.peer)
             }
-            Command::Prepare(MemberChange::Remove(server)) => write!(f, "prepare to remove {server}"),
+            Command::Prepare(MemberChange::Remove(server)) => {
+                write!(f, "prepare to remove {server}")
+            }
             Command::Note { server, address } => write!(f, "note {server} at {}", address.peer),
             Command::Execute { request, operation } => {
                 match operation {
                     Operation::Put { key, value } => write!(f, "put {key:?} = {value:?}")?,
                     Operation::Delete { key } => write!(f, "delete {key:?}")?,
-                    Operation::CompareAndSwap { key, expected, value } => {
-                        write!(f, "cas {key:?} from {} to {}", shown(expected), shown(value))?;
+                    Operation::CompareAndSwap {
+                        key,
+                        expected,
+                        value,
+                    } => {
+                        write!(
+                            f,
+                            "cas {key:?} from {} to {}",
+                            shown(expected),
+                            shown(value)
+                        )?;
                     }
                 }
                 request.map_or(Ok(()), |request| write!(f, " ({request})"))

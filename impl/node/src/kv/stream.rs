@@ -88,32 +88,62 @@ impl Store {
     /// done.
     pub fn into_pieces(self) -> impl Iterator<Item = Vec<u8>> {
         let pairs = self.len() as u64;
-        let Store { applied, shards, sessions, peers, removed, prepared, founding_id } = self;
-        let head =
-            frame(vec![FORMAT], &Head { applied, sessions, peers, removed, prepared, founding_id, pairs });
+        let Store {
+            applied,
+            shards,
+            sessions,
+            peers,
+            removed,
+            prepared,
+            founding_id,
+        } = self;
+        let head = frame(
+            vec![FORMAT],
+            &Head {
+                applied,
+                sessions,
+                peers,
+                removed,
+                prepared,
+                founding_id,
+                pairs,
+            },
+        );
         let mut pairs = shards.into_iter().flat_map(Arc::unwrap_or_clone);
         let body = std::iter::from_fn(move || {
             let mut piece = Vec::new();
             while piece.len() < PIECE_BYTES
                 && let Some((key, stored)) = pairs.next()
             {
-                piece =
-                    frame(piece, &Frame { key: &key.0, value: stored.value(), revision: stored.revision });
+                piece = frame(
+                    piece,
+                    &Frame {
+                        key: &key.0,
+                        value: stored.value(),
+                        revision: stored.revision,
+                    },
+                );
             }
             (!piece.is_empty()).then_some(piece)
         });
         let mut checksum = 0;
-        once(head).chain(body).map(Some).chain([None]).map(move |piece| {
-            let piece = piece.unwrap_or_else(|| u32::to_le_bytes(checksum).to_vec());
-            checksum = crc32c::crc32c_append(checksum, &piece);
-            piece
-        })
+        once(head)
+            .chain(body)
+            .map(Some)
+            .chain([None])
+            .map(move |piece| {
+                let piece = piece.unwrap_or_else(|| u32::to_le_bytes(checksum).to_vec());
+                checksum = crc32c::crc32c_append(checksum, &piece);
+                piece
+            })
     }
 
     /// Returns the length and the checksum of the stream.
     pub fn summary(&self) -> Summary {
         let mut summary = Summary::default();
-        self.clone().into_pieces().for_each(|piece| summary.add(&piece));
+        self.clone()
+            .into_pieces()
+            .for_each(|piece| summary.add(&piece));
         summary
     }
 
@@ -134,11 +164,22 @@ impl Store {
         if format != FORMAT {
             return Err(RestoreError::Format(format));
         }
-        let Head { applied, sessions, peers, removed, prepared, founding_id, pairs } =
-            read_frame(&mut stream, &mut buffer)?;
+        let Head {
+            applied,
+            sessions,
+            peers,
+            removed,
+            prepared,
+            founding_id,
+            pairs,
+        } = read_frame(&mut stream, &mut buffer)?;
         let (mut shards, mut last) = (vec![Shard::new(); SHARDS], None);
         for _ in 0..pairs {
-            let Frame { key, value, revision } = read_frame(&mut stream, &mut buffer)?;
+            let Frame {
+                key,
+                value,
+                revision,
+            } = read_frame(&mut stream, &mut buffer)?;
             let (shard, key) = (shard_of(key), Bytes::from(key));
             // Each store has exactly one encoding, so the pairs must be in order.
             if last.replace((shard, key.clone())) >= Some((shard, key.clone())) {
@@ -147,14 +188,30 @@ impl Store {
             let known = similar.shards[shard]
                 .get(&key)
                 .filter(|old| old.revision == revision && old.value() == value);
-            shards[shard].insert(key, known.cloned().unwrap_or_else(|| Stored::new(value.into(), revision)));
+            shards[shard].insert(
+                key,
+                known
+                    .cloned()
+                    .unwrap_or_else(|| Stored::new(value.into(), revision)),
+            );
         }
         let checksum = stream.crc32c().to_le_bytes();
         if read_array(&mut stream)? != checksum || stream.read(&mut [0])? > 0 {
             return Err(RestoreError::Malformed);
         }
         let shards = shards.into_iter().map(Arc::new).collect();
-        Ok((Store { applied, shards, sessions, peers, removed, prepared, founding_id }, checksum))
+        Ok((
+            Store {
+                applied,
+                shards,
+                sessions,
+                peers,
+                removed,
+                prepared,
+                founding_id,
+            },
+            checksum,
+        ))
     }
 }
 

@@ -37,19 +37,39 @@ impl Report {
     /// Returns an empty report, for operations that end at `from_us` or later.
     pub fn new(from_us: u64) -> Report {
         let (reads, writes) = (Latencies::new(), Latencies::new());
-        Report { from_us, elapsed: Duration::ZERO, reads, writes, errors: BTreeMap::new() }
+        Report {
+            from_us,
+            elapsed: Duration::ZERO,
+            reads,
+            writes,
+            errors: BTreeMap::new(),
+        }
     }
 
     /// Counts an operation. `error` is the short name of its error, if it had one and the name is known.
     pub fn count(&mut self, operation: &Operation, error: Option<&str>) {
-        let end_us = operation.end_us.or(operation.gave_up_us).unwrap_or(operation.start_us);
-        let Some(elapsed_us) = end_us.checked_sub(self.from_us) else { return };
+        let end_us = operation
+            .end_us
+            .or(operation.gave_up_us)
+            .unwrap_or(operation.start_us);
+        let Some(elapsed_us) = end_us.checked_sub(self.from_us) else {
+            return;
+        };
         self.elapsed = self.elapsed.max(Duration::from_micros(elapsed_us));
         if operation.is_done() {
-            let latencies = if operation.action == Action::Get { &mut self.reads } else { &mut self.writes };
-            latencies.0.saturating_record(end_us.saturating_sub(operation.start_us).max(1));
+            let latencies = if operation.action == Action::Get {
+                &mut self.reads
+            } else {
+                &mut self.writes
+            };
+            latencies
+                .0
+                .saturating_record(end_us.saturating_sub(operation.start_us).max(1));
         } else {
-            *self.errors.entry(error.unwrap_or("other").to_string()).or_default() += 1;
+            *self
+                .errors
+                .entry(error.unwrap_or("other").to_string())
+                .or_default() += 1;
         }
     }
 
@@ -65,13 +85,19 @@ impl Report {
 
     /// Returns the number of successful operations per second.
     pub fn per_second(&self) -> f64 {
-        if self.elapsed.is_zero() { 0.0 } else { float(self.done()) / self.elapsed.as_secs_f64() }
+        if self.elapsed.is_zero() {
+            0.0
+        } else {
+            float(self.done()) / self.elapsed.as_secs_f64()
+        }
     }
 }
 
 impl Latencies {
     fn new() -> Latencies {
-        Latencies(Histogram::new_with_bounds(1, LATENCY_US_MAX, DIGITS).expect("the bounds are valid"))
+        Latencies(
+            Histogram::new_with_bounds(1, LATENCY_US_MAX, DIGITS).expect("the bounds are valid"),
+        )
     }
 
     /// Returns the number of operations.

@@ -43,14 +43,23 @@ impl Node {
     /// Handles a request for a promotion: refuses it, or begins a round.
     pub(super) fn promote(&mut self, now: Time, request_id: RequestId, learner: NodeId) {
         if !self.may_promote_after_round(learner) {
-            return self.ask(now, request_id, Input::Reconfigure(Change::Promote(learner)));
+            return self.ask(
+                now,
+                request_id,
+                Input::Reconfigure(Change::Promote(learner)),
+            );
         }
         if self.is_silent(learner, now) {
             return self.refuse_unfit(now, request_id, learner);
         }
 
         let probe = self.append_probe(now, learner);
-        self.rounds.push(Round { request_id, learner, began: now, probe });
+        self.rounds.push(Round {
+            request_id,
+            learner,
+            began: now,
+            probe,
+        });
     }
 
     /// Appends a probe, and returns its index. Returns `None` while the learner has acknowledged nothing: requests for a
@@ -67,15 +76,30 @@ impl Node {
     /// Ends the rounds that are complete, have taken too long, or have become pointless.
     pub(super) fn end_rounds(&mut self, now: Time) {
         for round in mem::take(&mut self.rounds) {
-            let Round { request_id, learner, began, probe } = round;
+            let Round {
+                request_id,
+                learner,
+                began,
+                probe,
+            } = round;
 
             if !self.may_promote_after_round(learner) {
                 // The core says why not: this server no longer leads, or another change came first.
-                self.ask(now, request_id, Input::Reconfigure(Change::Promote(learner)));
+                self.ask(
+                    now,
+                    request_id,
+                    Input::Reconfigure(Change::Promote(learner)),
+                );
             } else if began.after(self.timing.election()) <= now {
                 self.refuse_unfit(now, request_id, learner);
-            } else if let Some(through) = probe.filter(|probe| self.has_acknowledged(learner, *probe)) {
-                self.ask(now, request_id, Input::Reconfigure(Change::PromoteAfterRound { learner, through }));
+            } else if let Some(through) =
+                probe.filter(|probe| self.has_acknowledged(learner, *probe))
+            {
+                self.ask(
+                    now,
+                    request_id,
+                    Input::Reconfigure(Change::PromoteAfterRound { learner, through }),
+                );
             } else {
                 let probe = probe.or_else(|| self.append_probe(now, learner));
                 self.rounds.push(Round { probe, ..round });
@@ -85,27 +109,43 @@ impl Node {
 
     /// Refuses to promote a learner that has not finished a round in time.
     fn refuse_unfit(&mut self, now: Time, request_id: RequestId, learner: NodeId) {
-        let has_fallen_silent = self.has_acknowledged(learner, Index(1)) && self.is_silent(learner, now);
+        let has_fallen_silent =
+            self.has_acknowledged(learner, Index(1)) && self.is_silent(learner, now);
 
         // The core says how many entries a learner lacks. But it would promote one that has all committed entries.
         if has_fallen_silent || self.has_acknowledged(learner, self.raft().commit()) {
-            self.output.replies.push((request_id, Reply::Silent(learner)));
+            self.output
+                .replies
+                .push((request_id, Reply::Silent(learner)));
         } else {
-            self.ask(now, request_id, Input::Reconfigure(Change::Promote(learner)));
+            self.ask(
+                now,
+                request_id,
+                Input::Reconfigure(Change::Promote(learner)),
+            );
         }
     }
 
     /// Returns whether nothing but the learner's progress stands in the way of its promotion.
     fn may_promote_after_round(&self, learner: NodeId) -> bool {
-        self.raft().check_change(&Change::PromoteAfterRound { learner, through: Index(0) }).is_ok()
+        self.raft()
+            .check_change(&Change::PromoteAfterRound {
+                learner,
+                through: Index(0),
+            })
+            .is_ok()
     }
 
     fn has_acknowledged(&self, learner: NodeId, index: Index) -> bool {
-        self.raft().progress(learner).is_some_and(|progress| progress.match_index >= index)
+        self.raft()
+            .progress(learner)
+            .is_some_and(|progress| progress.match_index >= index)
     }
 
     /// Returns whether the learner has sent nothing for an election timeout.
     fn is_silent(&self, learner: NodeId, now: Time) -> bool {
-        self.driver.last_heard(learner).is_none_or(|heard| heard.after(self.timing.election()) <= now)
+        self.driver
+            .last_heard(learner)
+            .is_none_or(|heard| heard.after(self.timing.election()) <= now)
     }
 }

@@ -38,7 +38,10 @@ impl Node {
         self.health.waiting = has_uncommitted.then_some(unchanged.unwrap_or((commit, now)));
 
         let patience = Span(self.timing.election().0 * STALL_TIMEOUTS);
-        let is_stalled = self.health.waiting.is_some_and(|(_, since)| since.after(patience) <= now);
+        let is_stalled = self
+            .health
+            .waiting
+            .is_some_and(|(_, since)| since.after(patience) <= now);
 
         self.health.blockage = if self.is_stuck_without_snapshot(now) {
             Some(Blockage::DiskFull)

@@ -44,14 +44,35 @@ impl Node {
             ("clients that wait for a command", proposals.len() as u64),
             ("clients that wait for a read", reads.len() as u64),
             ("promotions that wait for a learner", rounds.len() as u64),
-            ("requests that count towards the leader's limit", self.backlog()),
-            ("uncommitted entries", raft.log().last().index.0.saturating_sub(raft.commit().0)),
-            ("unapplied entries", raft.commit().0.saturating_sub(store.applied().index.0)),
+            (
+                "requests that count towards the leader's limit",
+                self.backlog(),
+            ),
+            (
+                "uncommitted entries",
+                raft.log().last().index.0.saturating_sub(raft.commit().0),
+            ),
+            (
+                "unapplied entries",
+                raft.commit().0.saturating_sub(store.applied().index.0),
+            ),
             ("tasks for the state machine", unapplied.len() as u64),
-            ("received snapshots that are not installed", received.len() as u64),
-            ("bytes of a snapshot that are not stored", unstored_bytes(raft)),
-            ("batches that wait for the disk", driver.unsynced().count() as u64),
-            ("replies and jobs for the host", (output.replies.len() + output.jobs.len()) as u64),
+            (
+                "received snapshots that are not installed",
+                received.len() as u64,
+            ),
+            (
+                "bytes of a snapshot that are not stored",
+                unstored_bytes(raft),
+            ),
+            (
+                "batches that wait for the disk",
+                driver.unsynced().count() as u64,
+            ),
+            (
+                "replies and jobs for the host",
+                (output.replies.len() + output.jobs.len()) as u64,
+            ),
         ];
         work.extend(work_of_leader(raft));
         work
@@ -61,18 +82,31 @@ impl Node {
 /// Returns how many bytes of the leader's snapshot wait for the host. The stored part of a transfer that has become
 /// unnecessary is not work: the next transfer replaces it.
 fn unstored_bytes(raft: &Raft) -> u64 {
-    raft.incoming().map_or(0, |incoming| incoming.received.saturating_sub(incoming.stored))
+    raft.incoming().map_or(0, |incoming| {
+        incoming.received.saturating_sub(incoming.stored)
+    })
 }
 
 /// Returns the work that only a leader has. Returns nothing for other servers.
 fn work_of_leader(raft: &Raft) -> Vec<PendingWork> {
-    let Role::Leader { peers, kept, transfer, reads, own_match: _, quorum: _ } = raft.role() else {
+    let Role::Leader {
+        peers,
+        kept,
+        transfer,
+        reads,
+        own_match: _,
+        quorum: _,
+    } = raft.role()
+    else {
         return Vec::new();
     };
 
     let reads_in_round = reads.open.as_ref().map_or(0, |round| round.reads.len());
     let unconfirmed_reads = reads_in_round + reads.waiting.len() + reads.logged.len();
-    let awaited_followers = peers.values().filter(|progress| progress.awaits_reply()).count();
+    let awaited_followers = peers
+        .values()
+        .filter(|progress| progress.awaits_reply())
+        .count();
     let bytes_in_flight = peers.values().map(|progress| match progress.flow {
         Flow::Probe => 0,
         Flow::Replicate { in_flight } => in_flight,
@@ -83,7 +117,10 @@ fn work_of_leader(raft: &Raft) -> Vec<PendingWork> {
         ("unconfirmed reads", unconfirmed_reads as u64),
         ("followers whose reply is awaited", awaited_followers as u64),
         ("bytes in the windows of followers", bytes_in_flight.sum()),
-        ("entries kept behind the snapshot", kept.as_ref().map_or(0, |log| log.entries().len() as u64)),
+        (
+            "entries kept behind the snapshot",
+            kept.as_ref().map_or(0, |log| log.entries().len() as u64),
+        ),
         ("leadership transfers", u64::from(transfer.is_some())),
     ]
 }

@@ -58,7 +58,10 @@ impl Node {
     /// Sets this server's quota, and those that other servers have announced. Only those of the present members count,
     /// so call it again when the members have changed.
     pub fn set_quotas(&mut self, own_quota: Quota, announced: &BTreeMap<NodeId, Quota>) {
-        let of_members = self.raft().peers().filter_map(|member| Some((member, *announced.get(&member)?)));
+        let of_members = self
+            .raft()
+            .peers()
+            .filter_map(|member| Some((member, *announced.get(&member)?)));
         let smallest = of_members.min_by_key(|(_, quota)| *quota);
 
         self.space.own_quota = own_quota;
@@ -67,7 +70,9 @@ impl Node {
 
     /// Returns the quota that is in force: the smallest one of the members.
     pub fn quota(&self) -> Quota {
-        self.space.strictest.map_or(self.space.own_quota, |(_, quota)| quota)
+        self.space
+            .strictest
+            .map_or(self.space.own_quota, |(_, quota)| quota)
     }
 
     /// Returns this server's own quota.
@@ -97,21 +102,29 @@ impl Node {
         self.space.log.update(self.driver.raft().log());
 
         let refusal = match request {
-            Request::Execute(Command::Execute { request: Some(sent), .. })
-                if self.store.has_executed(*sent) =>
-            {
+            Request::Execute(Command::Execute {
+                request: Some(sent),
+                ..
+            }) if self.store.has_executed(*sent) => {
                 // A retry changes nothing, and its client must get the first response.
                 self.refuse_entry()
             }
             Request::Execute(Command::Execute { request, operation }) => {
                 let is_pipelined = request.is_some_and(|sent| sent.unanswered < sent.sequence);
                 let refusal = self.refuse_operation(operation);
-                refusal.or_else(|| self.refuse_response(is_pipelined)).or_else(|| self.refuse_entry())
+                refusal
+                    .or_else(|| self.refuse_response(is_pipelined))
+                    .or_else(|| self.refuse_entry())
             }
-            Request::Execute(Command::Open) | Request::Change(Change::Promote(_)) => self.refuse_entry(),
-            Request::Get(_) if self.raft().config().features().reads == ReadMode::Log => self.refuse_entry(),
+            Request::Execute(Command::Open) | Request::Change(Change::Promote(_)) => {
+                self.refuse_entry()
+            }
+            Request::Get(_) if self.raft().config().features().reads == ReadMode::Log => {
+                self.refuse_entry()
+            }
             Request::Add(..) => {
-                let is_full = self.store.peers().names().count() as u64 >= self.quota().servers_max();
+                let is_full =
+                    self.store.peers().names().count() as u64 >= self.quota().servers_max();
                 is_full.then_some(Reply::OverQuota(Exceeded::Servers))
             }
             _ => None,
@@ -130,7 +143,11 @@ impl Node {
         if needed > quota {
             // A new leader may not have applied deletes yet that its predecessor has acknowledged.
             let is_current = applied.term == self.raft().term();
-            return Some(if is_current { Reply::OverQuota(Exceeded::Store) } else { Reply::Busy });
+            return Some(if is_current {
+                Reply::OverQuota(Exceeded::Store)
+            } else {
+                Reply::Busy
+            });
         }
 
         // Any unapplied entry may be a put, too. Whether there is room will be known in a moment.
@@ -146,7 +163,13 @@ impl Node {
             return None;
         }
 
-        let unapplied = self.raft().log().last().index.0.saturating_sub(self.store.applied().index.0);
+        let unapplied = self
+            .raft()
+            .log()
+            .last()
+            .index
+            .0
+            .saturating_sub(self.store.applied().index.0);
         let is_full = self.store.kept_responses() + unapplied >= responses_max;
         is_full.then_some(Reply::OverQuota(Exceeded::Responses))
     }
@@ -159,7 +182,9 @@ impl Node {
     /// Returns whether an input brings entries that this follower has no room for until its snapshot is finished. The
     /// leader sends them again, as after a loss.
     pub(super) fn lacks_room_for(&mut self, input: &Input) -> bool {
-        let Input::Receive { message, .. } = input else { return false };
+        let Input::Receive { message, .. } = input else {
+            return false;
+        };
         if !matches!(&message.body, Body::AppendEntries { entries, .. } if !entries.is_empty()) {
             return false;
         }
@@ -180,7 +205,10 @@ impl Node {
         // If the last attempt has not shortened the log, the disk is too full. The log cannot grow to cause the next one.
         let base = self.raft().log().base().index;
         let pause = Span(self.timing.election().0 * FULL_DISK_PAUSE);
-        let is_pausing = self.space.forced.is_some_and(|(then, at)| then == base && now < at.after(pause));
+        let is_pausing = self
+            .space
+            .forced
+            .is_some_and(|(then, at)| then == base && now < at.after(pause));
         if !is_pausing && self.driver.ask_for_snapshot() {
             self.space.forced = Some((base, now));
         }
@@ -205,7 +233,10 @@ impl LogBytes {
     fn update(&mut self, log: &Log) {
         if !log.contains(self.last) {
             // The counted entries were truncated, or have all been compacted.
-            *self = LogBytes { last: log.base(), ..LogBytes::default() };
+            *self = LogBytes {
+                last: log.base(),
+                ..LogBytes::default()
+            };
         }
 
         let kept = self.last.index.0 - log.base().index.0;
@@ -226,7 +257,8 @@ impl LogBytes {
 
     /// Returns the bytes of the entries after `index`.
     fn after(&self, index: Index) -> u64 {
-        let count = usize::try_from(self.last.index.0.saturating_sub(index.0)).unwrap_or(usize::MAX);
+        let count =
+            usize::try_from(self.last.index.0.saturating_sub(index.0)).unwrap_or(usize::MAX);
         let before = self.totals.iter().nth_back(count).copied();
         self.end() - before.unwrap_or(self.compacted)
     }

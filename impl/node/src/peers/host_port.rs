@@ -39,7 +39,11 @@ impl HostPort {
 
     /// Returns the host, if it is a name.
     pub fn name(&self) -> Option<&str> {
-        if let Form::Name(name, _) = &self.0 { Some(name) } else { None }
+        if let Form::Name(name, _) = &self.0 {
+            Some(name)
+        } else {
+            None
+        }
     }
 
     /// Returns the port.
@@ -64,26 +68,35 @@ impl HostPort {
 
     /// Returns whether others can send to this address: the port is not 0, and the host is not `0.0.0.0` or `::`.
     pub fn is_specific(&self) -> bool {
-        let is_specific =
-            |address: SocketAddr| address.port() != 0 && !address.ip().to_canonical().is_unspecified();
+        let is_specific = |address: SocketAddr| {
+            address.port() != 0 && !address.ip().to_canonical().is_unspecified()
+        };
         !matches!(self.0, Form::Name(_, 0)) && self.socket_addr().is_none_or(is_specific)
     }
 
     /// Returns whether the host is `localhost` or a loopback address.
     pub fn is_loopback(&self) -> bool {
         self.name() == Some("localhost")
-            || self.socket_addr().is_some_and(|address| address.ip().is_loopback())
+            || self
+                .socket_addr()
+                .is_some_and(|address| address.ip().is_loopback())
     }
 
     fn named(name: &str, port: u16) -> Result<HostPort, HostPortError> {
         // Names of containers may have underscores.
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
-        let is_label = |label: &str| (1..=63).contains(&label.len()) && label.bytes().all(is_allowed);
+        let is_label =
+            |label: &str| (1..=63).contains(&label.len()) && label.bytes().all(is_allowed);
         let mut labels = name.strip_suffix('.').unwrap_or(name).rsplit('.');
         // A name that ends in a number is a mistyped IP address.
-        let ends_in_word = labels.clone().take(1).any(|last| !last.bytes().all(|byte| byte.is_ascii_digit()));
+        let ends_in_word = labels
+            .clone()
+            .take(1)
+            .any(|last| !last.bytes().all(|byte| byte.is_ascii_digit()));
         let is_valid = name.len() <= NAME_BYTES_MAX && ends_in_word && labels.all(is_label);
-        is_valid.then(|| HostPort(Form::Name(name.to_ascii_lowercase().into(), port))).ok_or(HostPortError)
+        is_valid
+            .then(|| HostPort(Form::Name(name.to_ascii_lowercase().into(), port)))
+            .ok_or(HostPortError)
     }
 }
 
@@ -130,11 +143,15 @@ impl Serialize for HostPort {
 impl<'de> Deserialize<'de> for HostPort {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<HostPort, D::Error> {
         if deserializer.is_human_readable() {
-            return String::deserialize(deserializer)?.parse().map_err(de::Error::custom);
+            return String::deserialize(deserializer)?
+                .parse()
+                .map_err(de::Error::custom);
         }
         let read = HostPort(Form::deserialize(deserializer)?);
         // Each address has exactly one encoding, so a name must be valid and in lower case.
         let is_valid = read.name().is_none() || read.to_string().parse().as_ref() == Ok(&read);
-        is_valid.then_some(read).ok_or_else(|| de::Error::custom(HostPortError))
+        is_valid
+            .then_some(read)
+            .ok_or_else(|| de::Error::custom(HostPortError))
     }
 }

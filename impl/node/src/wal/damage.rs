@@ -37,7 +37,9 @@ impl Damage {
             names.retain(|name| newest.is_some() && snapshot_index(name) == newest);
         }
         let is_target = |name: &&String| self == Damage::Snapshot || segment_number(name).is_some();
-        let Some(last) = names.iter().rfind(is_target).cloned() else { return Ok(None) };
+        let Some(last) = names.iter().rfind(is_target).cloned() else {
+            return Ok(None);
+        };
 
         let (name, at, bytes) = match self {
             Damage::LastSegment => {
@@ -46,14 +48,19 @@ impl Damage {
             }
             Damage::Zeros => {
                 let bytes = disk.read(&last, u64::MAX)?;
-                let at = (random % used(&bytes).max(1) / SECTOR_BYTES * SECTOR_BYTES).max(HEADER_BYTES);
+                let at =
+                    (random % used(&bytes).max(1) / SECTOR_BYTES * SECTOR_BYTES).max(HEADER_BYTES);
                 (last, at, vec![0; bytes.len().saturating_sub(at)])
             }
             Damage::Bit | Damage::Snapshot => {
-                let files = names.into_iter().map(|name| Ok((disk.read(&name, u64::MAX)?, name)));
+                let files = names
+                    .into_iter()
+                    .map(|name| Ok((disk.read(&name, u64::MAX)?, name)));
                 let mut files = files.collect::<io::Result<Vec<_>>>()?;
                 files.retain(|(bytes, _)| used(bytes) > 0);
-                let Some((bytes, name)) = files.get(random / 8 % files.len().max(1)) else { return Ok(None) };
+                let Some((bytes, name)) = files.get(random / 8 % files.len().max(1)) else {
+                    return Ok(None);
+                };
                 let at = random / 8 / files.len() % used(bytes);
                 (name.clone(), at, vec![bytes[at] ^ 1 << (random % 8)])
             }
@@ -66,5 +73,8 @@ impl Damage {
 
 /// Returns the length of a file without the free space at its end.
 fn used(bytes: &[u8]) -> usize {
-    bytes.iter().rposition(|byte| *byte != FREE).map_or(0, |last| last + 1)
+    bytes
+        .iter()
+        .rposition(|byte| *byte != FREE)
+        .map_or(0, |last| last + 1)
 }

@@ -134,32 +134,61 @@ impl fmt::Display for Recovery {
         if self.is_new {
             return f.write_str("nothing: it is new");
         }
-        write!(f, "{} records, {} bytes, in {} segments", self.records, self.bytes, self.segments)?;
-        self.snapshot.map_or(Ok(()), |last| write!(f, " after a snapshot up to {last}"))?;
+        write!(
+            f,
+            "{} records, {} bytes, in {} segments",
+            self.records, self.bytes, self.segments
+        )?;
+        self.snapshot
+            .map_or(Ok(()), |last| write!(f, " after a snapshot up to {last}"))?;
         let torn = self.torn.as_ref();
         torn.map_or(Ok(()), |torn| {
-            write!(f, "; removed an incomplete record from {} at byte {}", torn.file, torn.offset)
+            write!(
+                f,
+                "; removed an incomplete record from {} at byte {}",
+                torn.file, torn.offset
+            )
         })
     }
 }
 
 impl OpenError {
     pub(super) fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> OpenError {
-        move |error| OpenError::Io { operation: doing.into(), error }
+        move |error| OpenError::Io {
+            operation: doing.into(),
+            error,
+        }
     }
 }
 
 impl From<OpenError> for Failure {
     fn from(error: OpenError) -> Failure {
-        let failure = if matches!(error, OpenError::Io { .. }) { Failure::io } else { Failure::data };
+        let failure = if matches!(error, OpenError::Io { .. }) {
+            Failure::io
+        } else {
+            Failure::data
+        };
         failure(error.to_string())
     }
 }
 
 impl From<WriteError> for OpenError {
-    fn from(WriteError { operation: doing, error, is_full }: WriteError) -> OpenError {
-        let advice = if is_full { ": free some disk space, and try again" } else { "" };
-        OpenError::Io { operation: doing, error: io::Error::other(format!("{error}{advice}")) }
+    fn from(
+        WriteError {
+            operation: doing,
+            error,
+            is_full,
+        }: WriteError,
+    ) -> OpenError {
+        let advice = if is_full {
+            ": free some disk space, and try again"
+        } else {
+            ""
+        };
+        OpenError::Io {
+            operation: doing,
+            error: io::Error::other(format!("{error}{advice}")),
+        }
     }
 }
 
@@ -168,7 +197,10 @@ impl WriteError {
         move |error| WriteError {
             operation: doing.into(),
             error: error.to_string(),
-            is_full: matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded),
+            is_full: matches!(
+                error.kind(),
+                io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
+            ),
         }
     }
 }

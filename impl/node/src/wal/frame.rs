@@ -96,7 +96,10 @@ fn head(seed: Seed, offset: u64, len: u32, payload: u32) -> [u8; BLOCK_BYTES] {
     let mut head = [0; BLOCK_BYTES];
     head[..4].copy_from_slice(&len.to_le_bytes());
     head[4..8].copy_from_slice(&payload.to_le_bytes());
-    let check = crc32c::crc32c_append(crc32c::crc32c_append(seed.0, &offset.to_le_bytes()), &head[..8]);
+    let check = crc32c::crc32c_append(
+        crc32c::crc32c_append(seed.0, &offset.to_le_bytes()),
+        &head[..8],
+    );
     head[8..12].copy_from_slice(&check.to_le_bytes());
     head[BLOCK_PAYLOAD_BYTES] = HEAD;
     head
@@ -127,7 +130,9 @@ fn unpack(blocks: &[u8], (len, crc): (usize, u32)) -> Option<Vec<u8>> {
 /// valid record follows it and at least one of its sectors is missing. After a crash, a sector contains either what was
 /// written or what it contained before, which is free space.
 pub fn read(segment: &[u8], seed: Seed, at: usize) -> Found {
-    let Some(rest) = segment.get(at..).filter(|rest| !rest.is_empty()) else { return Found::End };
+    let Some(rest) = segment.get(at..).filter(|rest| !rest.is_empty()) else {
+        return Found::End;
+    };
     let head = head_at(segment, seed, at);
     let end = head.map(|(len, _)| at + framed_len(len));
     if let (Some(head), Some(next)) = (head, end)

@@ -28,10 +28,26 @@ pub struct Inspected {
 /// # Errors
 ///
 /// Returns an error if a server would refuse to start from this log.
-pub fn inspect<D: Disk>(disk: &D, show: &mut dyn FnMut(&Record<'_>)) -> Result<Option<Inspected>, OpenError> {
+pub fn inspect<D: Disk>(
+    disk: &D,
+    show: &mut dyn FnMut(&Record<'_>),
+) -> Result<Option<Inspected>, OpenError> {
     let owner = recover::owner(disk)?;
     // Without a segment there is no owner. Then no file can belong to another server either.
-    let identity = owner.unwrap_or(Identity { cluster: 0, server: raftlab_core::NodeId(0) });
-    let Recovered { durable, known, report: recovery, .. } = recover::recover(disk, identity, show)?;
-    Ok(owner.map(|identity| Inspected { identity, durable, known, recovery }))
+    let identity = owner.unwrap_or(Identity {
+        cluster: 0,
+        server: raftlab_core::NodeId(0),
+    });
+    let Recovered {
+        durable,
+        known,
+        report: recovery,
+        ..
+    } = recover::recover(disk, identity, show)?;
+    Ok(owner.map(|identity| Inspected {
+        identity,
+        durable,
+        known,
+        recovery,
+    }))
 }

@@ -68,8 +68,13 @@ pub fn recover<D: Disk>(
     identity: Identity,
     show: &mut dyn FnMut(&Record<'_>),
 ) -> Result<Recovered, OpenError> {
-    let names = disk.names().map_err(OpenError::io("listing the directory"))?;
-    let numbers: Vec<u64> = names.iter().filter_map(|name| segment_number(name)).collect();
+    let names = disk
+        .names()
+        .map_err(OpenError::io("listing the directory"))?;
+    let numbers: Vec<u64> = names
+        .iter()
+        .filter_map(|name| segment_number(name))
+        .collect();
     let newest = names.iter().filter_map(|name| marker_number(name)).max();
     if let Some(missing) = newest.filter(|newest| numbers.last() < Some(newest)) {
         return Err(OpenError::Missing(segment_name(missing)));
@@ -79,7 +84,10 @@ pub fn recover<D: Disk>(
     };
     let (first, base) = (checkpoint.entries_from, checkpoint.snapshot);
     if first > checkpoint.number {
-        return Err(OpenError::Contradictory { file: segment_name(checkpoint.number), record: 1 });
+        return Err(OpenError::Contradictory {
+            file: segment_name(checkpoint.number),
+            record: 1,
+        });
     }
     let mut recovered = Recovered::default();
     for number in first..=numbers.last().copied().unwrap_or(first) {
@@ -87,9 +95,19 @@ pub fn recover<D: Disk>(
             recovered.begin(&checkpoint)?;
         }
         let before = (number < checkpoint.number).then_some(base.index);
-        recovered.segment(disk, (identity, number), before, numbers.last() == Some(&number), show)?;
+        recovered.segment(
+            disk,
+            (identity, number),
+            before,
+            numbers.last() == Some(&number),
+            show,
+        )?;
     }
-    recovered.durable.snapshot.as_ref().map_or(Ok(()), |snapshot| verify(disk, snapshot))?;
+    recovered
+        .durable
+        .snapshot
+        .as_ref()
+        .map_or(Ok(()), |snapshot| verify(disk, snapshot))?;
     let is_leftover = |name: &String| {
         let is_other_snapshot = snapshot_index(name).is_some() && *name != snapshot_name(base);
         segment_number(name).is_some_and(|number| number < first)
@@ -103,30 +121,52 @@ pub fn recover<D: Disk>(
 /// Checks that the file of a snapshot has the length and the checksum that the log has recorded.
 pub fn verify(disk: &impl Disk, snapshot: &Snapshot) -> Result<(), OpenError> {
     const SLICE_BYTES: u64 = 1 << 20;
-    let (file, end) = (snapshot_name(snapshot.last), snapshot.length.saturating_sub(4));
+    let (file, end) = (
+        snapshot_name(snapshot.last),
+        snapshot.length.saturating_sub(4),
+    );
     let mut checksum = 0;
     for offset in (0..end.div_ceil(SLICE_BYTES)).map(|slice| slice * SLICE_BYTES) {
-        checksum =
-            crc32c::crc32c_append(checksum, &read(disk, &file, offset, SLICE_BYTES.min(end - offset))?);
+        checksum = crc32c::crc32c_append(
+            checksum,
+            &read(disk, &file, offset, SLICE_BYTES.min(end - offset))?,
+        );
     }
-    if *snapshot.reference == checksum.to_le_bytes() && read(disk, &file, end, 5)? == checksum.to_le_bytes() {
+    if *snapshot.reference == checksum.to_le_bytes()
+        && read(disk, &file, end, 5)? == checksum.to_le_bytes()
+    {
         return Ok(());
     }
-    Err(OpenError::Damaged { file, offset: 0, record: 0, what: "it does not match its checksum" })
+    Err(OpenError::Damaged {
+        file,
+        offset: 0,
+        record: 0,
+        what: "it does not match its checksum",
+    })
 }
 
 /// Returns the state of a new, empty log. The directory may contain only files of an interrupted start.
 fn new_log(names: Vec<String>) -> Result<Recovered, OpenError> {
-    if let Some(snapshot) =
-        names.iter().find(|name| name.starts_with("snapshot-") && !name.ends_with(UNFINISHED))
+    if let Some(snapshot) = names
+        .iter()
+        .find(|name| name.starts_with("snapshot-") && !name.ends_with(UNFINISHED))
     {
-        return Err(OpenError::Missing(format!("the log that belongs to {snapshot}")));
+        return Err(OpenError::Missing(format!(
+            "the log that belongs to {snapshot}"
+        )));
     }
     if let Some(foreign) = names.iter().find(|name| !name.ends_with(UNFINISHED)) {
         return Err(OpenError::NoLog(foreign.clone()));
     }
-    let report = Recovery { is_new: true, ..Recovery::default() };
-    Ok(Recovered { leftovers: names, report, ..Recovered::default() })
+    let report = Recovery {
+        is_new: true,
+        ..Recovery::default()
+    };
+    Ok(Recovered {
+        leftovers: names,
+        report,
+        ..Recovered::default()
+    })
 }
 
 /// Returns the header of the last checkpoint, or `None` if there are no segments.
@@ -141,7 +181,9 @@ fn last_checkpoint<D: Disk>(
             return Ok(Some(header));
         }
     }
-    numbers.first().map_or(Ok(None), |first| Err(OpenError::Missing(segment_name(first.saturating_sub(1)))))
+    numbers.first().map_or(Ok(None), |first| {
+        Err(OpenError::Missing(segment_name(first.saturating_sub(1))))
+    })
 }
 
 /// Returns the owner of a log, according to its newest segment. Returns `None` if there is no segment.
@@ -150,8 +192,16 @@ fn last_checkpoint<D: Disk>(
 ///
 /// Returns an error if the header of this segment is damaged or has another format.
 pub fn owner<D: Disk>(disk: &D) -> Result<Option<Identity>, OpenError> {
-    let names = disk.names().map_err(OpenError::io("listing the directory"))?;
-    let Some(file) = names.iter().rev().find(|name| segment_number(name).is_some()) else { return Ok(None) };
+    let names = disk
+        .names()
+        .map_err(OpenError::io("listing the directory"))?;
+    let Some(file) = names
+        .iter()
+        .rev()
+        .find(|name| segment_number(name).is_some())
+    else {
+        return Ok(None);
+    };
     let head = read(disk, file, 0, HEADER_BYTES as u64)?;
     Header::decode(file, &head).map(|header| Some(header.identity))
 }
@@ -167,9 +217,18 @@ fn read_segment<D: Disk>(
     let bytes = read(disk, &file, 0, len_max)?;
     let header = Header::decode(&file, &bytes)?;
     if header.identity != identity {
-        return Err(OpenError::Foreign { file, found: header.identity, expected: identity });
+        return Err(OpenError::Foreign {
+            file,
+            found: header.identity,
+            expected: identity,
+        });
     }
-    let damaged = |what| OpenError::Damaged { file: file.clone(), offset: 0, record: 0, what };
+    let damaged = |what| OpenError::Damaged {
+        file: file.clone(),
+        offset: 0,
+        record: 0,
+        what,
+    };
     if header.number != number {
         return Err(damaged("the file was renamed: it contains another segment"));
     }
@@ -180,10 +239,14 @@ fn read_segment<D: Disk>(
 }
 
 fn read<D: Disk>(disk: &D, file: &str, offset: u64, len_max: u64) -> Result<Vec<u8>, OpenError> {
-    disk.read_at(file, offset, len_max).map_err(|error| match error.kind() {
-        std::io::ErrorKind::NotFound => OpenError::Missing(file.to_string()),
-        _ => OpenError::Io { operation: format!("reading {file}"), error },
-    })
+    disk.read_at(file, offset, len_max)
+        .map_err(|error| match error.kind() {
+            std::io::ErrorKind::NotFound => OpenError::Missing(file.to_string()),
+            _ => OpenError::Io {
+                operation: format!("reading {file}"),
+                error,
+            },
+        })
 }
 
 impl Recovered {
@@ -191,7 +254,10 @@ impl Recovered {
     fn begin(&mut self, checkpoint: &Header) -> Result<(), OpenError> {
         let (base, entries) = (checkpoint.snapshot, std::mem::take(&mut self.earlier));
         if !is_continuation(base, &entries) {
-            return Err(OpenError::Contradictory { file: segment_name(checkpoint.number), record: 1 });
+            return Err(OpenError::Contradictory {
+                file: segment_name(checkpoint.number),
+                record: 1,
+            });
         }
         self.durable.log = Log::starting_after(base);
         self.durable.log.replace_after(base.index, &entries);
@@ -210,18 +276,34 @@ impl Recovered {
     ) -> Result<(), OpenError> {
         let file = segment_name(number);
         let (header, bytes) = read_segment(disk, identity, number, u64::MAX)?;
-        let (seed, initial_end) = (header.seed(), usize::try_from(header.initial_end).unwrap_or(usize::MAX));
+        let (seed, initial_end) = (
+            header.seed(),
+            usize::try_from(header.initial_end).unwrap_or(usize::MAX),
+        );
         let (mut at, mut record, mut payloads) = (HEADER_BYTES, 0, Vec::new());
         loop {
             record += 1;
-            let damaged = |what| OpenError::Damaged { file: file.clone(), offset: at as u64, record, what };
+            let damaged = |what| OpenError::Damaged {
+                file: file.clone(),
+                offset: at as u64,
+                record,
+                what,
+            };
             match frame::read(&bytes, seed, at) {
                 Found::Record { payload, next } => {
-                    let writes = self
-                        .apply(&payload, before)
-                        .ok_or_else(|| OpenError::Contradictory { file: file.clone(), record })?;
+                    let writes =
+                        self.apply(&payload, before)
+                            .ok_or_else(|| OpenError::Contradictory {
+                                file: file.clone(),
+                                record,
+                            })?;
                     self.starts.note(number, &writes);
-                    show(&Record { file: &file, offset: at as u64, record, writes: &writes });
+                    show(&Record {
+                        file: &file,
+                        offset: at as u64,
+                        record,
+                        writes: &writes,
+                    });
                     self.report.records += 1;
                     self.report.bytes += (next - at) as u64;
                     at = next;
@@ -235,10 +317,17 @@ impl Recovered {
                 }
                 Found::End => break,
                 Found::Torn if is_last => {
-                    self.report.torn = Some(Torn { file: file.clone(), offset: at as u64 });
+                    self.report.torn = Some(Torn {
+                        file: file.clone(),
+                        offset: at as u64,
+                    });
                     break;
                 }
-                Found::Torn => return Err(damaged("it had been synced, because a later segment exists")),
+                Found::Torn => {
+                    return Err(damaged(
+                        "it had been synced, because a later segment exists",
+                    ));
+                }
             }
         }
         self.report.segments += 1;
@@ -248,7 +337,8 @@ impl Recovered {
 
     /// Applies a record, and returns its writes. Returns `None` if the record is invalid or contradicts earlier ones.
     fn apply(&mut self, payload: &[u8], before: Option<Index>) -> Option<Vec<Write>> {
-        let ((writes, known), []) = postcard::take_from_bytes::<(Vec<Write>, KnownWrites)>(payload).ok()?
+        let ((writes, known), []) =
+            postcard::take_from_bytes::<(Vec<Write>, KnownWrites)>(payload).ok()?
         else {
             return None;
         };
@@ -281,8 +371,16 @@ impl Recovered {
     /// replaces them all.
     fn collect(&mut self, write: &Write, base: Index) {
         if let Write::Log { after, entries } = write {
-            self.earlier.truncate(self.earlier.partition_point(|entry| entry.id.index <= *after));
-            self.earlier.extend(entries.iter().filter(|entry| entry.id.index > base).cloned());
+            self.earlier.truncate(
+                self.earlier
+                    .partition_point(|entry| entry.id.index <= *after),
+            );
+            self.earlier.extend(
+                entries
+                    .iter()
+                    .filter(|entry| entry.id.index > base)
+                    .cloned(),
+            );
         }
     }
 }
@@ -292,14 +390,20 @@ impl Starts {
     pub fn note(&mut self, number: u64, writes: &[Write]) {
         for write in writes {
             if let Write::Log { after, .. } = *write {
-                self.0.entry(number).and_modify(|lowest| *lowest = after.min(*lowest)).or_insert(after);
+                self.0
+                    .entry(number)
+                    .and_modify(|lowest| *lowest = after.min(*lowest))
+                    .or_insert(after);
             }
         }
     }
 
     /// Returns the segment from which on all entries after `index` were written.
     pub fn segment_after(&self, index: Index) -> Option<u64> {
-        self.0.iter().rfind(|(_, lowest)| **lowest <= index).map(|(number, _)| *number)
+        self.0
+            .iter()
+            .rfind(|(_, lowest)| **lowest <= index)
+            .map(|(number, _)| *number)
     }
 
     /// Forgets the segments before `number`.
@@ -311,10 +415,21 @@ impl Starts {
 /// Returns the first record of a checkpoint for `durable`. Unless it `has_entries`, it only says where they end.
 pub fn checkpoint(durable: &Durable, has_entries: bool) -> Vec<Write> {
     let mut writes = Vec::from_iter(durable.snapshot.clone().map(Write::Snapshot));
-    writes.push(Write::Vote { term: durable.term, voted_for: durable.voted_for });
-    let after = if has_entries { durable.log.base() } else { durable.log.last() }.index;
+    writes.push(Write::Vote {
+        term: durable.term,
+        voted_for: durable.voted_for,
+    });
+    let after = if has_entries {
+        durable.log.base()
+    } else {
+        durable.log.last()
+    }
+    .index;
     if !durable.log.entries().is_empty() {
-        writes.push(Write::Log { after, entries: durable.log.after(after, usize::MAX).to_vec() });
+        writes.push(Write::Log {
+            after,
+            entries: durable.log.after(after, usize::MAX).to_vec(),
+        });
     }
     if durable.promise != Span(0) {
         writes.push(Write::Promise(durable.promise));

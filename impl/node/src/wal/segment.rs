@@ -86,7 +86,9 @@ pub fn marker_number(name: &str) -> Option<u64> {
 }
 
 fn number_after(prefix: &str, name: &str) -> Option<u64> {
-    let digits = name.strip_prefix(prefix).filter(|digits| digits.len() == 16)?;
+    let digits = name
+        .strip_prefix(prefix)
+        .filter(|digits| digits.len() == 16)?;
     u64::from_str_radix(digits, 16).ok()
 }
 
@@ -121,14 +123,25 @@ impl Header {
     ///
     /// Returns an error if the header is damaged or has another format.
     pub fn decode(file: &str, bytes: &[u8]) -> Result<Header, OpenError> {
-        let damaged = |what| OpenError::Damaged { file: file.to_string(), offset: 0, record: 0, what };
-        let head = bytes.get(..HEADER_BYTES).ok_or_else(|| damaged("its header is incomplete"))?;
+        let damaged = |what| OpenError::Damaged {
+            file: file.to_string(),
+            offset: 0,
+            record: 0,
+            what,
+        };
+        let head = bytes
+            .get(..HEADER_BYTES)
+            .ok_or_else(|| damaged("its header is incomplete"))?;
         if &head[..8] != MAGIC {
             return Err(damaged("it is not a segment"));
         }
         let (found, check) = (u32_at(head, 8), u32_at(head, 12));
         if found != FORMAT && found != 0 {
-            return Err(OpenError::Format { file: file.to_string(), found, known: FORMAT });
+            return Err(OpenError::Format {
+                file: file.to_string(),
+                found,
+                known: FORMAT,
+            });
         }
         if found == 0 || crc32c::crc32c(&head[16..]) != check {
             return Err(damaged("its header does not match its checksum"));
@@ -158,5 +171,8 @@ fn u64_at(bytes: &[u8], at: usize) -> u64 {
 /// Returns the cluster and the server at offset `at`.
 fn identity_at(bytes: &[u8], at: usize) -> Identity {
     let cluster = u128::from_le_bytes(bytes[at..at + 16].try_into().expect("sixteen bytes"));
-    Identity { cluster, server: NodeId(u64_at(bytes, at + 16)) }
+    Identity {
+        cluster,
+        server: NodeId(u64_at(bytes, at + 16)),
+    }
 }

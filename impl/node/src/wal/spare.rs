@@ -35,7 +35,12 @@ impl<F: File> Spare<F> {
     ///
     /// Returns the disk's error.
     pub fn create<D: Disk<File = F>>(disk: &D, len: u64) -> io::Result<Spare<F>> {
-        Ok(Spare { file: disk.create(&name())?, len, clean: 0, end: len })
+        Ok(Spare {
+            file: disk.create(&name())?,
+            len,
+            clean: 0,
+            end: len,
+        })
     }
 
     /// Reuses a segment of `len` bytes that is no longer needed. Only its first `written` bytes are in use.
@@ -50,7 +55,12 @@ impl<F: File> Spare<F> {
         written: u64,
     ) -> io::Result<Spare<F>> {
         disk.rename(segment, &name())?;
-        Ok(Spare { file: disk.open(&name())?, len, clean: 0, end: written })
+        Ok(Spare {
+            file: disk.open(&name())?,
+            len,
+            clean: 0,
+            end: written,
+        })
     }
 
     /// Returns whether the file consists of free space and has this length.

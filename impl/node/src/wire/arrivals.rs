@@ -41,13 +41,20 @@ pub struct Arrivals {
 impl Arrival {
     /// Returns whether the datagram arrives for the first time, and can be accepted.
     pub fn is_first(self) -> bool {
-        matches!(self, Arrival::New { .. } | Arrival::Late | Arrival::Restarted)
+        matches!(
+            self,
+            Arrival::New { .. } | Arrival::Late | Arrival::Restarted
+        )
     }
 }
 
 impl Default for Arrivals {
     fn default() -> Arrivals {
-        Arrivals { incarnation: 0, highest: 0, seen: [0; SLOTS] }
+        Arrivals {
+            incarnation: 0,
+            highest: 0,
+            seen: [0; SLOTS],
+        }
     }
 }
 
@@ -64,9 +71,17 @@ impl Arrivals {
         }
         if incarnation > self.incarnation {
             let is_known = self.incarnation > 0;
-            *self = Arrivals { incarnation, highest: sequence, ..Arrivals::default() };
+            *self = Arrivals {
+                incarnation,
+                highest: sequence,
+                ..Arrivals::default()
+            };
             self.mark(sequence);
-            return if is_known { Arrival::Restarted } else { Arrival::New { skipped: 0 } };
+            return if is_known {
+                Arrival::Restarted
+            } else {
+                Arrival::New { skipped: 0 }
+            };
         }
         if sequence > self.highest {
             let skipped = sequence - self.highest - 1;
@@ -78,12 +93,19 @@ impl Arrivals {
         if self.highest - sequence >= WINDOW {
             return Arrival::Old;
         }
-        if self.mark(sequence) { Arrival::Duplicate } else { Arrival::Late }
+        if self.mark(sequence) {
+            Arrival::Duplicate
+        } else {
+            Arrival::Late
+        }
     }
 
     /// Marks a number as seen. Returns whether it was marked before.
     fn mark(&mut self, sequence: u64) -> bool {
-        let (word, bit) = (&mut self.seen[slot(sequence / WORD_BITS)], 1 << (sequence % WORD_BITS));
+        let (word, bit) = (
+            &mut self.seen[slot(sequence / WORD_BITS)],
+            1 << (sequence % WORD_BITS),
+        );
         let was_seen = *word & bit != 0;
         *word |= bit;
         was_seen

@@ -62,7 +62,9 @@ impl Key {
 
     /// Returns the default path of the key file for a cluster, or `None` if the user has no home directory.
     pub fn default_file(cluster: u128) -> Option<PathBuf> {
-        let state = std::env::var_os("XDG_STATE_HOME").map(PathBuf::from).filter(|dir| dir.is_absolute());
+        let state = std::env::var_os("XDG_STATE_HOME")
+            .map(PathBuf::from)
+            .filter(|dir| dir.is_absolute());
         let state = state.or_else(|| Some(std::env::home_dir()?.join(".local/state")))?;
         Some(state.join(format!("raftlab/{cluster:032x}.key")))
     }
@@ -76,17 +78,26 @@ impl Key {
     pub fn read(path: &Path) -> Result<Key, KeyError> {
         let io = |error: io::Error| match error.kind() {
             ErrorKind::NotFound => KeyError::Missing(path.to_path_buf()),
-            _ => KeyError::Io { path: path.to_path_buf(), error },
+            _ => KeyError::Io {
+                path: path.to_path_buf(),
+                error,
+            },
         };
         let mut file = File::open(path).map_err(io)?;
         let mode = file.metadata().map_err(io)?.permissions().mode() & 0o777;
         if mode & 0o077 != 0 {
-            return Err(KeyError::Exposed { path: path.to_path_buf(), mode });
+            return Err(KeyError::Exposed {
+                path: path.to_path_buf(),
+                mode,
+            });
         }
         let mut text = Vec::new();
         file.read_to_end(&mut text).map_err(io)?;
-        let text = std::str::from_utf8(&text).map(str::trim).unwrap_or_default();
-        let key = blake3::Hash::from_hex(text).map_err(|_| KeyError::Malformed(path.to_path_buf()))?;
+        let text = std::str::from_utf8(&text)
+            .map(str::trim)
+            .unwrap_or_default();
+        let key =
+            blake3::Hash::from_hex(text).map_err(|_| KeyError::Malformed(path.to_path_buf()))?;
         Ok(Key(*key.as_bytes()))
     }
 
@@ -101,7 +112,10 @@ impl Key {
     pub fn read_or_create(path: &Path) -> Result<Key, KeyError> {
         match Key::read(path) {
             Err(KeyError::Missing(_)) => {
-                create(path).map_err(|error| KeyError::Io { path: path.to_path_buf(), error })?;
+                create(path).map_err(|error| KeyError::Io {
+                    path: path.to_path_buf(),
+                    error,
+                })?;
                 Key::read(path)
             }
             read => read,
@@ -115,7 +129,8 @@ impl Key {
 
     /// Returns whether `token` is the [token](Key::fault_token) for fault injection. Takes constant time.
     pub fn is_fault_token(&self, token: &str) -> bool {
-        blake3::Hash::from_hex(token).is_ok_and(|token| token == blake3::derive_key(FAULT_TOKEN, &self.0))
+        blake3::Hash::from_hex(token)
+            .is_ok_and(|token| token == blake3::derive_key(FAULT_TOKEN, &self.0))
     }
 
     /// Returns the authentication tag for `bytes`: 128 bits of a keyed hash.
@@ -127,8 +142,11 @@ impl Key {
     /// Returns whether `tag` is the authentication tag for `bytes`. Takes constant time, so that the time reveals
     /// nothing about the correct tag.
     pub(super) fn is_tag(&self, bytes: &[u8], tag: &[u8]) -> bool {
-        let differs =
-            self.tag(bytes).iter().zip(tag).fold(0, |differs, (own, other)| differs | (own ^ other));
+        let differs = self
+            .tag(bytes)
+            .iter()
+            .zip(tag)
+            .fold(0, |differs, (own, other)| differs | (own ^ other));
         differs == 0 && tag.len() == TAG_BYTES
     }
 }

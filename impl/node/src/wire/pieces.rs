@@ -31,29 +31,45 @@ struct Incomplete {
 /// Returns the pieces of a datagram for packets of `mtu` bytes, or `None` if it fits into one packet.
 pub fn split(datagram: &[u8], mtu: u16) -> Option<impl Iterator<Item = Vec<u8>>> {
     let room = usize::from(mtu.max(MTU_MIN)) - PACKET_HEADER_BYTES;
-    let id = datagram.last_chunk::<8>().filter(|_| datagram.len() > room)?;
+    let id = datagram
+        .last_chunk::<8>()
+        .filter(|_| datagram.len() > room)?;
     let parts = datagram.chunks(room - HEADER_BYTES);
     let count = u8::try_from(parts.len()).ok()?;
-    Some((0..count).zip(parts).map(move |(number, part)| [&MAGIC[..], id, &[number, count], part].concat()))
+    Some(
+        (0..count)
+            .zip(parts)
+            .map(move |(number, part)| [&MAGIC[..], id, &[number, count], part].concat()),
+    )
 }
 
 impl Pieces {
     /// Takes what has arrived on the socket. Returns the datagram that it is or completes, if any.
     pub fn add<'a>(&mut self, bytes: &'a [u8]) -> Option<Cow<'a, [u8]>> {
-        let Some(piece) = bytes.strip_prefix(MAGIC) else { return Some(bytes.into()) };
+        let Some(piece) = bytes.strip_prefix(MAGIC) else {
+            return Some(bytes.into());
+        };
         let (&[id @ .., number, count], part) = piece.split_first_chunk::<10>()?;
         // No datagram has more parts of this length. That limits the memory.
         if number >= count || part.len() * usize::from(count - 1) > DATAGRAM_BYTES_MAX {
             return None;
         }
-        let place = self.0.iter().position(|known| known.id == id).unwrap_or_else(|| {
-            if self.0.len() == INCOMPLETE_MAX {
-                self.0.pop_front();
-            }
-            self.0.push_back(Incomplete { id, parts: vec![None; count.into()] });
-            self.0.len() - 1
-        });
-        let parts = Some(&mut self.0[place].parts).filter(|parts| parts.len() == usize::from(count))?;
+        let place = self
+            .0
+            .iter()
+            .position(|known| known.id == id)
+            .unwrap_or_else(|| {
+                if self.0.len() == INCOMPLETE_MAX {
+                    self.0.pop_front();
+                }
+                self.0.push_back(Incomplete {
+                    id,
+                    parts: vec![None; count.into()],
+                });
+                self.0.len() - 1
+            });
+        let parts =
+            Some(&mut self.0[place].parts).filter(|parts| parts.len() == usize::from(count))?;
         parts[usize::from(number)] = Some(part.to_vec());
         if parts.contains(&None) {
             return None;

@@ -34,10 +34,16 @@ pub struct RoundTrip {
 impl RoundTrip {
     /// Returns the timestamps for a datagram sent now. `now` is in microseconds, on any clock of this process.
     pub fn stamps(&self, now: u64) -> Stamps {
-        let recent = self.heard.map(|(stamp, at)| (stamp, now.saturating_sub(at)));
+        let recent = self
+            .heard
+            .map(|(stamp, at)| (stamp, now.saturating_sub(at)));
         let recent = recent.filter(|(_, held)| *held <= HELD_MICROS_MAX);
         let (echo, held) = recent.map_or((0, 0), |(stamp, held)| (stamp, low_bits(held)));
-        Stamps { sent: low_bits(now) | 1, echo, held }
+        Stamps {
+            sent: low_bits(now) | 1,
+            echo,
+            held,
+        }
     }
 
     /// Records the timestamps of a received datagram. Returns the new measurement, if the datagram echoes a timestamp.
@@ -46,11 +52,15 @@ impl RoundTrip {
         if stamps.echo == 0 {
             return None;
         }
-        let micros = (low_bits(now) | 1).wrapping_sub(stamps.echo).wrapping_sub(stamps.held);
+        let micros = (low_bits(now) | 1)
+            .wrapping_sub(stamps.echo)
+            .wrapping_sub(stamps.held);
         // Discard a time above the limit: it comes from a delayed or duplicate datagram, or a peer that restarted.
-        let measured =
-            Some(Duration::from_micros(micros.into())).filter(|_| u64::from(micros) <= HELD_MICROS_MAX)?;
-        let mean = self.smoothed.map_or(measured, |mean| (mean * 7 + measured) / 8);
+        let measured = Some(Duration::from_micros(micros.into()))
+            .filter(|_| u64::from(micros) <= HELD_MICROS_MAX)?;
+        let mean = self
+            .smoothed
+            .map_or(measured, |mean| (mean * 7 + measured) / 8);
         self.smoothed = Some(mean);
         Some(measured)
     }

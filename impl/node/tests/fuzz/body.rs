@@ -72,9 +72,14 @@ pub fn run(input: &[u8], reached: &mut Reached) {
 
 /// Returns whether `text` is a valid body. If so, asserts that it is the same after it is written and parsed again.
 fn is_valid<T: DeserializeOwned + Serialize + Debug + PartialEq>(text: &str) -> bool {
-    let Ok(read) = serde_json::from_str::<T>(text) else { return false };
+    let Ok(read) = serde_json::from_str::<T>(text) else {
+        return false;
+    };
     let written = serde_json::to_string(&read).expect("a body is JSON");
     let again = serde_json::from_str::<T>(&written);
-    assert!(again.as_ref().is_ok_and(|again| *again == read), "{read:?}, {written}: {again:?}");
+    assert!(
+        again.as_ref().is_ok_and(|again| *again == read),
+        "{read:?}, {written}: {again:?}"
+    );
     true
 }

@@ -8,13 +8,15 @@
 use std::sync::{Arc, OnceLock};
 
 use raftlab_core::{
-    AppendResult, Body, Chunk, Command, Config, Durable, Entry, Features, Index, Input, Lease, LogId,
-    Membership, Message, NodeId, Payload, Raft, ReadMode, Round, Snapshot, Span, Term, Time, Timer, Voters,
-    Write,
+    AppendResult, Body, Chunk, Command, Config, Durable, Entry, Features, Index, Input, Lease,
+    LogId, Membership, Message, NodeId, Payload, Raft, ReadMode, Round, Snapshot, Span, Term, Time,
+    Timer, Voters, Write,
 };
 use raftlab_node::amnesia::{Claims, WriteId};
 use raftlab_node::kv;
-use raftlab_node::wire::{Arrivals, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, Key, RoundTrip, Stamps};
+use raftlab_node::wire::{
+    Arrivals, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, Key, RoundTrip, Stamps,
+};
 
 use super::harness::{Reached, Source};
 
@@ -27,7 +29,15 @@ const DATAGRAMS_MAX: usize = 4;
 
 const TIMERS: [Timer; 7] = {
     use Timer::{Commit, Election, Heartbeat, LeaderContact, Quorum, Retry, Transfer};
-    [Election, Heartbeat, Retry(NodeId(2)), Commit, LeaderContact, Quorum, Transfer]
+    [
+        Election,
+        Heartbeat,
+        Retry(NodeId(2)),
+        Commit,
+        LeaderContact,
+        Quorum,
+        Transfer,
+    ]
 };
 
 /// Sends a few datagrams to servers in several roles.
@@ -39,7 +49,11 @@ pub fn run(input: &[u8], reached: &mut Reached) {
     let mut source = Source::new(input);
     let codec = codec(OWN, 9);
     let (mut arrivals, mut round_trip) = (Arrivals::default(), RoundTrip::default());
-    let mut servers: Vec<Server> = servers().iter().filter(|_| source.coin()).cloned().collect();
+    let mut servers: Vec<Server> = servers()
+        .iter()
+        .filter(|_| source.coin())
+        .cloned()
+        .collect();
     for _ in 0..=source.below(DATAGRAMS_MAX) {
         let bytes = datagram(&mut source);
         reached.note("datagrams");
@@ -49,11 +63,16 @@ pub fn run(input: &[u8], reached: &mut Reached) {
                 let header = received.header;
                 let _ = arrivals.note(received.incarnation, header.sequence);
                 assert!(
-                    !arrivals.note(received.incarnation, header.sequence).is_first(),
+                    !arrivals
+                        .note(received.incarnation, header.sequence)
+                        .is_first(),
                     "a duplicate datagram was accepted"
                 );
                 let now = source.number();
-                let _ = (round_trip.receive(now, header.stamps), round_trip.stamps(now));
+                let _ = (
+                    round_trip.receive(now, header.stamps),
+                    round_trip.stamps(now),
+                );
                 for (server, message) in servers.iter_mut().zip(received.message.iter().cycle()) {
                     server.receive(received.from, message, &mut source, reached);
                 }
@@ -80,17 +99,29 @@ fn datagram(source: &mut Source) -> Vec<u8> {
     let (receiver_incarnation, sequence) = (source.number(), source.number());
     let mut bytes = Vec::new();
     let stamp = |source: &mut Source| u32::try_from(source.number()).unwrap_or(u32::MAX);
-    let stamps = Stamps { sent: stamp(source), echo: stamp(source), held: stamp(source) };
+    let stamps = Stamps {
+        sent: stamp(source),
+        echo: stamp(source),
+        held: stamp(source),
+    };
     let message = message(source);
     let mut content = postcard::to_stdvec(&message).expect("a message has an encoding");
-    let mut write = || WriteId { incarnation: source.number(), number: source.number() };
+    let mut write = || WriteId {
+        incarnation: source.number(),
+        number: source.number(),
+    };
     let claims = Claims {
         last: write(),
         earlier: write(),
         of_receiver: write(),
         founding_id: Some(raftlab_node::kv::FoundingId(u64::MAX)),
     };
-    let header = Header { receiver_incarnation, sequence, stamps, claims };
+    let header = Header {
+        receiver_incarnation,
+        sequence,
+        stamps,
+        claims,
+    };
     let sent = codec(from, incarnation).encode(OWN, header, Some(&message), &mut bytes);
     assert!(sent.is_some(), "the message fits into a datagram");
     match kind {
@@ -120,21 +151,40 @@ fn datagram(source: &mut Source) -> Vec<u8> {
 fn message(source: &mut Source) -> Message {
     let term = Term(source.number());
     let body = match source.byte() % 16 {
-        0 => Body::RequestVote { last: id(source), transfer: source.coin() },
-        1 => Body::VoteReply { granted: source.coin() },
+        0 => Body::RequestVote {
+            last: id(source),
+            transfer: source.coin(),
+        },
+        1 => Body::VoteReply {
+            granted: source.coin(),
+        },
         2 => Body::PreVote { last: id(source) },
-        3 => Body::PreVoteReply { asked: Term(source.number()), granted: source.coin() },
+        3 => Body::PreVoteReply {
+            asked: Term(source.number()),
+            granted: source.coin(),
+        },
         4..=8 => {
-            let (prev, commit, round) = (id(source), Index(source.number()), Round(source.number()));
-            Body::AppendEntries { prev, entries: entries(source, prev), commit, round }
+            let (prev, commit, round) =
+                (id(source), Index(source.number()), Round(source.number()));
+            Body::AppendEntries {
+                prev,
+                entries: entries(source, prev),
+                commit,
+                round,
+            }
         }
         9 => Body::AppendReply {
-            answer: AppendResult::Accepted { matched: Index(source.number()) },
+            answer: AppendResult::Accepted {
+                matched: Index(source.number()),
+            },
             round: Round(source.number()),
             promise: Span(source.number()),
         },
         10 => Body::AppendReply {
-            answer: AppendResult::Rejected { prev: Index(source.number()), hint: id(source) },
+            answer: AppendResult::Rejected {
+                prev: Index(source.number()),
+                hint: id(source),
+            },
             round: Round(source.number()),
             promise: Span(source.number()),
         },
@@ -145,9 +195,12 @@ fn message(source: &mut Source) -> Message {
             refused: source.coin().then(|| source.number()),
         },
         _ => {
-            let removed =
-                Body::Removed { at: raftlab_core::LogId::new(raftlab_core::Term(1), Index(source.number())) };
-            source.one_of(&[Body::TimeoutNow, Body::NewerTerm, removed]).clone()
+            let removed = Body::Removed {
+                at: raftlab_core::LogId::new(raftlab_core::Term(1), Index(source.number())),
+            };
+            source
+                .one_of(&[Body::TimeoutNow, Body::NewerTerm, removed])
+                .clone()
         }
     };
     Message { term, body }
@@ -162,9 +215,21 @@ fn entries(source: &mut Source, prev: LogId) -> Vec<Entry> {
     let (count, follows) = (source.below(5), !source.byte().is_multiple_of(8));
     let mut last = prev;
     let mut next = |source: &mut Source| {
-        let term = Term(last.term.0.saturating_add(u64::from(source.byte().is_multiple_of(8))).max(1));
-        last = if follows { LogId::new(term, last.index.next()) } else { id(source) };
-        Entry { id: last, payload: payload(source) }
+        let term = Term(
+            last.term
+                .0
+                .saturating_add(u64::from(source.byte().is_multiple_of(8)))
+                .max(1),
+        );
+        last = if follows {
+            LogId::new(term, last.index.next())
+        } else {
+            id(source)
+        };
+        Entry {
+            id: last,
+            payload: payload(source),
+        }
     };
     (0..count).map(|_| next(source)).collect()
 }
@@ -180,7 +245,11 @@ fn payload(source: &mut Source) -> Payload {
 
 fn membership(source: &mut Source) -> Arc<Membership> {
     let (voters, learners) = (source.byte(), source.byte());
-    let named = |bits: u8| (0..8).filter(move |at| bits >> at & 1 == 1).map(|at| NodeId(at + 1));
+    let named = |bits: u8| {
+        (0..8)
+            .filter(move |at| bits >> at & 1 == 1)
+            .map(|at| NodeId(at + 1))
+    };
     Arc::new(Membership::of(Voters::new(named(voters))).with_learners(named(learners)))
 }
 
@@ -188,7 +257,11 @@ fn membership(source: &mut Source) -> Arc<Membership> {
 fn chunk(source: &mut Source) -> Body {
     let (count, is_whole) = (source.below(30), source.coin());
     let data = source.bytes(count);
-    let (offset, length) = if is_whole { (0, data.len() as u64) } else { (source.number(), source.number()) };
+    let (offset, length) = if is_whole {
+        (0, data.len() as u64)
+    } else {
+        (source.number(), source.number())
+    };
     Body::InstallSnapshot(Chunk {
         last: id(source),
         membership: membership(source),
@@ -207,21 +280,37 @@ struct Server {
 }
 
 impl Server {
-    fn receive(&mut self, from: NodeId, message: &Message, source: &mut Source, reached: &mut Reached) {
+    fn receive(
+        &mut self,
+        from: NodeId,
+        message: &Message,
+        source: &mut Source,
+        reached: &mut Reached,
+    ) {
         reached.note(match self.raft.role() {
             raftlab_core::Role::Follower { .. } => "steps of a follower",
             raftlab_core::Role::PreCandidate { .. } => "steps of a pre-candidate",
             raftlab_core::Role::Candidate { .. } => "steps of a candidate",
             raftlab_core::Role::Leader { .. } => "steps of a leader",
         });
-        self.step(Input::Receive { from, message: message.clone() }, reached);
+        self.step(
+            Input::Receive {
+                from,
+                message: message.clone(),
+            },
+            reached,
+        );
         // Timeouts and client requests can reveal what an invalid message has damaged.
         match source.byte() % 16 {
             0 => self.step(Input::Timeout(*source.one_of(&TIMERS)), reached),
             1 => self.step(Input::Propose(Command::new(b"x")), reached),
             2 => self.step(Input::Read(raftlab_core::ReadId(1)), reached),
             3 => self.step(
-                Input::Compact { through: self.raft.commit(), length: 1, reference: [].into() },
+                Input::Compact {
+                    through: self.raft.commit(),
+                    length: 1,
+                    reference: [].into(),
+                },
                 reached,
             ),
             4 => self.restart(),
@@ -237,7 +326,11 @@ impl Server {
         let chunks = std::mem::take(&mut effects.chunks_to_store);
         let data = |length| vec![7; usize::try_from(length).expect("a chunk is short")].into();
         self.assert_decodable(
-            effects.chunks_to_send.iter().map(|it| (it.to, it.message(data(it.length)))).collect(),
+            effects
+                .chunks_to_send
+                .iter()
+                .map(|it| (it.to, it.message(data(it.length))))
+                .collect(),
         );
         let outbox = effects.persist(|writes| {
             reached.note("steps with writes");
@@ -247,11 +340,23 @@ impl Server {
             Ok::<(), ()>(())
         });
         let outbox = outbox.expect("this disk does not fail");
-        assert!(self.raft.term() >= term, "{:?}: the term decreased from {term}", self.raft);
-        assert!(self.raft.commit() >= commit, "{:?}: commitIndex decreased from {commit}", self.raft);
+        assert!(
+            self.raft.term() >= term,
+            "{:?}: the term decreased from {term}",
+            self.raft
+        );
+        assert!(
+            self.raft.commit() >= commit,
+            "{:?}: commitIndex decreased from {commit}",
+            self.raft
+        );
         let votes = (vote, self.raft.voted_for());
         let is_kept = votes.0.is_none() || votes.0 == votes.1;
-        assert!(self.raft.term() > term || is_kept, "{:?}: vote changed in a term: {votes:?}", self.raft);
+        assert!(
+            self.raft.term() > term || is_kept,
+            "{:?}: vote changed in a term: {votes:?}",
+            self.raft
+        );
         self.assert_durable();
         self.assert_decodable(outbox.messages);
         if outbox.restored.is_some() {
@@ -267,7 +372,14 @@ impl Server {
             self.step(Input::Persisted(persisted), reached);
         }
         for chunk in chunks {
-            self.step(if chunk.is_last() { chunk.completed([].into()) } else { chunk.stored() }, reached);
+            self.step(
+                if chunk.is_last() {
+                    chunk.completed([].into())
+                } else {
+                    chunk.stored()
+                },
+                reached,
+            );
         }
     }
 
@@ -277,17 +389,39 @@ impl Server {
         for (to, message) in messages.into_iter().filter(|(to, _)| *to != OWN) {
             let sent = own.encode(to, Header::default(), Some(&message), &mut bytes);
             let read = codec(to, 9).decode(&bytes);
-            let is_read =
-                sent.is_some() && read.as_ref().is_ok_and(|read| read.message.as_ref() == Some(&message));
-            assert!(is_read, "{:?} sends {message:?}, but {to} decodes {read:?}", self.raft);
+            let is_read = sent.is_some()
+                && read
+                    .as_ref()
+                    .is_ok_and(|read| read.message.as_ref() == Some(&message));
+            assert!(
+                is_read,
+                "{:?} sends {message:?}, but {to} decodes {read:?}",
+                self.raft
+            );
         }
     }
 
     /// Asserts that the disk contains everything that the server must remember.
     fn assert_durable(&self) {
-        let Durable { term, voted_for, log, promise, .. } = &self.durable;
-        assert_eq!((*term, *voted_for), (self.raft.term(), self.raft.voted_for()), "{:?}", self.raft);
-        assert_eq!((log, *promise), (self.raft.log(), self.raft.promise()), "{:?}", self.raft);
+        let Durable {
+            term,
+            voted_for,
+            log,
+            promise,
+            ..
+        } = &self.durable;
+        assert_eq!(
+            (*term, *voted_for),
+            (self.raft.term(), self.raft.voted_for()),
+            "{:?}",
+            self.raft
+        );
+        assert_eq!(
+            (log, *promise),
+            (self.raft.log(), self.raft.promise()),
+            "{:?}",
+            self.raft
+        );
     }
 
     fn restart(&mut self) {
@@ -301,7 +435,10 @@ impl Server {
 fn servers() -> &'static [Server] {
     static SERVERS: OnceLock<Vec<Server>> = OnceLock::new();
     SERVERS.get_or_init(|| {
-        let lease = Lease { promise: Span(10_000), drift: Span(1000) };
+        let lease = Lease {
+            promise: Span(10_000),
+            drift: Span(1000),
+        };
         let all = Features {
             pre_vote: true,
             check_quorum: true,
@@ -322,9 +459,14 @@ fn servers() -> &'static [Server] {
 }
 
 fn recovered(features: Features, durable: Durable) -> Server {
-    let config = Config::new(OWN, Voters::new([1, 2, 3].map(NodeId))).expect("the server is a voter");
+    let config =
+        Config::new(OWN, Voters::new([1, 2, 3].map(NodeId))).expect("the server is a voter");
     let (raft, _) = Raft::recover(config.with(features), durable.clone());
-    Server { raft, durable, now: Time(0) }
+    Server {
+        raft,
+        durable,
+        now: Time(0),
+    }
 }
 
 fn short_log() -> Durable {
@@ -333,7 +475,10 @@ fn short_log() -> Durable {
         id: LogId::new(Term(term), Index(index)),
         payload: Payload::Command(Command::new(b"old")),
     };
-    durable.apply(&Write::Vote { term: Term(3), voted_for: Some(NodeId(2)) });
+    durable.apply(&Write::Vote {
+        term: Term(3),
+        voted_for: Some(NodeId(2)),
+    });
     durable.apply(&Write::Log {
         after: Index(0),
         entries: vec![entry(1, 1), entry(1, 2), entry(3, 3), entry(3, 4)],
@@ -358,10 +503,22 @@ fn campaigning(mut server: Server) -> Server {
 }
 
 fn leading(mut server: Server) -> Server {
-    let granted = |body, term| Input::Receive { from: NodeId(2), message: Message { term, body } };
+    let granted = |body, term| Input::Receive {
+        from: NodeId(2),
+        message: Message { term, body },
+    };
     let asked = server.raft.term();
     let reached = &mut Reached::default();
-    server.step(granted(Body::PreVoteReply { asked, granted: true }, asked), reached);
+    server.step(
+        granted(
+            Body::PreVoteReply {
+                asked,
+                granted: true,
+            },
+            asked,
+        ),
+        reached,
+    );
     let term = server.raft.term();
     server.step(granted(Body::VoteReply { granted: true }, term), reached);
     assert!(server.raft.is_leader(), "{:?} was not elected", server.raft);

@@ -14,7 +14,10 @@ use raftlab_node::wal::{Identity, OpenError, Wal};
 use super::harness::{Reached, Source};
 use crate::wal::{snapshot, write};
 
-const OURS: Identity = Identity { cluster: 0x5eed, server: NodeId(1) };
+const OURS: Identity = Identity {
+    cluster: 0x5eed,
+    server: NodeId(1),
+};
 
 /// Size of a log segment, in bytes. It is so small that a few batches fill a segment.
 const SEGMENT_BYTES: u64 = 2048;
@@ -40,25 +43,44 @@ pub fn run(input: &[u8], reached: &mut Reached) {
     let disk = disk_of(&files);
     match Wal::open(disk.clone(), OURS, SEGMENT_BYTES) {
         Ok(opened) => {
-            reached.note(if opened.recovery.is_new { "opened as new" } else { "opened" });
+            reached.note(if opened.recovery.is_new {
+                "opened as new"
+            } else {
+                "opened"
+            });
             if opened.recovery.torn.is_some() {
                 reached.note("opened, without a torn record");
             }
             let again = opened_again(&disk);
-            assert_eq!(again, opened.durable, "the second start must recover the same state");
-            let vote = Write::Vote { term: Term(99), voted_for: None };
+            assert_eq!(
+                again, opened.durable,
+                "the second start must recover the same state"
+            );
+            let vote = Write::Vote {
+                term: Term(99),
+                voted_for: None,
+            };
             // Each start creates a new segment, so only the latest log may be written to.
-            let mut latest =
-                Wal::open(disk.clone(), OURS, SEGMENT_BYTES).expect("the log was opened before").wal;
+            let mut latest = Wal::open(disk.clone(), OURS, SEGMENT_BYTES)
+                .expect("the log was opened before")
+                .wal;
             let written = latest.write(std::slice::from_ref(&vote));
             written.expect("this disk does not fail");
             let mut expected = opened.durable;
             expected.apply(&vote);
-            assert_eq!(opened_again(&disk), expected, "the write must survive a restart");
+            assert_eq!(
+                opened_again(&disk),
+                expected,
+                "the write must survive a restart"
+            );
         }
         Err(error) => {
             reached.note(reason(&error));
-            assert_eq!(files_of(&disk), files, "a rejected directory must not change: {error}");
+            assert_eq!(
+                files_of(&disk),
+                files,
+                "a rejected directory must not change: {error}"
+            );
         }
     }
 }
@@ -77,7 +99,9 @@ fn reason(error: &OpenError) -> &'static str {
 
 fn opened_again(disk: &MemoryDisk) -> Durable {
     let opened = Wal::open(disk.clone(), OURS, SEGMENT_BYTES);
-    opened.unwrap_or_else(|error| panic!("an accepted log must open again: {error}")).durable
+    opened
+        .unwrap_or_else(|error| panic!("an accepted log must open again: {error}"))
+        .durable
 }
 
 fn directory(source: &mut Source) -> Files {
@@ -100,11 +124,22 @@ fn directory(source: &mut Source) -> Files {
 
 /// Returns files with valid names and random content.
 fn noise(source: &mut Source) -> Files {
-    let names = ["log-0000000000000001", "log-0000000000000002", "log-x", "snapshot-1", "a", "log-1.tmp"];
+    let names = [
+        "log-0000000000000001",
+        "log-0000000000000002",
+        "log-x",
+        "snapshot-1",
+        "a",
+        "log-1.tmp",
+    ];
     let mut files = Files::new();
     for _ in 0..=source.below(3) {
         let (name, count) = (*source.one_of(&names), source.below(300));
-        let mut bytes = if source.coin() { b"raftlog\n\x05\0\0\0".to_vec() } else { Vec::new() };
+        let mut bytes = if source.coin() {
+            b"raftlog\n\x05\0\0\0".to_vec()
+        } else {
+            Vec::new()
+        };
         bytes.extend(source.bytes(count));
         files.insert(name.into(), bytes);
     }
@@ -138,9 +173,13 @@ fn move_file(source: &mut Source, files: &mut Files) {
 
 /// Replaces the content of a record and updates the checksums.
 fn forge_record(source: &mut Source, files: &mut Files) {
-    let Some(bytes) = one(source, files, "log-") else { return };
+    let Some(bytes) = one(source, files, "log-") else {
+        return;
+    };
     let records = records(bytes);
-    let Some((at, len)) = records.get(source.below(records.len())).copied() else { return };
+    let Some((at, len)) = records.get(source.below(records.len())).copied() else {
+        return;
+    };
     let mut payload = payload_of(&bytes[at..end_of(at, len)], len);
     if source.coin() {
         source.mutate(&mut payload);
@@ -166,12 +205,22 @@ fn postcard_writes(source: &mut Source) -> Vec<u8> {
     let id = |source: &mut Source| LogId::new(Term(source.number()), Index(source.number()));
     let write = |source: &mut Source| match source.byte() % 5 {
         4 => Write::Promise(Span(source.number())),
-        0 => Write::Vote { term: Term(source.number()), voted_for: source.coin().then_some(NodeId(2)) },
+        0 => Write::Vote {
+            term: Term(source.number()),
+            voted_for: source.coin().then_some(NodeId(2)),
+        },
         1 => snapshot(source.number(), source.number(), 17),
         _ => {
-            let entries =
-                (0..source.below(3)).map(|_| Entry { id: id(source), payload: Payload::Noop }).collect();
-            Write::Log { after: Index(source.number()), entries }
+            let entries = (0..source.below(3))
+                .map(|_| Entry {
+                    id: id(source),
+                    payload: Payload::Noop,
+                })
+                .collect();
+            Write::Log {
+                after: Index(source.number()),
+                entries,
+            }
         }
     };
     let writes: Vec<Write> = (0..source.below(3)).map(|_| write(source)).collect();
@@ -180,7 +229,9 @@ fn postcard_writes(source: &mut Source) -> Vec<u8> {
 
 /// Changes the head of a segment and updates its checksum.
 fn forge_head(source: &mut Source, files: &mut Files) {
-    let Some(bytes) = one(source, files, "log-") else { return };
+    let Some(bytes) = one(source, files, "log-") else {
+        return;
+    };
     if bytes.len() < SEGMENT_HEAD_BYTES {
         return;
     }
@@ -192,7 +243,9 @@ fn forge_head(source: &mut Source, files: &mut Files) {
 
 /// Changes a snapshot and updates its checksum.
 fn forge_snapshot(source: &mut Source, files: &mut Files) {
-    let Some(bytes) = one(source, files, "snapshot-") else { return };
+    let Some(bytes) = one(source, files, "snapshot-") else {
+        return;
+    };
     bytes.truncate(bytes.len().saturating_sub(4));
     source.mutate(bytes);
     bytes.extend(crc32c::crc32c(bytes).to_le_bytes());
@@ -200,11 +253,16 @@ fn forge_snapshot(source: &mut Source, files: &mut Files) {
 
 /// Clears sectors of the last record, as in a crash during a write.
 fn tear(source: &mut Source, files: &mut Files) {
-    let Some(bytes) = files.iter_mut().rfind(|(name, _)| name.starts_with("log-")).map(|(_, bytes)| bytes)
+    let Some(bytes) = files
+        .iter_mut()
+        .rfind(|(name, _)| name.starts_with("log-"))
+        .map(|(_, bytes)| bytes)
     else {
         return;
     };
-    let Some((at, len)) = records(bytes).last().copied() else { return };
+    let Some((at, len)) = records(bytes).last().copied() else {
+        return;
+    };
     let end = bytes.len().min(end_of(at, len));
     let sectors: Vec<usize> = (at / 512..end.div_ceil(512)).collect();
     for sector in sectors.into_iter().filter(|_| source.coin()) {
@@ -218,7 +276,11 @@ fn tear(source: &mut Source, files: &mut Files) {
 fn one<'a>(source: &mut Source, files: &'a mut Files, prefix: &str) -> Option<&'a mut Vec<u8>> {
     let count = files.keys().filter(|name| name.starts_with(prefix)).count();
     let at = source.below(count);
-    files.iter_mut().filter(|(name, _)| name.starts_with(prefix)).nth(at).map(|(_, bytes)| bytes)
+    files
+        .iter_mut()
+        .filter(|(name, _)| name.starts_with(prefix))
+        .nth(at)
+        .map(|(_, bytes)| bytes)
 }
 
 /// Returns the position and payload length of each record.
@@ -245,7 +307,11 @@ fn end_of(at: usize, len: usize) -> usize {
 /// Returns the payload of a record: the blocks after its head, each without its last byte.
 fn payload_of(record: &[u8], len: usize) -> Vec<u8> {
     let blocks = record[BLOCK_BYTES..].chunks(BLOCK_BYTES);
-    blocks.flat_map(|block| &block[..BLOCK_BYTES - 1]).copied().take(len).collect()
+    blocks
+        .flat_map(|block| &block[..BLOCK_BYTES - 1])
+        .copied()
+        .take(len)
+        .collect()
 }
 
 /// Returns a record with this payload, and with the checksums for its position.
@@ -254,7 +320,10 @@ fn record(segment: &[u8], at: usize, payload: &[u8]) -> Vec<u8> {
     head[..4].copy_from_slice(&u32::try_from(payload.len()).unwrap_or(0).to_le_bytes());
     head[4..8].copy_from_slice(&crc32c::crc32c(payload).to_le_bytes());
     let seed = crc32c::crc32c(&segment[16..SEGMENT_HEAD_BYTES]);
-    let check = crc32c::crc32c_append(crc32c::crc32c_append(seed, &(at as u64).to_le_bytes()), &head[..8]);
+    let check = crc32c::crc32c_append(
+        crc32c::crc32c_append(seed, &(at as u64).to_le_bytes()),
+        &head[..8],
+    );
     head[8..12].copy_from_slice(&check.to_le_bytes());
     head[BLOCK_BYTES - 1] = 2;
     let mut record = head.to_vec();
@@ -285,13 +354,19 @@ fn logs() -> &'static [Files] {
 /// Returns votes, entries shorter and longer than a sector, a truncation, and snapshots, enough to fill several
 /// segments.
 fn workload() -> Vec<Vec<Write>> {
-    let vote = |term| Write::Vote { term: Term(term), voted_for: Some(NodeId(1)) };
+    let vote = |term| Write::Vote {
+        term: Term(term),
+        voted_for: Some(NodeId(1)),
+    };
     let log = |term, after, lengths: &[usize]| {
         let entry = |(index, bytes): (u64, &usize)| Entry {
             id: LogId::new(Term(term), Index(index)),
             payload: Payload::Command(Command::new(&vec![7; *bytes])),
         };
-        Write::Log { after: Index(after), entries: (after + 1..).zip(lengths).map(entry).collect() }
+        Write::Log {
+            after: Index(after),
+            entries: (after + 1..).zip(lengths).map(entry).collect(),
+        }
     };
     vec![
         vec![vote(1), log(1, 0, &[0])],

@@ -24,14 +24,21 @@ pub fn run(input: &[u8], reached: &mut Reached) {
     } else {
         source.mutate(&mut bytes);
     }
-    if is_command { command(&bytes, reached) } else { snapshot(&bytes, reached) }
+    if is_command {
+        command(&bytes, reached)
+    } else {
+        snapshot(&bytes, reached)
+    }
 }
 
 fn command(bytes: &[u8], reached: &mut Reached) {
     let stored = raftlab_core::Command::new(bytes);
     let id = LogId::new(Term(1), Index(1));
     let mut store = Store::default();
-    let outcome = store.apply(&Entry { id, payload: Payload::Command(stored.clone()) });
+    let outcome = store.apply(&Entry {
+        id,
+        payload: Payload::Command(stored.clone()),
+    });
     match Command::decode(&stored) {
         Ok(command) => {
             reached.note("commands");
@@ -52,8 +59,14 @@ fn snapshot(bytes: &[u8], reached: &mut Reached) {
             assert_eq!(restore(&store.snapshot()).ok().as_ref(), Some(&store));
             let next = LogId::new(Term(1), store.applied().index.next());
             if next.index > store.applied().index {
-                let command = Command::Execute { request: Some(request(1)), operation: put("k", "w") };
-                let _ = store.apply(&Entry { id: next, payload: Payload::Command(command.encode()) });
+                let command = Command::Execute {
+                    request: Some(request(1)),
+                    operation: put("k", "w"),
+                };
+                let _ = store.apply(&Entry {
+                    id: next,
+                    payload: Payload::Command(command.encode()),
+                });
             }
         }
         Err(_) => reached.note("invalid snapshots"),
@@ -61,32 +74,64 @@ fn snapshot(bytes: &[u8], reached: &mut Reached) {
 }
 
 fn put(key: &str, value: &str) -> Operation {
-    Operation::Put { key: key.into(), value: value.into() }
+    Operation::Put {
+        key: key.into(),
+        value: value.into(),
+    }
 }
 
 fn request(sequence: u64) -> Request {
-    Request { session: SessionId(Index(1)), sequence: Sequence(sequence), unanswered: Sequence(1) }
+    Request {
+        session: SessionId(Index(1)),
+        sequence: Sequence(sequence),
+        unanswered: Sequence(1),
+    }
 }
 
 fn all() -> Vec<Command> {
-    let [peer, http] = ["127.0.0.1:7004", "raft-4:9004"].map(|text| text.parse().expect("it is an address"));
-    let address = raftlab_node::peers::Address { peer, http: Some(http) };
+    let [peer, http] =
+        ["127.0.0.1:7004", "raft-4:9004"].map(|text| text.parse().expect("it is an address"));
+    let address = raftlab_node::peers::Address {
+        peer,
+        http: Some(http),
+    };
     vec![
         Command::Open,
-        Command::Execute { request: Some(request(1)), operation: put("k", "v") },
-        Command::Execute { request: None, operation: put("l", "") },
-        Command::Execute { request: Some(request(2)), operation: Operation::Delete { key: "l".into() } },
+        Command::Execute {
+            request: Some(request(1)),
+            operation: put("k", "v"),
+        },
+        Command::Execute {
+            request: None,
+            operation: put("l", ""),
+        },
+        Command::Execute {
+            request: Some(request(2)),
+            operation: Operation::Delete { key: "l".into() },
+        },
         Command::Execute {
             request: Some(request(3)),
-            operation: Operation::CompareAndSwap { key: "k".into(), expected: None, value: Some("x".into()) },
+            operation: Operation::CompareAndSwap {
+                key: "k".into(),
+                expected: None,
+                value: Some("x".into()),
+            },
         },
-        Command::Note { server: raftlab_core::NodeId(4), address },
+        Command::Note {
+            server: raftlab_core::NodeId(4),
+            address,
+        },
     ]
 }
 
 fn commands() -> &'static [Vec<u8>] {
     static COMMANDS: OnceLock<Vec<Vec<u8>>> = OnceLock::new();
-    COMMANDS.get_or_init(|| all().iter().map(|command| command.encode().0.to_vec()).collect())
+    COMMANDS.get_or_init(|| {
+        all()
+            .iter()
+            .map(|command| command.encode().0.to_vec())
+            .collect()
+    })
 }
 
 fn snapshots() -> &'static [Vec<u8>] {
@@ -96,7 +141,10 @@ fn snapshots() -> &'static [Vec<u8>] {
         let mut snapshots = vec![store.snapshot()];
         for (index, command) in (1..).zip(all()) {
             let id = LogId::new(Term(1), Index(index));
-            let _ = store.apply(&Entry { id, payload: Payload::Command(command.encode()) });
+            let _ = store.apply(&Entry {
+                id,
+                payload: Payload::Command(command.encode()),
+            });
             snapshots.push(store.snapshot());
         }
         snapshots

@@ -20,8 +20,15 @@ fn cluster(of_followers: Quota) -> (World, NodeId) {
 
     for (id, server) in &mut world.servers {
         let process = server.process.take().unwrap();
-        let quota = if *id == leader { Quota::MIN } else { of_followers };
-        server.process = Some(Process { node: process.node.with_quota(quota), ..process });
+        let quota = if *id == leader {
+            Quota::MIN
+        } else {
+            of_followers
+        };
+        server.process = Some(Process {
+            node: process.node.with_quota(quota),
+            ..process
+        });
     }
     (world, leader)
 }
@@ -31,7 +38,10 @@ fn execute(request: Option<Request>, operation: Operation) -> node::Request {
 }
 
 fn large_put(key: usize) -> Operation {
-    Operation::Put { key: key.to_string().as_str().into(), value: vec![b'v'; VALUE_BYTES][..].into() }
+    Operation::Put {
+        key: key.to_string().as_str().into(),
+        value: vec![b'v'; VALUE_BYTES][..].into(),
+    }
 }
 
 fn delete(key: &str) -> Operation {
@@ -59,7 +69,15 @@ fn fill(world: &mut World) -> usize {
 }
 
 fn log_bytes(world: &mut World, server: NodeId) -> u64 {
-    world.process(server).node.raft().log().entries().iter().map(Entry::size).sum()
+    world
+        .process(server)
+        .node
+        .raft()
+        .log()
+        .entries()
+        .iter()
+        .map(Entry::size)
+        .sum()
 }
 
 fn blockage(world: &mut World, server: NodeId) -> Option<Blockage> {
@@ -73,31 +91,67 @@ fn blockage(world: &mut World, server: NodeId) -> Option<Blockage> {
 fn assert_stores_are_equal(world: &mut World) {
     world.run(Span(3000 * MS));
     let stores = [1, 2, 3].map(|id| world.process(NodeId(id)).node.store().clone());
-    assert!(stores.iter().all(|store| *store == stores[0]), "the stores differ");
+    assert!(
+        stores.iter().all(|store| *store == stores[0]),
+        "the stores differ"
+    );
 }
 
 #[test]
 fn a_full_store_refuses_only_new_values_and_appends_nothing_for_them() {
     let (mut world, leader) = cluster(Quota::MIN);
     let session = open(&mut world);
-    let first = Some(Request { session, sequence: Sequence(1), unanswered: Sequence(1) });
+    let first = Some(Request {
+        session,
+        sequence: Sequence(1),
+        unanswered: Sequence(1),
+    });
     world.retry(&execute(first, large_put(0)));
     let keys = fill(&mut world);
     assert_eq!(keys as u64, Quota::MIN.bytes() / VALUE_BYTES as u64);
 
     let last = world.process(leader).node.raft().log().last();
     let value = Some(vec![b'v'; VALUE_BYTES][..].into());
-    let swap = Operation::CompareAndSwap { key: "new".into(), expected: None, value: value.clone() };
-    assert_eq!(world.request(execute(None, swap)), Some(Reply::OverQuota(Exceeded::Store)));
+    let swap = Operation::CompareAndSwap {
+        key: "new".into(),
+        expected: None,
+        value: value.clone(),
+    };
+    assert_eq!(
+        world.request(execute(None, swap)),
+        Some(Reply::OverQuota(Exceeded::Store))
+    );
     assert_eq!(world.process(leader).node.raft().log().last(), last);
 
     let retried = world.request(execute(first, large_put(0)));
-    assert!(matches!(retried, Some(Reply::Done(_, Applied::Done { is_repeated: true, .. }))), "{retried:?}");
-    assert!(matches!(world.request(node::Request::Get("0".into())), Some(Reply::Value(Some(_)))));
+    assert!(
+        matches!(
+            retried,
+            Some(Reply::Done(
+                _,
+                Applied::Done {
+                    is_repeated: true,
+                    ..
+                }
+            ))
+        ),
+        "{retried:?}"
+    );
+    assert!(matches!(
+        world.request(node::Request::Get("0".into())),
+        Some(Reply::Value(Some(_)))
+    ));
     open(&mut world);
 
     world.retry(&execute(None, delete("0")));
-    world.retry(&execute(None, Operation::CompareAndSwap { key: "1".into(), expected: value, value: None }));
+    world.retry(&execute(
+        None,
+        Operation::CompareAndSwap {
+            key: "1".into(),
+            expected: value,
+            value: None,
+        },
+    ));
     world.retry(&execute(None, large_put(keys)));
     world.retry(&execute(None, large_put(keys + 1)));
 
@@ -118,7 +172,10 @@ fn puts_that_arrive_together_cannot_exceed_the_quota() {
     }
 
     let bytes = world.process(leader).node.store().bytes();
-    assert!(bytes <= Quota::MIN.bytes() && bytes + VALUE_BYTES as u64 > Quota::MIN.bytes(), "{bytes}");
+    assert!(
+        bytes <= Quota::MIN.bytes() && bytes + VALUE_BYTES as u64 > Quota::MIN.bytes(),
+        "{bytes}"
+    );
 }
 
 #[test]
@@ -143,11 +200,20 @@ fn a_leader_keeps_to_the_smallest_quota_of_its_members() {
     let (mut world, leader) = cluster(Quota::MIN);
     let follower = NodeId(leader.0 % 3 + 1);
     let stranger = NodeId(4);
-    let announced = BTreeMap::from([(follower, Quota::new(2 << 20).unwrap()), (stranger, Quota::MIN)]);
+    let announced = BTreeMap::from([
+        (follower, Quota::new(2 << 20).unwrap()),
+        (stranger, Quota::MIN),
+    ]);
 
-    world.process(leader).node.set_quotas(Quota::DEFAULT, &announced);
+    world
+        .process(leader)
+        .node
+        .set_quotas(Quota::DEFAULT, &announced);
     assert_eq!(fill(&mut world), (2 << 20) / VALUE_BYTES);
-    assert_eq!(world.process(leader).node.strictest_member(), Some(follower));
+    assert_eq!(
+        world.process(leader).node.strictest_member(),
+        Some(follower)
+    );
 }
 
 #[test]
@@ -183,28 +249,44 @@ fn sessions_cannot_keep_responses_without_end() {
     let (mut world, leader) = cluster(Quota::MIN);
     let refused = (0..200).find_map(|_| {
         let session = open(&mut world);
-        let numbered = |sequence| Request { session, sequence: Sequence(sequence), unanswered: Sequence(0) };
-        let sent: Vec<_> =
-            (0..64).map(|n| world.begin(leader, execute(Some(numbered(n)), delete("k")))).collect();
+        let numbered = |sequence| Request {
+            session,
+            sequence: Sequence(sequence),
+            unanswered: Sequence(0),
+        };
+        let sent: Vec<_> = (0..64)
+            .map(|n| world.begin(leader, execute(Some(numbered(n)), delete("k"))))
+            .collect();
         world.run(Span(20 * MS));
 
-        let is_refused = world.replies.get(&sent[63]) == Some(&Reply::OverQuota(Exceeded::Responses));
+        let is_refused =
+            world.replies.get(&sent[63]) == Some(&Reply::OverQuota(Exceeded::Responses));
         is_refused.then_some(session)
     });
 
     let session = refused.expect("every command was accepted");
-    let alone = Some(Request { session, sequence: Sequence(64), unanswered: Sequence(64) });
+    let alone = Some(Request {
+        session,
+        sequence: Sequence(64),
+        unanswered: Sequence(64),
+    });
     world.retry(&execute(alone, large_put(0)));
 }
 
 #[test]
 fn servers_cannot_be_added_and_removed_without_end() {
     let (mut world, leader) = cluster(Quota::MIN);
-    let address = Address { peer: "127.0.0.1:7001".parse().unwrap(), http: None };
+    let address = Address {
+        peer: "127.0.0.1:7001".parse().unwrap(),
+        http: None,
+    };
     for id in 10..1025 {
         world.begin(
             leader,
-            node::Request::Execute(Command::Note { server: NodeId(id), address: address.clone() }),
+            node::Request::Execute(Command::Note {
+                server: NodeId(id),
+                address: address.clone(),
+            }),
         );
     }
     world.run(Span(500 * MS));

@@ -146,13 +146,17 @@ pub fn end_at(
 ) -> impl Iterator<Item = io::Result<Vec<u8>>> {
     pieces.map(move |piece| {
         let is_in_time = Instant::now() < deadline;
-        is_in_time.then_some(piece).ok_or(io::Error::from(io::ErrorKind::TimedOut))
+        is_in_time
+            .then_some(piece)
+            .ok_or(io::Error::from(io::ErrorKind::TimedOut))
     })
 }
 
 /// Returns `connections_max`, or less if the limit on open files is too low for it.
 fn within_descriptors(connections_max: usize) -> usize {
-    let descriptors = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit).ok());
+    let descriptors = getrlimit(Resource::Nofile)
+        .current
+        .and_then(|limit| usize::try_from(limit).ok());
     let free = |limit: usize| limit.saturating_sub(DESCRIPTORS_RESERVED).max(limit / 2);
     connections_max.min(descriptors.map_or(usize::MAX, free))
 }
@@ -163,8 +167,14 @@ impl Connections {
     }
 
     fn open(self: &Arc<Self>, stream: TcpStream, router: &Router, tasks: &mut JoinSet<()>) {
-        let phase = Mutex::new(Phase::Receive { since: Instant::now() });
-        let connection = Arc::new(Connection { phase, held: AtomicUsize::new(0), all: Arc::clone(self) });
+        let phase = Mutex::new(Phase::Receive {
+            since: Instant::now(),
+        });
+        let connection = Arc::new(Connection {
+            phase,
+            held: AtomicUsize::new(0),
+            all: Arc::clone(self),
+        });
         let task = tasks.spawn(Arc::clone(&connection).serve(stream, router.clone()));
         self.lock().insert(task.id(), (connection, task));
     }
@@ -176,7 +186,8 @@ impl Connections {
     }
 
     fn forget(&self, ended: Result<(Id, ()), JoinError>) {
-        self.lock().remove(&ended.map_or_else(|error| error.id(), |(id, ())| id));
+        self.lock()
+            .remove(&ended.map_or_else(|error| error.id(), |(id, ())| id));
     }
 
     /// Closes the connection that has waited longest for its client, among those that `is_candidate` accepts. Returns
@@ -185,7 +196,9 @@ impl Connections {
         let mut open = self.lock();
         let waits = open.iter().filter_map(|(id, (connection, _))| {
             let phase = *connection.phase();
-            let (Phase::Receive { since } | Phase::Send { since }) = phase else { return None };
+            let (Phase::Receive { since } | Phase::Send { since }) = phase else {
+                return None;
+            };
             is_candidate(connection, phase).then_some((since, *id))
         });
         let longest = waits.min_by_key(|(since, _)| *since);
@@ -232,19 +245,30 @@ impl Connection {
     ) -> Result<hyper::Response<ResponseBody>, Infallible> {
         // The client has read the previous response, so stop counting its bytes towards the memory limit.
         self.release();
-        *self.phase() = Phase::Receive { since: Instant::now() };
+        *self.phase() = Phase::Receive {
+            since: Instant::now(),
+        };
         let (head, body) = request.into_parts();
         let body = self.read(body).await;
         *self.phase() = Phase::Handle;
         // Stop counting the body towards the memory limit: requests that wait for the core have their own limit.
         self.release();
         let response: Response = match body {
-            Ok(body) => router.call(Request::from_parts(head, Body::from(body))).await?,
+            Ok(body) => {
+                router
+                    .call(Request::from_parts(head, Body::from(body)))
+                    .await?
+            }
             Err(refused) => refused.into_response(),
         };
         self.hold(usize::try_from(response.body().size_hint().lower()).unwrap_or(usize::MAX));
-        *self.phase() = Phase::Send { since: Instant::now() };
-        Ok(response.map(|body| ResponseBody { body, connection: self }))
+        *self.phase() = Phase::Send {
+            since: Instant::now(),
+        };
+        Ok(response.map(|body| ResponseBody {
+            body,
+            connection: self,
+        }))
     }
 
     /// Counts `bytes` of an unfinished request or an unread response. If the total of all connections exceeds
@@ -252,19 +276,23 @@ impl Connection {
     fn hold(&self, bytes: usize) {
         self.held.fetch_add(bytes, Ordering::Relaxed);
         if self.all.held.fetch_add(bytes, Ordering::Relaxed) + bytes > HELD_BYTES_MAX {
-            self.all.close_longest(|connection, _| connection.held.load(Ordering::Relaxed) > 0);
+            self.all
+                .close_longest(|connection, _| connection.held.load(Ordering::Relaxed) > 0);
         }
     }
 
     /// Subtracts everything that [`hold`](Connection::hold) has counted for this connection.
     fn release(&self) {
-        self.all.held.fetch_sub(self.held.swap(0, Ordering::Relaxed), Ordering::Relaxed);
+        self.all
+            .held
+            .fetch_sub(self.held.swap(0, Ordering::Relaxed), Ordering::Relaxed);
     }
 
     /// Reads the whole body of a request.
     async fn read(&self, mut body: Incoming) -> Result<Bytes, ErrorResponse> {
         let too_large = || {
-            let message = format!("the request is too large: its body exceeds {BODY_BYTES_MAX} bytes");
+            let message =
+                format!("the request is too large: its body exceeds {BODY_BYTES_MAX} bytes");
             error_response(Code::TooLarge, message)
         };
         if body.size_hint().lower() > BODY_BYTES_MAX as u64 {
@@ -273,9 +301,14 @@ impl Connection {
         let mut all = Vec::new();
         while let Some(frame) = body.frame().await {
             let frame = frame.map_err(|error| {
-                error_response(Code::Malformed, format!("cannot read the body of the request: {error}"))
+                error_response(
+                    Code::Malformed,
+                    format!("cannot read the body of the request: {error}"),
+                )
             })?;
-            let Ok(data) = frame.into_data() else { continue };
+            let Ok(data) = frame.into_data() else {
+                continue;
+            };
             if all.is_empty() && body.is_end_stream() {
                 return Ok(data);
             }
@@ -312,7 +345,9 @@ impl hyper::body::Body for ResponseBody {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        *self.connection.phase() = Phase::Send { since: Instant::now() };
+        *self.connection.phase() = Phase::Send {
+            since: Instant::now(),
+        };
         Pin::new(&mut self.body).poll_frame(context)
     }
 
@@ -327,6 +362,8 @@ impl hyper::body::Body for ResponseBody {
 
 impl Drop for ResponseBody {
     fn drop(&mut self) {
-        *self.connection.phase() = Phase::Receive { since: Instant::now() };
+        *self.connection.phase() = Phase::Receive {
+            since: Instant::now(),
+        };
     }
 }

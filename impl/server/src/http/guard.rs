@@ -29,13 +29,18 @@ pub struct Access {
 impl Access {
     /// Returns whether a connection from this address is accepted.
     pub fn admits(&self, client: IpAddr) -> bool {
-        self.reverse_proxy.is_none_or(|proxy| proxy.to_canonical() == client.to_canonical())
+        self.reverse_proxy
+            .is_none_or(|proxy| proxy.to_canonical() == client.to_canonical())
     }
 
     /// Returns the reason to refuse a request with these headers, or `None` to accept the request.
     pub fn refuses(&self, headers: &HeaderMap) -> Option<String> {
         // A value that is not text never equals an allowed one.
-        let value = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or_default());
+        let value = |name: &str| {
+            headers
+                .get(name)
+                .map(|value| value.to_str().unwrap_or_default())
+        };
         foreign(value, &self.hosts).map(|foreign| match foreign {
             Foreign::Host(name) => format!(
                 "unknown host name `{name}`: use the server's IP address, or add the name to --host-whitelist"

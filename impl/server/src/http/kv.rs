@@ -4,7 +4,9 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::response::Response as HttpResponse;
 use raftlab_core::{Index, Request, Sequence, SessionId};
-use raftlab_node::api::{Code, Consistency, KvRequest, Opened, SessionRequest, Swapped, Value, Written};
+use raftlab_node::api::{
+    Code, Consistency, KvRequest, Opened, SessionRequest, Swapped, Value, Written,
+};
 use raftlab_node::kv::{Applied, Command, Operation, Response, UNANSWERED_MAX};
 use raftlab_node::node::{self, Reply};
 use tracing::{Instrument, debug_span};
@@ -17,34 +19,88 @@ pub async fn kv(State(app): State<App>, body: Bytes) -> Result<HttpResponse, Err
     // The body may be large, and the request may wait for a long time.
     drop(body);
     let status = app.handle.status();
-    let span =
-        debug_span!("request", op = <&str>::from(&request), term = status.term.0, index = status.commit.0);
+    let span = debug_span!(
+        "request",
+        op = <&str>::from(&request),
+        term = status.term.0,
+        index = status.commit.0
+    );
     answer(&app, request).instrument(span).await
 }
 
 async fn answer(app: &App, request: KvRequest) -> Result<HttpResponse, ErrorResponse> {
     let (command, timeout_ms, is_swap) = match request {
-        KvRequest::Get { key, consistency, timeout_ms } => {
+        KvRequest::Get {
+            key,
+            consistency,
+            timeout_ms,
+        } => {
             return get(app, &key, consistency, timeout_ms).await;
         }
         KvRequest::Open { timeout_ms } => (Command::Open, timeout_ms, false),
-        KvRequest::Put { key, value, session, timeout_ms } => {
-            let operation = Operation::Put { key: bytes(&key), value: bytes(&value) };
-            (Command::Execute { request: in_session(session)?, operation }, timeout_ms, false)
+        KvRequest::Put {
+            key,
+            value,
+            session,
+            timeout_ms,
+        } => {
+            let operation = Operation::Put {
+                key: bytes(&key),
+                value: bytes(&value),
+            };
+            (
+                Command::Execute {
+                    request: in_session(session)?,
+                    operation,
+                },
+                timeout_ms,
+                false,
+            )
         }
-        KvRequest::Delete { key, session, timeout_ms } => {
+        KvRequest::Delete {
+            key,
+            session,
+            timeout_ms,
+        } => {
             let operation = Operation::Delete { key: bytes(&key) };
-            (Command::Execute { request: in_session(session)?, operation }, timeout_ms, false)
+            (
+                Command::Execute {
+                    request: in_session(session)?,
+                    operation,
+                },
+                timeout_ms,
+                false,
+            )
         }
-        KvRequest::Cas { key, expected, value, session, timeout_ms } => {
+        KvRequest::Cas {
+            key,
+            expected,
+            value,
+            session,
+            timeout_ms,
+        } => {
             let (expected, value) = (expected.as_deref().map(bytes), value.as_deref().map(bytes));
-            let operation = Operation::CompareAndSwap { key: bytes(&key), expected, value };
-            (Command::Execute { request: in_session(session)?, operation }, timeout_ms, true)
+            let operation = Operation::CompareAndSwap {
+                key: bytes(&key),
+                expected,
+                value,
+            };
+            (
+                Command::Execute {
+                    request: in_session(session)?,
+                    operation,
+                },
+                timeout_ms,
+                true,
+            )
         }
     };
     match app.ask(node::Request::Execute(command), timeout_ms).await? {
         Reply::Done(_, outcome) => outcome_response(outcome, is_swap),
-        other => Err(error_response(Code::Unknown, format!("unexpected reply to a command: {other:?}"))),
+        other => Err(error_response(
+            Code::Unknown,
+            format!("unexpected reply to a command: {other:?}"),
+        )),
     }
 }
 
@@ -52,20 +108,45 @@ async fn answer(app: &App, request: KvRequest) -> Result<HttpResponse, ErrorResp
 fn outcome_response(outcome: Applied, is_swap: bool) -> Result<HttpResponse, ErrorResponse> {
     match outcome {
         Applied::Opened(SessionId(Index(session))) => Ok(ok(&Opened { session })),
-        Applied::Done { response, is_repeated: repeated } => Ok(match response {
-            Response::Done { revision: Index(revision), .. } if is_swap => {
-                ok(&Swapped { swapped: true, revision, value: None, value_omitted: false, repeated })
-            }
-            Response::Done { revision: Index(revision), existed } => {
-                ok(&Written { revision, existed, repeated })
-            }
+        Applied::Done {
+            response,
+            is_repeated: repeated,
+        } => Ok(match response {
+            Response::Done {
+                revision: Index(revision),
+                ..
+            } if is_swap => ok(&Swapped {
+                swapped: true,
+                revision,
+                value: None,
+                value_omitted: false,
+                repeated,
+            }),
+            Response::Done {
+                revision: Index(revision),
+                existed,
+            } => ok(&Written {
+                revision,
+                existed,
+                repeated,
+            }),
             Response::Mismatch { value } => {
                 let value = value.as_ref().map(text);
-                ok(&Swapped { swapped: false, revision: 0, value, value_omitted: false, repeated })
+                ok(&Swapped {
+                    swapped: false,
+                    revision: 0,
+                    value,
+                    value_omitted: false,
+                    repeated,
+                })
             }
-            Response::MismatchValueOmitted => {
-                ok(&Swapped { swapped: false, revision: 0, value: None, value_omitted: true, repeated })
-            }
+            Response::MismatchValueOmitted => ok(&Swapped {
+                swapped: false,
+                revision: 0,
+                value: None,
+                value_omitted: true,
+                repeated,
+            }),
         }),
         Applied::Discarded => Err(error_response(
             Code::Discarded,
@@ -75,9 +156,10 @@ fn outcome_response(outcome: Applied, is_swap: bool) -> Result<HttpResponse, Err
             Code::Expired,
             "the session has expired: this attempt had no effect, but earlier ones may have had. Open a new session",
         )),
-        Applied::Nothing | Applied::AddressSet | Applied::Invalid => {
-            Err(error_response(Code::Malformed, "the state machine cannot decode the command"))
-        }
+        Applied::Nothing | Applied::AddressSet | Applied::Invalid => Err(error_response(
+            Code::Malformed,
+            "the state machine cannot decode the command",
+        )),
     }
 }
 
@@ -98,17 +180,31 @@ async fn get(
         Consistency::Lease | Consistency::Linearizable => node::Request::Get(bytes(key)),
     };
     match app.ask(ask, timeout_ms).await? {
-        Reply::Value(Some(pair)) => {
-            Ok(ok(&Value { value: Some(text(&pair.value)), revision: pair.revision.0 }))
-        }
-        Reply::Value(None) => Ok(ok(&Value { value: None, revision: 0 })),
-        other => Err(error_response(Code::Malformed, format!("unexpected reply to a read: {other:?}"))),
+        Reply::Value(Some(pair)) => Ok(ok(&Value {
+            value: Some(text(&pair.value)),
+            revision: pair.revision.0,
+        })),
+        Reply::Value(None) => Ok(ok(&Value {
+            value: None,
+            revision: 0,
+        })),
+        other => Err(error_response(
+            Code::Malformed,
+            format!("unexpected reply to a read: {other:?}"),
+        )),
     }
 }
 
 /// Returns the session and the sequence number of a command, or `None` for a command without a session.
 fn in_session(session: Option<SessionRequest>) -> Result<Option<Request>, ErrorResponse> {
-    let Some(SessionRequest { id, sequence, unanswered }) = session else { return Ok(None) };
+    let Some(SessionRequest {
+        id,
+        sequence,
+        unanswered,
+    }) = session
+    else {
+        return Ok(None);
+    };
     if sequence.saturating_sub(unanswered) >= UNANSWERED_MAX {
         return Err(error_response(
             Code::Malformed,
@@ -119,7 +215,11 @@ fn in_session(session: Option<SessionRequest>) -> Result<Option<Request>, ErrorR
         ));
     }
     let (sequence, unanswered) = (Sequence(sequence), Sequence(unanswered));
-    Ok(Some(Request { session: SessionId(Index(id)), sequence, unanswered }))
+    Ok(Some(Request {
+        session: SessionId(Index(id)),
+        sequence,
+        unanswered,
+    }))
 }
 
 fn bytes(text: &str) -> raftlab_node::kv::Bytes {

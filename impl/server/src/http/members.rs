@@ -41,10 +41,18 @@ async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse
             check_address(&app.handle, server, &address)?;
             (Request::Add(server, address), None)
         }
-        MemberRequest::Promote { server } => (Request::Change(Change::Promote(parse_name(&server)?)), None),
-        MemberRequest::Demote { server } => (Request::Change(Change::Demote(parse_name(&server)?)), None),
-        MemberRequest::Remove { server } => (Request::Change(Change::Remove(parse_name(&server)?)), None),
-        MemberRequest::MoveLeader { to } => parse_name(&to).map(|to| (Request::Transfer(to), Some(to)))?,
+        MemberRequest::Promote { server } => {
+            (Request::Change(Change::Promote(parse_name(&server)?)), None)
+        }
+        MemberRequest::Demote { server } => {
+            (Request::Change(Change::Demote(parse_name(&server)?)), None)
+        }
+        MemberRequest::Remove { server } => {
+            (Request::Change(Change::Remove(parse_name(&server)?)), None)
+        }
+        MemberRequest::MoveLeader { to } => {
+            parse_name(&to).map(|to| (Request::Transfer(to), Some(to)))?
+        }
     };
     match app.ask(request, None).await? {
         Reply::Done(id, _) => Ok(id.index),
@@ -55,7 +63,10 @@ async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse
                 "leadership is moving to {to}: try again afterwards, or cancel that with a transfer to the leader itself"
             ),
         )),
-        other => Err(error_response(Code::Unknown, format!("unexpected reply to a change: {other:?}"))),
+        other => Err(error_response(
+            Code::Unknown,
+            format!("unexpected reply to a change: {other:?}"),
+        )),
     }
 }
 
@@ -66,21 +77,38 @@ fn check_address(
     server: NodeId,
     Address { peer, http }: &Address,
 ) -> Result<(), ErrorResponse> {
-    if let Some(address) = http.iter().chain([peer]).find(|address| !address.is_specific()) {
-        let message = format!("nothing can be sent to {address}: give an address such as 10.0.0.4:7001");
+    if let Some(address) = http
+        .iter()
+        .chain([peer])
+        .find(|address| !address.is_specific())
+    {
+        let message =
+            format!("nothing can be sent to {address}: give an address such as 10.0.0.4:7001");
         return Err(error_response(Code::Malformed, message));
     }
     let status = handle.status();
-    let clash = status.membership.servers().filter(|other| *other != server).find_map(|other| {
-        let used = handle.address_of(other)?;
-        let address =
-            if used.peer == *peer { Some(peer) } else { http.as_ref().filter(|_| used.http == *http) };
-        Some(format!("{other} already uses the address {}: choose another one", address?))
-    });
+    let clash = status
+        .membership
+        .servers()
+        .filter(|other| *other != server)
+        .find_map(|other| {
+            let used = handle.address_of(other)?;
+            let address = if used.peer == *peer {
+                Some(peer)
+            } else {
+                http.as_ref().filter(|_| used.http == *http)
+            };
+            Some(format!(
+                "{other} already uses the address {}: choose another one",
+                address?
+            ))
+        });
     // The members that a follower knows may be outdated. It will send the client to the leader.
     clash
         .filter(|_| status.leader == Some(status.server))
-        .map_or(Ok(()), |message| Err(error_response(Code::Refused, message)))
+        .map_or(Ok(()), |message| {
+            Err(error_response(Code::Refused, message))
+        })
 }
 
 fn parse_name(server: &str) -> Result<NodeId, ErrorResponse> {

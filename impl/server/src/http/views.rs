@@ -45,7 +45,10 @@ pub async fn livez(State(app): State<App>) -> Response {
     if app.handle.shared().is_stopping() {
         (StatusCode::SERVICE_UNAVAILABLE, "the server is stopping\n").into_response()
     } else if unpublished > STUCK_AFTER {
-        let message = format!("the core thread has been stuck for {} s\n", unpublished.as_secs());
+        let message = format!(
+            "the core thread has been stuck for {} s\n",
+            unpublished.as_secs()
+        );
         (StatusCode::SERVICE_UNAVAILABLE, message).into_response()
     } else {
         "ok\n".into_response()
@@ -80,13 +83,20 @@ pub async fn readyz(State(app): State<App>) -> Response {
 /// memory, which is why only [`SNAPSHOTS_MAX`] are sent at once.
 pub async fn snapshot(State(app): State<App>) -> Result<Response, ErrorResponse> {
     let Ok(permit) = SNAPSHOTS.try_acquire() else {
-        let message = format!("{SNAPSHOTS_MAX} snapshot downloads are already running: try again later");
+        let message =
+            format!("{SNAPSHOTS_MAX} snapshot downloads are already running: try again later");
         return Err(error_response(Code::Busy, message));
     };
     let Reply::Store(store) = app.ask(Request::Export, None).await? else {
-        return Err(error_response(Code::Malformed, "unexpected reply to a snapshot request"));
+        return Err(error_response(
+            Code::Malformed,
+            "unexpected reply to a snapshot request",
+        ));
     };
-    let kind = [(header::CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"))];
+    let kind = [(
+        header::CONTENT_TYPE,
+        HeaderValue::from_static("application/octet-stream"),
+    )];
     let pieces = store.into_pieces().inspect(move |_| {
         let _is_sent = &permit;
     });
@@ -96,7 +106,10 @@ pub async fn snapshot(State(app): State<App>) -> Result<Response, ErrorResponse>
 
 /// Handles `GET /v1/chaos`: returns the active faults, and how often each kind was injected.
 pub async fn faults(State(app): State<App>) -> Response {
-    ok(&ChaosDocument { active: app.handle.faults(), fired: app.handle.shared().fired.counts() })
+    ok(&ChaosDocument {
+        active: app.handle.faults(),
+        fired: app.handle.shared().fired.counts(),
+    })
 }
 
 /// Handles `POST /v1/chaos`: injects a fault, or heals all faults.
@@ -106,7 +119,9 @@ pub async fn inject_fault(
     body: Bytes,
 ) -> Result<Response, ErrorResponse> {
     let request = read::<ChaosRequest>(&body)?;
-    let credentials = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
+    let credentials = headers
+        .get(header::AUTHORIZATION)
+        .and_then(|value| value.to_str().ok());
     let token = credentials.and_then(|value| value.strip_prefix("Bearer "));
     app.handle.inject_fault(&request, token).map_err(|error| {
         let code = match error {

@@ -66,8 +66,9 @@ impl Contacts {
     pub fn may_challenge(&self, server: NodeId, incarnation: u64, now: u64) -> bool {
         let mut contacts = self.0.lock();
         let challenge = &mut contacts.entry(server).or_default().challenge;
-        let is_due = challenge
-            .is_none_or(|(at, challenged)| challenged < incarnation || at + CHALLENGE_INTERVAL_US <= now);
+        let is_due = challenge.is_none_or(|(at, challenged)| {
+            challenged < incarnation || at + CHALLENGE_INTERVAL_US <= now
+        });
         if is_due {
             *challenge = Some((now, incarnation));
         }

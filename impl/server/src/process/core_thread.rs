@@ -98,7 +98,8 @@ impl Core {
                 self.node.wake(self.now());
             }
             if self.node.raft().is_leader() {
-                self.node.record_addresses(self.now(), &self.port.announced());
+                self.node
+                    .record_addresses(self.now(), &self.port.announced());
             }
             self.carry_out()?;
             self.check_founding_id()?;
@@ -109,15 +110,22 @@ impl Core {
 
     /// Returns whether the timers rest, because this server may have lost its directory.
     fn is_waiting_for_leader(&self) -> bool {
-        self.node.store().founding_id().is_none() && self.shared.amnesia().is_waiting_for_leader(self.real())
+        self.node.store().founding_id().is_none()
+            && self.shared.amnesia().is_waiting_for_leader(self.real())
     }
 
     /// Tells the guard the founding id in the store. Fails if the guard has learned another one from a peer.
     fn check_founding_id(&self) -> Result<(), EndError> {
-        let Some(stored) = self.node.store().founding_id() else { return Ok(()) };
+        let Some(stored) = self.node.store().founding_id() else {
+            return Ok(());
+        };
         let mut guard = self.shared.amnesia();
         guard.set_founding_id(stored);
-        if guard.founding_id() == Some(stored) { Ok(()) } else { Err(EndError::OtherCluster) }
+        if guard.founding_id() == Some(stored) {
+            Ok(())
+        } else {
+            Err(EndError::OtherCluster)
+        }
     }
 
     /// Tells the guard who the members are, and greets those that are due.
@@ -142,7 +150,12 @@ impl Core {
     fn carry_out(&mut self) -> Result<(), EndError> {
         let mut has_written = false;
         loop {
-            let Output { messages, replies, mut batch, jobs } = self.node.output();
+            let Output {
+                messages,
+                replies,
+                mut batch,
+                jobs,
+            } = self.node.output();
             if let Some(journal) = &mut self.journal {
                 journal.flush().map_err(EndError::Journal)?;
             }
@@ -164,7 +177,9 @@ impl Core {
                 self.snapshots.submit(job);
             }
             // A finished write can release more messages, replies and writes.
-            let (Disk::OwnThread(wal), Some(batch)) = (&mut self.disk, batch) else { break };
+            let (Disk::OwnThread(wal), Some(batch)) = (&mut self.disk, batch) else {
+                break;
+            };
             let confirmation = disk_thread::write(wal, batch, &self.shared)?;
             self.step(NodeInput::Core(confirmation));
             has_written = true;
@@ -192,7 +207,10 @@ impl Core {
         if self.is_waiting_for_leader() {
             return WAIT_MAX;
         }
-        let due = self.node.next_due().and_then(|due| self.clock.until(due, self.real()));
+        let due = self
+            .node
+            .next_due()
+            .and_then(|due| self.clock.until(due, self.real()));
         due.map_or(WAIT_MAX, |span| Duration::from_micros(span.0).min(WAIT_MAX))
     }
 
@@ -207,7 +225,9 @@ impl Core {
         let _entered = span.enter();
         match input {
             Input::Written(confirmation) => self.step(NodeInput::Core(confirmation?)),
-            Input::Message(from, message) => self.step(NodeInput::Core(CoreInput::Receive { from, message })),
+            Input::Message(from, message) => {
+                self.step(NodeInput::Core(CoreInput::Receive { from, message }))
+            }
             Input::Request(request, respond) => {
                 self.request_id += 1;
                 self.clients.insert(RequestId(self.request_id), respond);
@@ -219,7 +239,9 @@ impl Core {
                 self.shared.fired.increment(Fault::Pause);
                 thread::sleep(span);
             }
-            Input::ElectionTimeout => self.step(NodeInput::Core(CoreInput::Timeout(Timer::Election))),
+            Input::ElectionTimeout => {
+                self.step(NodeInput::Core(CoreInput::Timeout(Timer::Election)))
+            }
             Input::Clock { rate_ppm, jump_us } => self.adjust_clock(rate_ppm, jump_us),
             Input::Stop => {}
         }
@@ -247,7 +269,9 @@ impl Core {
             self.shared.fired.increment(Fault::ClockRate);
         }
         let before = self.shared.status();
-        let is_time = self.published.is_none_or(|last| last.elapsed() >= PUBLISH_INTERVAL);
+        let is_time = self
+            .published
+            .is_none_or(|last| last.elapsed() >= PUBLISH_INTERVAL);
         if is_time || before.is_outdated(&self.node) {
             self.publish(&before);
         }
@@ -256,7 +280,12 @@ impl Core {
     /// Follows what the members have announced: which of them share this server's disk, and their quotas.
     fn update_quotas(&mut self) {
         let contacts = &self.port.contacts;
-        let disks: Vec<_> = self.node.raft().peers().map(|member| contacts.disk_of(member)).collect();
+        let disks: Vec<_> = self
+            .node
+            .raft()
+            .peers()
+            .map(|member| contacts.disk_of(member))
+            .collect();
         self.share.divide(&disks);
         self.node.set_quotas(self.share.quota(), &contacts.quotas());
     }
@@ -266,11 +295,14 @@ impl Core {
         let status = Status::of(&self.node);
         if status.peers != self.logged {
             self.logged = status.peers.clone();
-            self.port.update_addresses(|book| book.logged = status.peers.clone());
+            self.port
+                .update_addresses(|book| book.logged = status.peers.clone());
         }
         for kind in before.changes(&status) {
             let is_new_leader = matches!(kind, EventKind::Leader { .. });
-            self.shared.leader_changes.fetch_add(u64::from(is_new_leader), Ordering::Relaxed);
+            self.shared
+                .leader_changes
+                .fetch_add(u64::from(is_new_leader), Ordering::Relaxed);
             self.shared.emit(status.term, kind);
         }
         self.shared.set_timers(self.now().0);
@@ -279,7 +311,10 @@ impl Core {
 
         // Clients can fill a small quota before the next regular greeting.
         if self.node.own_quota() < before.own_quota {
-            self.node.raft().peers().for_each(|member| self.port.greet(member));
+            self.node
+                .raft()
+                .peers()
+                .for_each(|member| self.port.greet(member));
         }
     }
 }

@@ -19,7 +19,11 @@ pub type Log = Wal<Directory>;
 pub fn write_batches(mut wal: Log, batches: &Receiver<Batch>, done: &Inputs, shared: &Shared) {
     let mut has_more_to_prepare = true;
     loop {
-        let wait = if has_more_to_prepare { Duration::ZERO } else { STOP_CHECK_INTERVAL };
+        let wait = if has_more_to_prepare {
+            Duration::ZERO
+        } else {
+            STOP_CHECK_INTERVAL
+        };
         let batch = match batches.recv_timeout(wait) {
             Ok(batch) => batch,
             Err(RecvTimeoutError::Disconnected) => return save_before_exit(&mut wal, shared),
@@ -43,7 +47,11 @@ pub fn write_batches(mut wal: Log, batches: &Receiver<Batch>, done: &Inputs, sha
 }
 
 /// Writes one batch to the log, and records how long that took. Returns its confirmation.
-pub fn write(wal: &mut Log, batch: Batch, shared: &Shared) -> Result<raftlab_core::Input, WriteError> {
+pub fn write(
+    wal: &mut Log,
+    batch: Batch,
+    shared: &Shared,
+) -> Result<raftlab_core::Input, WriteError> {
     let began = Instant::now();
     let written = batch.write(|writes| write_with_ids(wal, writes, shared));
     shared.syncs.note(began.elapsed());
@@ -53,7 +61,11 @@ pub fn write(wal: &mut Log, batch: Batch, shared: &Shared) -> Result<raftlab_cor
 /// Saves the writes that peers have announced, if they have waited long enough for a batch to take them along.
 pub fn save_if_due(wal: &mut Log, shared: &Shared) -> Result<(), WriteError> {
     let is_due = shared.amnesia().is_save_due(Time(shared.micros()));
-    if is_due { write_with_ids(wal, &[], shared) } else { Ok(()) }
+    if is_due {
+        write_with_ids(wal, &[], shared)
+    } else {
+        Ok(())
+    }
 }
 
 /// Saves the writes that peers have announced, and the proof if this server has lost data. If the disk fails, there is no

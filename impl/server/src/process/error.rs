@@ -20,7 +20,9 @@ pub enum StartError {
     #[error(transparent)]
     Key(#[from] KeyError),
     /// Fault injection is enabled, but other machines can reach this address of the server.
-    #[error("--chaos needs loopback addresses, but {0} is not one: listen on 127.0.0.1, or remove --chaos")]
+    #[error(
+        "--chaos needs loopback addresses, but {0} is not one: listen on 127.0.0.1, or remove --chaos"
+    )]
     ChaosExposed(SocketAddr),
     /// The port is taken, or the address does not belong to this machine.
     #[error("cannot listen on {address}: {error}. Use a free port, on an address of this machine")]
@@ -153,7 +155,10 @@ impl StartError {
 
     /// Returns a function that adds a path to an I/O error.
     pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> StartError + Copy {
-        move |error| StartError::Directory { path: path.to_path_buf(), error }
+        move |error| StartError::Directory {
+            path: path.to_path_buf(),
+            error,
+        }
     }
 }
 
@@ -201,7 +206,9 @@ pub enum EndError {
     #[error("cannot write the journal: {0}. Free some space or check the disk, or remove --record")]
     Journal(io::Error),
     /// A thread panicked: a bug.
-    #[error("a thread of the server panicked. This is a bug: the message of the panic is on stderr")]
+    #[error(
+        "a thread of the server panicked. This is a bug: the message of the panic is on stderr"
+    )]
     Panic,
 }
 
@@ -210,7 +217,9 @@ impl EndError {
     pub fn is_loss(&self) -> bool {
         matches!(
             self,
-            EndError::Amnesia(_) | EndError::OtherCluster | EndError::Snapshot(JobError::Damaged(_))
+            EndError::Amnesia(_)
+                | EndError::OtherCluster
+                | EndError::Snapshot(JobError::Damaged(_))
         )
     }
 }
@@ -231,7 +240,11 @@ impl From<EndError> for Failure {
 
 impl From<WriteError> for EndError {
     fn from(error: WriteError) -> EndError {
-        if error.is_full { EndError::Full(error) } else { EndError::Disk(error) }
+        if error.is_full {
+            EndError::Full(error)
+        } else {
+            EndError::Disk(error)
+        }
     }
 }
 
@@ -274,7 +287,9 @@ pub enum ChaosError {
     #[error("a leader has no election timer: choose a follower")]
     NoTimer,
     /// No such message from the first server to the second is on its way.
-    #[error("no such message is on its way: hold messages back first, with `link {0} {1} delay 300ms`")]
+    #[error(
+        "no such message is on its way: hold messages back first, with `link {0} {1} delay 300ms`"
+    )]
     NoMessage(NodeId, NodeId),
     /// The link's probabilities or delays are out of range.
     #[error(
@@ -288,7 +303,9 @@ pub enum ChaosError {
     )]
     TooLong,
     /// The clock's rate is out of range.
-    #[error("clock speed {0} is out of range: rate_percent must be 0 to 10000 (100 is normal speed)")]
+    #[error(
+        "clock speed {0} is out of range: rate_percent must be 0 to 10000 (100 is normal speed)"
+    )]
     Rate(f64),
     /// The file that stores the disk's fault for the next start cannot be written.
     #[error("cannot save the disk's fault: {0}")]

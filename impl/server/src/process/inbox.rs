@@ -61,7 +61,16 @@ impl Inbox {
     /// Returns an empty inbox, and the sender that fills it.
     pub fn new() -> (Inputs, Inbox) {
         let (sender, queue) = sync_channel(QUEUE_MAX);
-        (Inputs { queue: sender, socket_waker: None }, Inbox { queue, polled: None })
+        (
+            Inputs {
+                queue: sender,
+                socket_waker: None,
+            },
+            Inbox {
+                queue,
+                polled: None,
+            },
+        )
     }
 
     /// Makes the inbox receive from the socket as well. From now on, use the returned sender: inputs from older ones do
@@ -79,14 +88,26 @@ impl Inbox {
             Interest::READABLE,
         )?;
         let waker = Waker::new(poll.registry(), QUEUE)?;
-        let socket_waker = Arc::new(SocketWaker { is_sleeping: AtomicBool::new(false), waker });
+        let socket_waker = Arc::new(SocketWaker {
+            is_sleeping: AtomicBool::new(false),
+            waker,
+        });
         let polled = PolledSocket {
             listener,
             poll,
             events: Events::with_capacity(2),
             socket_waker: Arc::clone(&socket_waker),
         };
-        Ok((Inputs { socket_waker: Some(socket_waker), ..inputs }, Inbox { polled: Some(polled), ..self }))
+        Ok((
+            Inputs {
+                socket_waker: Some(socket_waker),
+                ..inputs
+            },
+            Inbox {
+                polled: Some(polled),
+                ..self
+            },
+        ))
     }
 
     /// Appends the inputs that have arrived to `into`. If there are none, waits for one, at most for `wait`.
@@ -98,7 +119,9 @@ impl Inbox {
         let Inbox { queue, polled } = self;
         let Some(polled) = polled else {
             match queue.recv_timeout(wait) {
-                Ok(input) => into.extend(std::iter::once(input).chain(queue.try_iter().take(BATCH_MAX))),
+                Ok(input) => {
+                    into.extend(std::iter::once(input).chain(queue.try_iter().take(BATCH_MAX)))
+                }
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return Err(Disconnected),
             }

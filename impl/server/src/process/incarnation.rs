@@ -27,8 +27,11 @@ pub fn exists(data_dir: &Path) -> bool {
 pub fn next(data_dir: &Path) -> Result<u64, StartError> {
     let path = data_dir.join(FILE);
     let number = |text: String| {
-        let advice = "the file must contain a number. If the machine's clock is right, delete the file";
-        text.trim().parse().map_err(|_| io::Error::new(ErrorKind::InvalidData, advice))
+        let advice =
+            "the file must contain a number. If the machine's clock is right, delete the file";
+        text.trim()
+            .parse()
+            .map_err(|_| io::Error::new(ErrorKind::InvalidData, advice))
     };
     let last: io::Result<u64> = match fs::read_to_string(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(0),

@@ -30,7 +30,10 @@ pub fn check(data_dir: &Path, config: &Config, allow_others: bool) -> Result<(),
     let failed = StartError::at(&path);
     match fs::read_to_string(&path) {
         Ok(first) if first.trim() == members || allow_others => Ok(()),
-        Ok(first) => Err(StartError::OtherMembers { first: first.trim().to_string(), now: members }),
+        Ok(first) => Err(StartError::OtherMembers {
+            first: first.trim().to_string(),
+            now: members,
+        }),
         Err(error) if error.kind() == ErrorKind::NotFound => {
             replace_file(&path, members + "\n").map_err(failed)
         }
@@ -49,7 +52,10 @@ pub fn check_directories(options: &Options) -> Result<(), StartError> {
     let token_file = data_dir.join(backup::TOKEN_FILE);
     match fs::read_to_string(&token_file) {
         Ok(token) if token.trim() != options.token => {
-            return Err(StartError::OtherToken { data_dir, token: token.trim().to_string() });
+            return Err(StartError::OtherToken {
+                data_dir,
+                token: token.trim().to_string(),
+            });
         }
         Err(error) if error.kind() == ErrorKind::PermissionDenied => {
             return Err(StartError::at(&token_file)(error));
@@ -58,12 +64,17 @@ pub fn check_directories(options: &Options) -> Result<(), StartError> {
     }
 
     let inner = data_dir.join("log");
-    let has_inner_log =
-        Directory::open_unlocked(&inner).and_then(|disk| wal::is_new(&disk)).is_ok_and(|is_new| !is_new);
-    let would_start_anew =
-        Directory::open_unlocked(options.log_dir()).and_then(|disk| wal::is_new(&disk)).unwrap_or(true);
+    let has_inner_log = Directory::open_unlocked(&inner)
+        .and_then(|disk| wal::is_new(&disk))
+        .is_ok_and(|is_new| !is_new);
+    let would_start_anew = Directory::open_unlocked(options.log_dir())
+        .and_then(|disk| wal::is_new(&disk))
+        .unwrap_or(true);
     if has_inner_log && would_start_anew {
-        return Err(StartError::OtherLogDir { found: inner, given: options.log_dir() });
+        return Err(StartError::OtherLogDir {
+            found: inner,
+            given: options.log_dir(),
+        });
     }
     Ok(())
 }
@@ -99,7 +110,10 @@ pub fn check_log(disk: &Directory, options: &Options) -> Result<(), StartError> 
 /// Returns an error if it has not.
 pub fn check_backup(options: &Options, durable: &Durable) -> Result<(), StartError> {
     if backup::is_missing(&options.token, &options.config, durable) {
-        return Err(StartError::NotRestored { token: options.token.clone(), log_dir: options.log_dir() });
+        return Err(StartError::NotRestored {
+            token: options.token.clone(),
+            log_dir: options.log_dir(),
+        });
     }
     Ok(())
 }

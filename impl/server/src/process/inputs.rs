@@ -29,10 +29,13 @@ impl Inputs {
     ///
     /// Returns an error if the queue is full or the core thread has ended.
     pub fn try_send(&self, input: Input) -> Result<(), Rejected> {
-        self.queue.try_send(input).map(|()| self.wake()).map_err(|error| match error {
-            TrySendError::Full(_) => Rejected::Busy,
-            TrySendError::Disconnected(_) => Rejected::Stopped,
-        })
+        self.queue
+            .try_send(input)
+            .map(|()| self.wake())
+            .map_err(|error| match error {
+                TrySendError::Full(_) => Rejected::Busy,
+                TrySendError::Disconnected(_) => Rejected::Stopped,
+            })
     }
 
     /// Sends an input, and waits for room if the queue is full.
@@ -41,11 +44,16 @@ impl Inputs {
     ///
     /// Returns an error if the core thread has ended.
     pub fn send(&self, input: Input) -> Result<(), Rejected> {
-        self.queue.send(input).map(|()| self.wake()).map_err(|_| Rejected::Stopped)
+        self.queue
+            .send(input)
+            .map(|()| self.wake())
+            .map_err(|_| Rejected::Stopped)
     }
 
     fn wake(&self) {
-        let Some(socket_waker) = &self.socket_waker else { return };
+        let Some(socket_waker) = &self.socket_waker else {
+            return;
+        };
         // This fence pairs with the one in `PolledSocket::wait`. Either this thread sees that the core thread sleeps,
         // or the core thread sees the input before it sleeps.
         fence(Ordering::SeqCst);

@@ -13,8 +13,12 @@ pub fn guess(listen: SocketAddr, peers: &Peers) -> u16 {
     if listen.ip().is_loopback() {
         return u16::MAX;
     }
-    let addresses = peers.iter().filter_map(|(_, address)| address.peer.socket_addr());
-    addresses.filter_map(|peer| of_route(listen, peer)).fold(ETHERNET_MTU, u16::min)
+    let addresses = peers
+        .iter()
+        .filter_map(|(_, address)| address.peer.socket_addr());
+    addresses
+        .filter_map(|peer| of_route(listen, peer))
+        .fold(ETHERNET_MTU, u16::min)
 }
 
 /// Asks the system for the MTU of the route to `peer`. Nothing is sent.
@@ -23,7 +27,11 @@ fn of_route(listen: SocketAddr, peer: SocketAddr) -> Option<u16> {
     use rustix::net::sockopt::{ip_mtu, ipv6_mtu};
     let socket = std::net::UdpSocket::bind((listen.ip(), 0)).ok()?;
     socket.connect(peer).ok()?;
-    let mtu = if peer.is_ipv4() { ip_mtu(&socket) } else { ipv6_mtu(&socket) };
+    let mtu = if peer.is_ipv4() {
+        ip_mtu(&socket)
+    } else {
+        ipv6_mtu(&socket)
+    };
     mtu.ok()?.try_into().ok()
 }
 

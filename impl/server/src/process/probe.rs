@@ -18,8 +18,10 @@ const FILE: &str = "probe.tmp";
 /// Warns if the election timeout is too short for the disk or for the heartbeat interval. `is_readable` is false while
 /// an injected fault stalls the disk: then the disk is not measured.
 pub fn warn_of_slow_disk(disk: &impl Disk, timing: Timing, is_readable: bool) {
-    let (heartbeat, election) =
-        (Duration::from_micros(timing.heartbeat().0), Duration::from_micros(timing.election().0));
+    let (heartbeat, election) = (
+        Duration::from_micros(timing.heartbeat().0),
+        Duration::from_micros(timing.election().0),
+    );
     if timing.is_tight() {
         warn!(
             ?heartbeat,
@@ -33,7 +35,9 @@ pub fn warn_of_slow_disk(disk: &impl Disk, timing: Timing, is_readable: bool) {
         return;
     }
     // If the disk cannot be written at all, opening the log fails with a better message.
-    let Ok(slowest) = slowest_sync(disk) else { return };
+    let Ok(slowest) = slowest_sync(disk) else {
+        return;
+    };
     debug!(?slowest, "measured the disk");
     if slowest * 10 > election {
         warn!(

@@ -92,12 +92,17 @@ impl DiskShare {
     /// `members` to share the disk.
     pub fn segment_bytes(&self, members: usize) -> u64 {
         let servers = self.servers.max(members as u64);
-        self.flag.unwrap_or_else(|| default_for(self.room / servers)).segment_bytes()
+        self.flag
+            .unwrap_or_else(|| default_for(self.room / servers))
+            .segment_bytes()
     }
 
     /// Divides the room anew. `disks` has the disk of each other member, or `None` if it has not greeted this server.
     pub fn divide(&mut self, disks: &[Option<DiskId>]) {
-        let known = 1 + disks.iter().filter(|disk| **disk == Some(self.disk)).count() as u64;
+        let known = 1 + disks
+            .iter()
+            .filter(|disk| **disk == Some(self.disk))
+            .count() as u64;
 
         // A member that is down still has its files.
         let unknown = disks.iter().filter(|disk| disk.is_none()).count() as u64;
@@ -131,7 +136,11 @@ impl DiskShare {
         };
 
         // The default may rely on the remembered room. A flag is judged by what is there now.
-        let room = if self.flag.is_some() { self.bytes().min(self.measured) } else { self.bytes() };
+        let room = if self.flag.is_some() {
+            self.bytes().min(self.measured)
+        } else {
+            self.bytes()
+        };
         if quota.disk_bytes() > room {
             let largest = Quota::largest_for(room);
             let alternative =
@@ -144,19 +153,28 @@ impl DiskShare {
                 alternative.unwrap_or_default()
             );
         } else if self.flag.is_none() && quota < Quota::DEFAULT {
-            info!("the quota is {quota}, because {path} has room for only {}{shared}", size(room));
+            info!(
+                "the quota is {quota}, because {path} has room for only {}{shared}",
+                size(room)
+            );
         }
     }
 }
 
 /// Returns the disk space that a quota needs, as text. It is rounded up, so that this much is enough.
 pub fn needed_space(quota: Quota) -> String {
-    let unit = if quota.disk_bytes() < 10 << 30 { MIB } else { 1 << 30 };
+    let unit = if quota.disk_bytes() < 10 << 30 {
+        MIB
+    } else {
+        1 << 30
+    };
     size(quota.disk_bytes().div_ceil(unit).saturating_mul(unit))
 }
 
 fn default_for(room: u64) -> Quota {
-    Quota::largest_for(room).unwrap_or(Quota::MIN).min(Quota::DEFAULT)
+    Quota::largest_for(room)
+        .unwrap_or(Quota::MIN)
+        .min(Quota::DEFAULT)
 }
 
 /// Returns the room and the number of servers that [`FILE`] contains, if it is intact.
@@ -170,10 +188,15 @@ fn read(file: &Path) -> Option<(u64, u64)> {
 fn disk_id(path: &Path) -> io::Result<DiskId> {
     let boot_id = fs::read_to_string(BOOT_ID).unwrap_or_default();
     let boot = u128::from_str_radix(&boot_id.trim().replace('-', ""), 16).unwrap_or(0);
-    Ok(DiskId { boot, device: fs::metadata(path)?.dev() })
+    Ok(DiskId {
+        boot,
+        device: fs::metadata(path)?.dev(),
+    })
 }
 
 /// Returns the total length of the files in a directory.
 fn used_bytes(path: &Path) -> io::Result<u64> {
-    fs::read_dir(path)?.map(|file| Ok(file?.metadata()?.len())).sum()
+    fs::read_dir(path)?
+        .map(|file| Ok(file?.metadata()?.len()))
+        .sum()
 }

@@ -33,7 +33,12 @@ pub fn spawn(port: &Arc<Port>, server: NodeId, name: HostPort) {
 
 fn follow(port: &Weak<Port>, server: NodeId, name: &HostPort, is_ipv6: bool) -> Option<()> {
     let current = || {
-        port.upgrade().filter(|port| port.known.read().get(server).is_some_and(|known| known.peer == *name))
+        port.upgrade().filter(|port| {
+            port.known
+                .read()
+                .get(server)
+                .is_some_and(|known| known.peer == *name)
+        })
     };
     let mut backoff = None;
     loop {
@@ -63,11 +68,16 @@ fn follow(port: &Weak<Port>, server: NodeId, name: &HostPort, is_ipv6: bool) -> 
 
 /// Returns the addresses of `name` in the socket's family: at least one.
 fn look_up(name: &HostPort, is_ipv6: bool) -> io::Result<Vec<SocketAddr>> {
-    let found: Vec<_> =
-        name.to_string().to_socket_addrs()?.filter(|found| found.is_ipv6() == is_ipv6).collect();
+    let found: Vec<_> = name
+        .to_string()
+        .to_socket_addrs()?
+        .filter(|found| found.is_ipv6() == is_ipv6)
+        .collect();
     if found.is_empty() {
         let version = if is_ipv6 { 6 } else { 4 };
-        return Err(io::Error::other(format!("it has no IPv{version} address, which --listen-peer needs")));
+        return Err(io::Error::other(format!(
+            "it has no IPv{version} address, which --listen-peer needs"
+        )));
     }
     Ok(found)
 }

@@ -103,18 +103,23 @@ impl Shared {
     /// Publishes the time of the clock that drives the timers.
     pub fn set_timers(&self, shown_us: u64) {
         let ahead = i128::from(shown_us) - i128::from(self.micros());
-        self.timers_ahead_us.store(i64::try_from(ahead).unwrap_or(i64::MAX), Ordering::Relaxed);
+        self.timers_ahead_us
+            .store(i64::try_from(ahead).unwrap_or(i64::MAX), Ordering::Relaxed);
     }
 
     /// Returns the time of the clock that drives the timers, assuming that it ran at the normal rate since it was
     /// published.
     pub fn timers_us(&self) -> u64 {
-        self.micros().saturating_add_signed(self.timers_ahead_us.load(Ordering::Relaxed))
+        self.micros()
+            .saturating_add_signed(self.timers_ahead_us.load(Ordering::Relaxed))
     }
 
     /// Returns the time since the core thread last published a status.
     pub fn since_published(&self) -> Duration {
-        Duration::from_micros(self.micros().saturating_sub(self.published_at_us.load(Ordering::Relaxed)))
+        Duration::from_micros(
+            self.micros()
+                .saturating_sub(self.published_at_us.load(Ordering::Relaxed)),
+        )
     }
 
     /// Logs an event, and sends it to all readers.
@@ -146,7 +151,12 @@ impl Shared {
 
 /// Writes an event that happens now to the log, as a sentence and as JSON, and returns it.
 pub fn log_event(server: NodeId, term: Term, kind: EventKind) -> Event {
-    let event = Event { unix_us: unix_micros(), server: server.to_string(), term: term.0, kind };
+    let event = Event {
+        unix_us: unix_micros(),
+        server: server.to_string(),
+        term: term.0,
+        kind,
+    };
     match event.kind {
         EventKind::Panicked { .. } => tracing::error!(event = %event.json(), "a thread panicked"),
         EventKind::Ended { .. } => tracing::error!(event = %event.json(), "the server exits"),
@@ -160,5 +170,9 @@ pub fn log_event(server: NodeId, term: Term, kind: EventKind) -> Event {
 
 /// Returns the wall-clock time, in microseconds since 1970.
 pub fn unix_micros() -> u64 {
-    micros(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
+    micros(
+        SystemTime::now()
+            .duration_since(UNIX_EPOCH)
+            .unwrap_or_default(),
+    )
 }

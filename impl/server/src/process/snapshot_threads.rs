@@ -29,15 +29,23 @@ impl SnapshotThreads {
     ) -> (SnapshotThreads, [JoinHandle<()>; 2]) {
         let [(files, first), (chunks, second)] = [(); 2].map(|()| {
             let (queue, jobs) = channel();
-            let (snapshots, port, core) = (Snapshots::new(disk.clone()), Arc::clone(port), core.clone());
-            (queue, thread::spawn(move || run_jobs(snapshots, &jobs, &port, &core)))
+            let (snapshots, port, core) =
+                (Snapshots::new(disk.clone()), Arc::clone(port), core.clone());
+            (
+                queue,
+                thread::spawn(move || run_jobs(snapshots, &jobs, &port, &core)),
+            )
         });
         (SnapshotThreads { files, chunks }, [first, second])
     }
 
     /// Queues a job.
     pub fn submit(&self, job: Job) {
-        let queue = if matches!(job, Job::Take(_)) { &self.files } else { &self.chunks };
+        let queue = if matches!(job, Job::Take(_)) {
+            &self.files
+        } else {
+            &self.chunks
+        };
         // A thread is gone only after an error, which it has reported.
         let _ = queue.send(job);
     }

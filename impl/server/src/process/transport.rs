@@ -89,7 +89,10 @@ impl Port {
             address,
             disk,
             is_lossy: AtomicBool::new(false),
-            book: Arc::new(Mutex::new(AddressBook { announced, ..AddressBook::default() })),
+            book: Arc::new(Mutex::new(AddressBook {
+                announced,
+                ..AddressBook::default()
+            })),
             known: KnownPeers::default(),
             contacts: Contacts::default(),
             routes: RwLock::default(),
@@ -121,11 +124,16 @@ impl Port {
     /// Adds or replaces the addresses of other servers. Returns the servers whose address is new.
     fn learn(self: &Arc<Port>, peers: &Peers) -> Vec<NodeId> {
         let mut known = self.known.write();
-        let is_new = |server| known.get(server).map(|old| old.peer) != peers.get(server).map(|new| new.peer);
-        let new: Vec<_> =
-            peers.names().filter(|server| *server != self.codec.own() && is_new(*server)).collect();
+        let is_new =
+            |server| known.get(server).map(|old| old.peer) != peers.get(server).map(|new| new.peer);
+        let new: Vec<_> = peers
+            .names()
+            .filter(|server| *server != self.codec.own() && is_new(*server))
+            .collect();
         known.extend(peers);
-        for (server, Address { peer, .. }) in peers.iter().filter(|(server, _)| new.contains(server)) {
+        for (server, Address { peer, .. }) in
+            peers.iter().filter(|(server, _)| new.contains(server))
+        {
             match peer.socket_addr() {
                 Some(address) => _ = self.routes.write().insert(server, address),
                 None => resolver::spawn(self, server, peer),
@@ -139,8 +147,12 @@ impl Port {
     pub fn set_resolved(&self, server: NodeId, name: &HostPort, found: &[SocketAddr]) {
         let (known, mut routes) = (self.known.read(), self.routes.write());
         let is_current = known.get(server).is_some_and(|known| known.peer == *name);
-        let is_in_use = routes.get(&server).is_some_and(|route| found.contains(route));
-        let Some(address) = found.first().filter(|_| is_current && !is_in_use) else { return };
+        let is_in_use = routes
+            .get(&server)
+            .is_some_and(|route| found.contains(route));
+        let Some(address) = found.first().filter(|_| is_current && !is_in_use) else {
+            return;
+        };
         routes.insert(server, *address);
         drop((routes, known));
         info!("{name}, the address of {server}, resolves to {address}");
@@ -153,13 +165,18 @@ impl Port {
         let is_wanted =
             |held: &Datagram| matches!(held, Datagram::Out(receiver, ..) if *receiver == Some(to));
         let taken = self.delayed.lock().take(Time(0), place, is_wanted);
-        let Some(Datagram::Out(_, address, bytes)) = taken else { return false };
+        let Some(Datagram::Out(_, address, bytes)) = taken else {
+            return false;
+        };
         is_dropped || self.send_bytes(&bytes, address).is_ok()
     }
 
     /// Greets those of the `members` that should hear from this server now.
     pub fn greet_if_due(&self, members: impl Iterator<Item = NodeId>) {
-        let due = self.shared.amnesia().greetings(members, Time(self.shared.micros()));
+        let due = self
+            .shared
+            .amnesia()
+            .greetings(members, Time(self.shared.micros()));
         for peer in due {
             self.greet(peer);
         }
@@ -184,7 +201,9 @@ impl Port {
             last: LogId::new(status.last_term, status.last),
             quota: status.own_quota,
             disk: self.disk,
-            leader: status.leader.and_then(|leader| Some((leader, *self.routes.read().get(&leader)?))),
+            leader: status
+                .leader
+                .and_then(|leader| Some((leader, *self.routes.read().get(&leader)?))),
         };
         if let Some(address) = address
             && let Some(datagram) = self.codec.encode_announcement(to, header, &announcement)
@@ -201,12 +220,20 @@ impl Port {
         let header = self.shared.traffic.next(to, claims, now);
         let encoded = self.codec.encode(to, header, Some(message), datagram);
         match address.filter(|_| encoded.is_some()) {
-            Some(address) => self.send_through_link(to, address, Some(Kind::of(&message.body)), datagram),
+            Some(address) => {
+                self.send_through_link(to, address, Some(Kind::of(&message.body)), datagram)
+            }
             None => self.shared.traffic.unsent(),
         }
     }
 
-    fn send_through_link(&self, to: NodeId, address: SocketAddr, kind: Option<Kind>, datagram: &[u8]) {
+    fn send_through_link(
+        &self,
+        to: NodeId,
+        address: SocketAddr,
+        kind: Option<Kind>,
+        datagram: &[u8],
+    ) {
         match self.shared.links.delivery(to, true, &self.shared.fired) {
             // A datagram that the system cannot send is lost.
             Delivery::Immediate => match self.send_bytes(datagram, address) {
@@ -218,7 +245,10 @@ impl Port {
                 for _ in &delays {
                     self.shared.traffic.sent(kind, datagram.len());
                 }
-                self.hold_back(&Datagram::Out(kind.map(|_| to), address, datagram.to_vec()), delays);
+                self.hold_back(
+                    &Datagram::Out(kind.map(|_| to), address, datagram.to_vec()),
+                    delays,
+                );
             }
         }
     }
@@ -226,7 +256,9 @@ impl Port {
     /// Hands a datagram to the system, and returns the number of bytes sent.
     fn send_bytes(&self, datagram: &[u8], address: SocketAddr) -> io::Result<usize> {
         match split(datagram, self.mtu).filter(|_| self.is_lossy.load(Ordering::Relaxed)) {
-            Some(pieces) => pieces.map(|piece| self.socket.send_to(&piece, address)).sum(),
+            Some(pieces) => pieces
+                .map(|piece| self.socket.send_to(&piece, address))
+                .sum(),
             None => self.socket.send_to(datagram, address),
         }
     }
@@ -235,7 +267,9 @@ impl Port {
     fn hold_back(&self, datagram: &Datagram, delays: Vec<Duration>) {
         let now = Time(self.shared.micros());
         for delay in delays {
-            self.delayed.lock().push(now.after(Span(micros(delay))), datagram.clone());
+            self.delayed
+                .lock()
+                .push(now.after(Span(micros(delay))), datagram.clone());
         }
         self.delayed_changed.notify_one();
     }
@@ -245,8 +279,11 @@ impl Port {
         while !self.shared.is_stopping() {
             let (mut delayed, now) = (self.delayed.lock(), self.shared.micros());
             let Some((_, datagram)) = delayed.pop(Time(now)) else {
-                let wait = delayed.next_at().map_or(Duration::MAX, |at| Duration::from_micros(at.0 - now));
-                self.delayed_changed.wait_for(&mut delayed, wait.min(STOP_CHECK_INTERVAL));
+                let wait = delayed
+                    .next_at()
+                    .map_or(Duration::MAX, |at| Duration::from_micros(at.0 - now));
+                self.delayed_changed
+                    .wait_for(&mut delayed, wait.min(STOP_CHECK_INTERVAL));
                 continue;
             };
             // Accepting a datagram may send a greeting, which may be held back.
@@ -293,11 +330,21 @@ impl Port {
         if !self.has_route(received.from) {
             let mut known = self.known.write();
             if known.get(received.from).is_none() {
-                known.insert(received.from, Address { peer: source.into(), http: None });
+                known.insert(
+                    received.from,
+                    Address {
+                        peer: source.into(),
+                        http: None,
+                    },
+                );
             }
             self.routes.write().entry(received.from).or_insert(source);
         }
-        match self.shared.links.delivery(received.from, false, &self.shared.fired) {
+        match self
+            .shared
+            .links
+            .delivery(received.from, false, &self.shared.fired)
+        {
             Delivery::Immediate => return self.accept(received, source, bytes.len()),
             Delivery::Lost => {}
             Delivery::Delayed(delays) => {
@@ -310,7 +357,12 @@ impl Port {
     /// Returns the message of a datagram, or its proof that this server has lost data. Returns `None` for a replay, for
     /// a greeting, for a sender that may have lost data, and for a datagram to another incarnation of this server,
     /// which is answered with a greeting.
-    fn accept(self: &Arc<Port>, received: Received, source: SocketAddr, bytes: usize) -> Option<Input> {
+    fn accept(
+        self: &Arc<Port>,
+        received: Received,
+        source: SocketAddr,
+        bytes: usize,
+    ) -> Option<Input> {
         if !self.shared.amnesia().is_from_intact_log(&received) {
             return self.challenge(&received);
         }
@@ -335,7 +387,11 @@ impl Port {
             self.greet(from);
             return None;
         }
-        if received.message.as_ref().is_some_and(|message| Kind::of(&message.body) == Kind::AppendRejected) {
+        if received
+            .message
+            .as_ref()
+            .is_some_and(|message| Kind::of(&message.body) == Kind::AppendRejected)
+        {
             self.is_lossy.store(true, Ordering::Relaxed);
         }
 
@@ -381,9 +437,14 @@ impl Port {
             return Some(Input::Amnesia(proof));
         }
 
-        if self.contacts.may_challenge(received.from, received.incarnation, now) {
-            let announced =
-                received.announcement.as_ref().and_then(|sender| sender.address.peer.socket_addr());
+        if self
+            .contacts
+            .may_challenge(received.from, received.incarnation, now)
+        {
+            let announced = received
+                .announcement
+                .as_ref()
+                .and_then(|sender| sender.address.peer.socket_addr());
             let address = announced.or_else(|| self.routes.read().get(&received.from).copied());
             self.send_greeting(received.from, Some(received.incarnation), address);
         }
@@ -392,7 +453,9 @@ impl Port {
 
     /// Uses the address that a greeting announces, unless its sender has yet to join this server's cluster.
     fn note_address(self: &Arc<Port>, received: &Received, source: SocketAddr) {
-        let Some(Announcement { address, .. }) = &received.announcement else { return };
+        let Some(Announcement { address, .. }) = &received.announcement else {
+            return;
+        };
         let from = received.from;
         let ours = self.shared.amnesia().founding_id();
         let is_outside = ours.is_some() && received.header.claims.founding_id != ours;
@@ -482,7 +545,9 @@ impl Port {
     /// Logs why datagrams of a peer are dropped, if an operator can fix the cause. At most one message per minute and
     /// peer, because the sender may be an attacker.
     fn log_dropped(&self, reason: Dropped, bytes: &[u8]) {
-        let Some(from) = Codec::sender(bytes).filter(|from| self.knows(*from)) else { return };
+        let Some(from) = Codec::sender(bytes).filter(|from| self.knows(*from)) else {
+            return;
+        };
         let is_explained = || self.shared.traffic.explain(from, self.shared.micros());
         match reason {
             Dropped::OtherVersion if is_explained() => warn!(
@@ -515,7 +580,11 @@ pub struct Listener {
 impl Listener {
     /// Returns a receiver for this port.
     pub fn new(port: Arc<Port>) -> Listener {
-        Listener { port, bytes: vec![0; DATAGRAM_BYTES_MAX], pieces: Pieces::default() }
+        Listener {
+            port,
+            bytes: vec![0; DATAGRAM_BYTES_MAX],
+            pieces: Pieces::default(),
+        }
     }
 
     /// Hands received messages to the core thread until the process ends.
@@ -537,6 +606,9 @@ impl Listener {
     /// Returns the system's error if no datagram has arrived.
     pub fn next(&mut self) -> io::Result<Option<Input>> {
         let (len, source) = self.port.socket.recv_from(&mut self.bytes)?;
-        Ok(self.pieces.add(&self.bytes[..len]).and_then(|datagram| self.port.read(&datagram, source)))
+        Ok(self
+            .pieces
+            .add(&self.bytes[..len])
+            .and_then(|datagram| self.port.read(&datagram, source)))
     }
 }

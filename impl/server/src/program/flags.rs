@@ -24,7 +24,10 @@ const HTTP_THREADS_MAX: usize = 4;
 
 /// Run one server of a raftlab cluster
 #[derive(Clone, Debug, Parser)]
-#[expect(clippy::struct_excessive_bools, reason = "each flag is independent of the others")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each flag is independent of the others"
+)]
 #[command(name = "raftlab-server", version, max_term_width = 120, override_usage = USAGE, after_help = EXITS)]
 #[command(args_override_self = true)]
 pub struct Flags {
@@ -157,13 +160,25 @@ impl Flags {
     ///
     /// Returns one line that says which flag is unknown or invalid.
     pub fn check(flags: &[String]) -> Result<(), String> {
-        let command = Flags::command().no_binary_name(true).mut_args(|flag| flag.required(false));
-        let raft =
-            command.try_get_matches_from(flags).and_then(|matches| RaftFlags::from_arg_matches(&matches));
+        let command = Flags::command()
+            .no_binary_name(true)
+            .mut_args(|flag| flag.required(false));
+        let raft = command
+            .try_get_matches_from(flags)
+            .and_then(|matches| RaftFlags::from_arg_matches(&matches));
         let raft = raft.map_err(|error| {
-            error.to_string().lines().next().unwrap_or_default().trim_start_matches("error: ").to_string()
+            error
+                .to_string()
+                .lines()
+                .next()
+                .unwrap_or_default()
+                .trim_start_matches("error: ")
+                .to_string()
         })?;
-        raft.0.settings(0).map(drop).map_err(|error| error.to_string())
+        raft.0
+            .settings(0)
+            .map(drop)
+            .map_err(|error| error.to_string())
     }
 
     /// Returns the options of the process.
@@ -174,12 +189,19 @@ impl Flags {
     pub fn options(&self) -> Result<Options, Failure> {
         let usage = |error: &dyn std::fmt::Display| Failure::usage(error.to_string());
         // Take the seed for election timeouts from the operating system, so that it differs at each start.
-        let settings =
-            self.raft.0.settings(RandomState::new().hash_one(())).map_err(|error| usage(&error))?;
+        let settings = self
+            .raft
+            .0
+            .settings(RandomState::new().hash_one(()))
+            .map_err(|error| usage(&error))?;
         let config = self.initial_config()?.with(self.raft.0.features());
         let cluster = cluster_id(&self.initial_cluster_token);
-        let key_file = self.cluster_key_file.clone().or_else(|| Key::default_file(cluster));
-        let no_home = "there is no home directory for the cluster's key file: set --cluster-key-file";
+        let key_file = self
+            .cluster_key_file
+            .clone()
+            .or_else(|| Key::default_file(cluster));
+        let no_home =
+            "there is no home directory for the cluster's key file: set --cluster-key-file";
         Ok(Options {
             token: self.initial_cluster_token.clone(),
             config,
@@ -206,7 +228,8 @@ impl Flags {
     ///
     /// Returns an error if other machines could connect without authentication, unless the flags allow that.
     pub fn access(&self) -> Result<Access, Failure> {
-        let is_allowed = self.insecure || self.reverse_proxy.is_some() || self.listen_http.ip().is_loopback();
+        let is_allowed =
+            self.insecure || self.reverse_proxy.is_some() || self.listen_http.ip().is_loopback();
         if !is_allowed {
             return Err(Failure::usage(format!(
                 "--listen-http {}: every machine that reaches this address could read and write, because requests \
@@ -216,8 +239,17 @@ impl Flags {
             )));
         }
         let mut hosts = self.host_whitelist.clone();
-        hosts.extend(self.advertised()?.http.as_ref().and_then(HostPort::name).map(str::to_string));
-        Ok(Access { hosts, reverse_proxy: self.reverse_proxy })
+        hosts.extend(
+            self.advertised()?
+                .http
+                .as_ref()
+                .and_then(HostPort::name)
+                .map(str::to_string),
+        );
+        Ok(Access {
+            hosts,
+            reverse_proxy: self.reverse_proxy,
+        })
     }
 
     /// Returns the addresses that this server advertises.
@@ -262,7 +294,8 @@ impl Flags {
                 return Err(Failure::usage(format!(
                     "--name {name} is not in --initial-cluster {cluster}: add {name}={}, or set \
                      --initial-cluster-state existing to join an existing cluster",
-                    self.advertised_peer().map_or("HOST:PORT".into(), |peer| peer.to_string())
+                    self.advertised_peer()
+                        .map_or("HOST:PORT".into(), |peer| peer.to_string())
                 )));
             }
             ClusterState::New => Config::new(name, Voters::new(cluster.names())),
@@ -274,8 +307,16 @@ impl Flags {
 impl Args for RaftFlags {
     fn augment_args(command: Command) -> Command {
         command.args(FLAGS.map(|(name, value_name, help)| {
-            let check = move |value: &str| Protocol::default().set(name, value).map(|()| value.to_string());
-            Arg::new(name).long(name).value_name(value_name).help(help).value_parser(check)
+            let check = move |value: &str| {
+                Protocol::default()
+                    .set(name, value)
+                    .map(|()| value.to_string())
+            };
+            Arg::new(name)
+                .long(name)
+                .value_name(value_name)
+                .help(help)
+                .value_parser(check)
         }))
     }
 
@@ -291,7 +332,9 @@ impl FromArgMatches for RaftFlags {
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        let mut given = FLAGS.iter().filter_map(|(name, ..)| Some((name, matches.get_one::<String>(name)?)));
+        let mut given = FLAGS
+            .iter()
+            .filter_map(|(name, ..)| Some((name, matches.get_one::<String>(name)?)));
         let set = given.try_for_each(|(name, value)| self.0.set(name, value));
         set.map_err(|message| clap::Error::raw(ErrorKind::InvalidValue, message))
     }
@@ -299,23 +342,38 @@ impl FromArgMatches for RaftFlags {
 
 /// Returns the default number of HTTP threads. More would only compete with the core thread for processors.
 fn http_threads() -> usize {
-    thread::available_parallelism().map_or(1, usize::from).div_ceil(2).clamp(1, HTTP_THREADS_MAX)
+    thread::available_parallelism()
+        .map_or(1, usize::from)
+        .div_ceil(2)
+        .clamp(1, HTTP_THREADS_MAX)
 }
 
 fn advertised(text: &str) -> Result<HostPort, String> {
-    let address = text.parse::<HostPort>().map_err(|error| error.to_string())?;
+    let address = text
+        .parse::<HostPort>()
+        .map_err(|error| error.to_string())?;
     let advice = "nothing can be sent there: give the host name or IP address of this machine, and a port other than 0";
-    address.is_specific().then_some(address).ok_or_else(|| advice.into())
+    address
+        .is_specific()
+        .then_some(address)
+        .ok_or_else(|| advice.into())
 }
 
 fn quota(text: &str) -> Result<Quota, String> {
-    Quota::new(raftlab_units::size(text)?).ok_or_else(|| format!("it must be at least {}", Quota::MIN))
+    Quota::new(raftlab_units::size(text)?)
+        .ok_or_else(|| format!("it must be at least {}", Quota::MIN))
 }
 
 fn threads(text: &str) -> Result<usize, String> {
-    text.parse().ok().filter(|threads| (1..=64).contains(threads)).ok_or_else(|| "it must be 1 to 64".into())
+    text.parse()
+        .ok()
+        .filter(|threads| (1..=64).contains(threads))
+        .ok_or_else(|| "it must be 1 to 64".into())
 }
 
 fn connections(text: &str) -> Result<usize, String> {
-    text.parse().ok().filter(|most| *most > 0).ok_or_else(|| "it must be 1 or more".into())
+    text.parse()
+        .ok()
+        .filter(|most| *most > 0)
+        .ok_or_else(|| "it must be 1 or more".into())
 }

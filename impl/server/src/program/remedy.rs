@@ -105,7 +105,10 @@ impl Remedies {
 
     /// Saves addresses for a later start that fails before it hears from anyone. Without them, its remedy is less complete.
     pub fn save_addresses(&self, book: &AddressBook) {
-        let saved = SavedAddresses { listed: self.listed.clone(), latest: self.latest_addresses(book) };
+        let saved = SavedAddresses {
+            listed: self.listed.clone(),
+            latest: self.latest_addresses(book),
+        };
         let json = serde_json::to_string(&saved).unwrap_or_default();
         let _ = fs::write(self.data_dir.join(ADDRESSES_FILE), json);
     }
@@ -116,7 +119,13 @@ impl Remedies {
         let latest = self.latest_addresses(&AddressBook::default());
         let with_latest_peer = |(server, listed): (NodeId, Address)| {
             let peer = latest.get(server).map_or(listed.peer, |latest| latest.peer);
-            (server, Address { peer, http: listed.http })
+            (
+                server,
+                Address {
+                    peer,
+                    http: listed.http,
+                },
+            )
         };
         self.listed.iter().map(with_latest_peer).collect()
     }
@@ -124,8 +133,13 @@ impl Remedies {
     /// Returns a warning if an earlier remedy has made a directory that takes the place of this server's. Another remedy
     /// would undo it.
     fn superseded(&self) -> Option<String> {
-        let names = [format!("{}-restored", self.server), self.replacement().to_string()];
-        let successor = names.iter().find_map(|name| latest_after(&self.data_dir, name))?;
+        let names = [
+            format!("{}-restored", self.server),
+            self.replacement().to_string(),
+        ];
+        let successor = names
+            .iter()
+            .find_map(|name| latest_after(&self.data_dir, name))?;
         Some(format!(
             "An earlier recovery has replaced this directory by\n{}\n\
              Stop this server, and start that one with the command that was printed then.\n\
@@ -156,8 +170,9 @@ impl Remedies {
         let saved: SavedAddresses = serde_json::from_str(&json).unwrap_or_default();
 
         // A flag is newer than the saved address only if the operator has changed it since.
-        let is_changed =
-            |(server, address): &(NodeId, Address)| saved.listed.get(*server).as_ref() != Some(address);
+        let is_changed = |(server, address): &(NodeId, Address)| {
+            saved.listed.get(*server).as_ref() != Some(address)
+        };
         let changed_flags: Peers = self.listed.iter().filter(is_changed).collect();
 
         let mut latest = book.logged.clone();
@@ -200,16 +215,27 @@ impl Remedies {
             return (!theirs.peer.is_loopback() && ours.ip().is_loopback()).then_some(ours);
         };
 
-        if let Some(our_proxy) = self.address.http.as_ref().filter(|_| self.is_behind_proxy()) {
-            let is_on_our_host = theirs.peer.clone().with_port(self.address.peer.port()) == self.address.peer;
+        if let Some(our_proxy) = self
+            .address
+            .http
+            .as_ref()
+            .filter(|_| self.is_behind_proxy())
+        {
+            let is_on_our_host =
+                theirs.peer.clone().with_port(self.address.peer.port()) == self.address.peer;
             if !is_on_our_host {
                 return Some(ours);
             }
             // Servers that share a machine differ in their own ports as they do in those of their proxies.
-            let port = ours.port().wrapping_add(advertised.port()).wrapping_sub(our_proxy.port());
+            let port = ours
+                .port()
+                .wrapping_add(advertised.port())
+                .wrapping_sub(our_proxy.port());
             return Some(SocketAddr::new(ours.ip(), port));
         }
-        let on_their_interface = advertised.socket_addr().filter(|_| !ours.ip().is_unspecified());
+        let on_their_interface = advertised
+            .socket_addr()
+            .filter(|_| !ours.ip().is_unspecified());
         Some(on_their_interface.unwrap_or(SocketAddr::new(ours.ip(), advertised.port())))
     }
 
@@ -218,7 +244,10 @@ impl Remedies {
         let mut endpoints = BTreeSet::new();
         for (_, address) in others.iter() {
             if self.is_behind_proxy() {
-                endpoints.extend(self.listen_http_like_ours(&address).map(|http| http.to_string()));
+                endpoints.extend(
+                    self.listen_http_like_ours(&address)
+                        .map(|http| http.to_string()),
+                );
             } else {
                 endpoints.extend(address.http.map(|http| http.to_string()));
             }
@@ -238,15 +267,15 @@ impl Remedies {
         let new = self.replacement();
         let others = self.others(book);
         if others.names().next().is_none() {
-            failure.message +=
-                "\n\nIf its data is lost: this server knows no other. Restore the cluster from a backup.";
+            failure.message += "\n\nIf its data is lost: this server knows no other. Restore the cluster from a backup.";
             return failure;
         }
 
         let endpoints = self.endpoints(&others);
         let mut remove = ShellCommand::new("raftlab client member remove").word(old);
-        let mut add =
-            ShellCommand::new("raftlab client member add").word(new).flag("--peer", &self.address.peer);
+        let mut add = ShellCommand::new("raftlab client member add")
+            .word(new)
+            .flag("--peer", &self.address.peer);
         if let Some(http) = &self.address.http {
             add = add.flag("--http", http);
         }
@@ -287,8 +316,18 @@ impl Remedies {
     fn start_of_replacement(&self, new: NodeId, others: &Peers) -> ShellCommand {
         let command = ShellCommand::new("raftlab-server").flag("--name", new);
         let command = self.with_new_directories(command, &new.to_string());
-        let peer_addresses: Peers =
-            others.iter().map(|(server, address)| (server, Address { http: None, ..address })).collect();
+        let peer_addresses: Peers = others
+            .iter()
+            .map(|(server, address)| {
+                (
+                    server,
+                    Address {
+                        http: None,
+                        ..address
+                    },
+                )
+            })
+            .collect();
 
         self.with_own_addresses(command)
             .flag("--initial-cluster", peer_addresses)
@@ -319,12 +358,23 @@ impl Remedies {
         }
 
         let addresses = self.latest_addresses(book);
-        let peer_address = |voter: &NodeId| Some((*voter, Address { http: None, ..addresses.get(*voter)? }));
+        let peer_address = |voter: &NodeId| {
+            Some((
+                *voter,
+                Address {
+                    http: None,
+                    ..addresses.get(*voter)?
+                },
+            ))
+        };
         let members: Peers = lost.voters.iter().filter_map(peer_address).collect();
         let file = unused_beside(&self.data_dir, &format!("{}-backup", self.server));
         let save = ShellCommand::new("raftlab client snapshot save")
             .word(file.display())
-            .path("--data-dir", self.wal_dir.as_ref().unwrap_or(&self.data_dir));
+            .path(
+                "--data-dir",
+                self.wal_dir.as_ref().unwrap_or(&self.data_dir),
+            );
         let restores: Vec<String> = members
             .names()
             .map(|member| self.restore(&file, member, &members, &addresses).indented())
@@ -357,9 +407,16 @@ impl Remedies {
     }
 
     /// Returns the command that restores `file` for one of `members`. Other machines are taken to be laid out like this one.
-    fn restore(&self, file: &Path, member: NodeId, members: &Peers, addresses: &Peers) -> ShellCommand {
-        let command =
-            ShellCommand::new("raftlab client snapshot restore").word(file.display()).flag("--name", member);
+    fn restore(
+        &self,
+        file: &Path,
+        member: NodeId,
+        members: &Peers,
+        addresses: &Peers,
+    ) -> ShellCommand {
+        let command = ShellCommand::new("raftlab client snapshot restore")
+            .word(file.display())
+            .flag("--name", member);
         let command = self.with_new_directories(command, &format!("{member}-restored"));
         let mut command = command.flag("--initial-cluster", members).word("--");
 
@@ -367,17 +424,27 @@ impl Remedies {
             command = self.with_own_addresses(command);
         } else if let Some(address) = addresses.get(member) {
             if self.listen_peer.ip().is_unspecified() {
-                command = command
-                    .flag("--listen-peer", SocketAddr::new(self.listen_peer.ip(), address.peer.port()));
+                command = command.flag(
+                    "--listen-peer",
+                    SocketAddr::new(self.listen_peer.ip(), address.peer.port()),
+                );
             }
             command = self.with_client_address_like_ours(command, &address);
         }
-        command.path("--cluster-key-file", &self.key_file).words(&self.common_flags)
+        command
+            .path("--cluster-key-file", &self.key_file)
+            .words(&self.common_flags)
     }
 
     /// Appends the flags for the client address of another server, which listens in the same way as this one.
-    fn with_client_address_like_ours(&self, command: ShellCommand, theirs: &Address) -> ShellCommand {
-        let Some(listen_http) = self.listen_http_like_ours(theirs) else { return command };
+    fn with_client_address_like_ours(
+        &self,
+        command: ShellCommand,
+        theirs: &Address,
+    ) -> ShellCommand {
+        let Some(listen_http) = self.listen_http_like_ours(theirs) else {
+            return command;
+        };
         let command = command.flag("--listen-http", listen_http);
         match &theirs.http {
             Some(proxy) if self.is_behind_proxy() => command.flag("--advertise-http", proxy),
@@ -389,7 +456,9 @@ impl Remedies {
     fn with_new_directories(&self, command: ShellCommand, name: &str) -> ShellCommand {
         let command = command.path("--data-dir", &unused_beside(&self.data_dir, name));
         match &self.wal_dir {
-            Some(wal_dir) => command.path("--wal-dir", &unused_beside(wal_dir, &format!("{name}-wal"))),
+            Some(wal_dir) => {
+                command.path("--wal-dir", &unused_beside(wal_dir, &format!("{name}-wal")))
+            }
             None => command,
         }
     }
@@ -404,7 +473,9 @@ impl Remedies {
             command = command.flag("--listen-http", listen_http);
         }
         match &self.address.http {
-            Some(http) if http.socket_addr() != self.listen_http => command.flag("--advertise-http", http),
+            Some(http) if http.socket_addr() != self.listen_http => {
+                command.flag("--advertise-http", http)
+            }
             _ => command,
         }
     }
@@ -416,7 +487,11 @@ fn absolute(path: &Path) -> PathBuf {
 
 /// Returns a path beside `dir`: `name` for the number 1, and then `name-2`, `name-3` and so on.
 fn numbered_beside(dir: &Path, name: &str, number: u32) -> PathBuf {
-    dir.with_file_name(if number == 1 { name.to_string() } else { format!("{name}-{number}") })
+    dir.with_file_name(if number == 1 {
+        name.to_string()
+    } else {
+        format!("{name}-{number}")
+    })
 }
 
 /// Returns the first numbered path beside `dir` that does not exist.
@@ -431,15 +506,23 @@ fn unused_beside(dir: &Path, name: &str) -> PathBuf {
 /// Returns the last numbered path beside `dir` that exists, unless that is `dir` itself.
 fn latest_after(dir: &Path, name: &str) -> Option<PathBuf> {
     let paths = (1..u32::MAX).map(|number| numbered_beside(dir, name, number));
-    paths.take_while(|path| path.exists()).last().filter(|latest| latest != dir)
+    paths
+        .take_while(|path| path.exists())
+        .last()
+        .filter(|latest| latest != dir)
 }
 
 /// Returns the arguments without the program's name, and without the flags that belong to this server alone.
 fn common_flags(arguments: &[OsString]) -> Vec<String> {
-    let mut words = arguments.iter().skip(1).map(|word| word.to_string_lossy().into_owned());
+    let mut words = arguments
+        .iter()
+        .skip(1)
+        .map(|word| word.to_string_lossy().into_owned());
     let mut common = Vec::new();
     while let Some(word) = words.next() {
-        let has_replaced_value = word.split_once('=').is_some_and(|(flag, _)| REPLACED_FLAGS.contains(&flag));
+        let has_replaced_value = word
+            .split_once('=')
+            .is_some_and(|(flag, _)| REPLACED_FLAGS.contains(&flag));
         if REPLACED_FLAGS.contains(&word.as_str()) {
             words.next();
         } else if !has_replaced_value && !DROPPED_SWITCHES.contains(&word.as_str()) {

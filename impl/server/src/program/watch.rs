@@ -79,7 +79,11 @@ fn lost_majority(server: &Handle) -> Option<LostMajority> {
 
     let is_voter = |member: &NodeId| status.membership.standing(*member) == Standing::Voter;
     let voters: Vec<NodeId> = status.membership.servers().filter(is_voter).collect();
-    let silent: Vec<NodeId> = voters.iter().copied().filter(|voter| !heard.contains_key(voter)).collect();
+    let silent: Vec<NodeId> = voters
+        .iter()
+        .copied()
+        .filter(|voter| !heard.contains_key(voter))
+        .collect();
     if voters.is_empty() || 2 * silent.len() < voters.len() {
         return None;
     }
@@ -87,5 +91,9 @@ fn lost_majority(server: &Handle) -> Option<LostMajority> {
     // Of equal logs the lowest name wins, so that all survivors point to the same one.
     let latest = heard.values().copied().max()?;
     let (best, _) = heard.into_iter().find(|(_, last)| *last == latest)?;
-    Some(LostMajority { voters, silent, best })
+    Some(LostMajority {
+        voters,
+        silent,
+        best,
+    })
 }

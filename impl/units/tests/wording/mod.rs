@@ -17,9 +17,17 @@ thread_local! {
 /// between runs: directories, and ports that the system chose.
 #[track_caller]
 pub fn wording(message: impl Display) {
-    let test = std::thread::current().name().expect("the thread of a test").replace("::", ".");
+    let test = std::thread::current()
+        .name()
+        .expect("the thread of a test")
+        .replace("::", ".");
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/wording/{test}.txt"));
-    let message = message.to_string().split_whitespace().map(masked).collect::<Vec<_>>().join(" ");
+    let message = message
+        .to_string()
+        .split_whitespace()
+        .map(masked)
+        .collect::<Vec<_>>()
+        .join(" ");
     // macOS has another number for an address that is in use.
     let message = message.replace("(os error 48)", "(os error 98)");
     let messages = MESSAGES.with_borrow_mut(|messages| {
@@ -33,17 +41,26 @@ pub fn wording(message: impl Display) {
     }
     let saved = fs::read_to_string(&path).unwrap_or_default();
     let expected = saved.lines().nth(messages.lines().count() - 1);
-    assert_eq!(Some(&*message), expected, "UPDATE_GOLDENFILES=1 writes {} again", path.display());
+    assert_eq!(
+        Some(&*message),
+        expected,
+        "UPDATE_GOLDENFILES=1 writes {} again",
+        path.display()
+    );
 }
 
 /// Replaces an absolute path in a word by `PATH`, and a port of five digits by `PORT`.
 fn masked(word: &str) -> String {
-    let inner =
-        word.trim_start_matches(['`', '(', '"']).trim_end_matches(['`', ')', '"', ':', ';', ',', '.']);
+    let inner = word
+        .trim_start_matches(['`', '(', '"'])
+        .trim_end_matches(['`', ')', '"', ':', ';', ',', '.']);
     if inner.starts_with('/') {
         return word.replace(inner, "PATH");
     }
-    let ports = word.split("127.0.0.1:").skip(1).filter_map(|rest| rest.get(..5));
+    let ports = word
+        .split("127.0.0.1:")
+        .skip(1)
+        .filter_map(|rest| rest.get(..5));
     ports
         .filter(|port| port.parse::<u16>().is_ok())
         .fold(word.to_string(), |word, port| word.replace(port, "PORT"))

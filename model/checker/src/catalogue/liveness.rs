@@ -7,7 +7,8 @@ pub const CUT_OFF_SERVER_CATCHES_UP: &str = "a server that was cut off catches u
 pub const HASTY_SERVER_DOES_NOT_BLOCK: &str = "a hasty server does not block elections";
 pub const LEADERSHIP_STABLE: &str = "leadership is stable";
 pub const REJOIN_DOES_NOT_DISRUPT: &str = "a rejoining server does not disrupt the leader";
-pub const DEAF_SERVER_CANNOT_DEPOSE: &str = "a server that receives nothing cannot depose the leader";
+pub const DEAF_SERVER_CANNOT_DEPOSE: &str =
+    "a server that receives nothing cannot depose the leader";
 pub const CUT_LINK_CANNOT_DEPOSE: &str = "one cut link cannot depose the leader";
 pub const STALLED_DISK_REPLACED: &str = "a leader with a stalled disk is replaced";
 pub const ONE_LINK_LEADER_REPLACED: &str = "a leader with one working link is replaced";

@@ -25,7 +25,10 @@ use raftlab_core::{
 };
 use raftlab_model::{Bounds, Disk, Seen, Server, Witness};
 
-#[allow(clippy::wildcard_imports, reason = "the table uses most liveness properties")]
+#[allow(
+    clippy::wildcard_imports,
+    reason = "the table uses most liveness properties"
+)]
 use super::liveness::*;
 use super::{Check, Scope};
 
@@ -58,13 +61,22 @@ enum Kind {
 pub const SIZES: [usize; 4] = [1, 2, 3, 4];
 
 /// A lease of one tick. It is just safe if clocks differ by at most one tick.
-const LEASE: Lease = Lease { promise: Span(3), drift: Span(2) };
+const LEASE: Lease = Lease {
+    promise: Span(3),
+    drift: Span(2),
+};
 
 /// Features that every world of one server has.
 const OF_SOLE_SERVER: [&str; 3] = ["commands", "restarts", "slow disk"];
 
 /// Features that add few states to a world.
-const SMALL: [&str; 5] = ["commands", "restarts", "slow disk", "pre-vote", "check-quorum"];
+const SMALL: [&str; 5] = [
+    "commands",
+    "restarts",
+    "slow disk",
+    "pre-vote",
+    "check-quorum",
+];
 
 /// All features.
 pub const FEATURES: &[Feature] = &[
@@ -112,7 +124,15 @@ pub const FEATURES: &[Feature] = &[
     Feature {
         name: "transfers",
         add: |bounds| bounds.max_transfers = 1,
-        is_at_work: |server| matches!(server.raft().role(), Role::Leader { transfer: Some(_), .. }),
+        is_at_work: |server| {
+            matches!(
+                server.raft().role(),
+                Role::Leader {
+                    transfer: Some(_),
+                    ..
+                }
+            )
+        },
         liveness: &[],
         kind: Kind::BetweenServers,
     },
@@ -172,7 +192,10 @@ pub const FEATURES: &[Feature] = &[
             }
         },
         is_at_work: |server| {
-            let has_had_lease = server.raft().reads().is_some_and(|reads| reads.lease != LeaseState::None);
+            let has_had_lease = server
+                .raft()
+                .reads()
+                .is_some_and(|reads| reads.lease != LeaseState::None);
             has_had_lease && server.ghosts.reads_answered > 0
         },
         liveness: &[READS_ANSWERED],
@@ -181,7 +204,11 @@ pub const FEATURES: &[Feature] = &[
     Feature {
         name: "retries",
         add: |bounds| (bounds.max_proposals, bounds.max_resends) = (bounds.max_proposals.max(1), 1),
-        is_at_work: |server| commands(server).windows(2).any(|pair| pair[0].payload == pair[1].payload),
+        is_at_work: |server| {
+            commands(server)
+                .windows(2)
+                .any(|pair| pair[0].payload == pair[1].payload)
+        },
         liveness: &[],
         kind: Kind::Plain,
     },
@@ -224,14 +251,20 @@ struct Meeting {
 
 /// Returns the generated worlds of the quick tier, in their order in the check `features`.
 fn pairs() -> Vec<Meeting> {
-    let of_three = meetings(3, 2).into_iter().filter(|meeting| !meeting.has("transfers")).collect();
+    let of_three = meetings(3, 2)
+        .into_iter()
+        .filter(|meeting| !meeting.has("transfers"))
+        .collect();
     let (of_two, alone) = (with_liveness(meetings(2, 2)), with_liveness(meetings(3, 1)));
     [of_sole_server(1), of_two, of_three, alone, meetings(4, 1)].concat()
 }
 
 /// Returns each three features, and each two with each size that [`pairs`] lacks.
 fn triples() -> Vec<Meeting> {
-    let of_three = meetings(3, 2).into_iter().filter(|meeting| meeting.has("transfers")).collect();
+    let of_three = meetings(3, 2)
+        .into_iter()
+        .filter(|meeting| meeting.has("transfers"))
+        .collect();
     [
         of_sole_server(2),
         with_liveness(meetings(2, 3)),
@@ -245,12 +278,22 @@ fn triples() -> Vec<Meeting> {
 /// Returns the world for random walks. It has every feature, and reads by `ReadIndex`.
 fn everything() -> Meeting {
     let fits = |feature: &&Feature| feature.kind != Kind::Read || feature.name == "index reads";
-    Meeting { servers: 3, features: FEATURES.iter().filter(fits).collect(), has_liveness: false }
+    Meeting {
+        servers: 3,
+        features: FEATURES.iter().filter(fits).collect(),
+        has_liveness: false,
+    }
 }
 
 /// Makes the worlds test liveness too.
 fn with_liveness(meetings: Vec<Meeting>) -> Vec<Meeting> {
-    meetings.into_iter().map(|meeting| Meeting { has_liveness: true, ..meeting }).collect()
+    meetings
+        .into_iter()
+        .map(|meeting| Meeting {
+            has_liveness: true,
+            ..meeting
+        })
+        .collect()
 }
 
 /// Returns worlds of one server, with the features [`OF_SOLE_SERVER`] and `count` others.
@@ -276,7 +319,9 @@ pub fn cells() -> Vec<Vec<Cell>> {
     let all = pairs();
     let row = |(at, feature): (usize, &Feature)| {
         let worlds = |with: &dyn Fn(&Meeting) -> bool| {
-            let fitting = (1..).zip(&all).filter(|(_, meeting)| meeting.has(feature.name) && with(meeting));
+            let fitting = (1..)
+                .zip(&all)
+                .filter(|(_, meeting)| meeting.has(feature.name) && with(meeting));
             fitting.map(|(number, _)| number).collect()
         };
         let sizes = SIZES.map(|size| Cell {
@@ -297,7 +342,13 @@ pub fn cells() -> Vec<Vec<Cell>> {
 
 /// Returns the check with all generated worlds.
 pub(super) fn check() -> Check {
-    let scopes = |meetings: Vec<Meeting>| &*meetings.iter().map(Meeting::scope).collect::<Vec<_>>().leak();
+    let scopes = |meetings: Vec<Meeting>| {
+        &*meetings
+            .iter()
+            .map(Meeting::scope)
+            .collect::<Vec<_>>()
+            .leak()
+    };
     let (long, deep) = triples().into_iter().partition(Meeting::is_long);
     Check {
         name: "features",
@@ -306,7 +357,13 @@ pub(super) fn check() -> Check {
         quick: scopes(pairs()),
         deep: scopes(deep),
         long: scopes(
-            [with_liveness(meetings(3, 2)), with_liveness(meetings(4, 2)), long, vec![everything()]].concat(),
+            [
+                with_liveness(meetings(3, 2)),
+                with_liveness(meetings(4, 2)),
+                long,
+                vec![everything()],
+            ]
+            .concat(),
         ),
     }
 }
@@ -320,14 +377,23 @@ fn meetings(servers: usize, count: usize) -> Vec<Meeting> {
             let fits = |next: &usize| {
                 let next = &FEATURES[*next];
                 next.why_not_at(servers).is_none()
-                    && chosen.iter().all(|at| FEATURES[*at].why_not_with(next).is_none())
+                    && chosen
+                        .iter()
+                        .all(|at| FEATURES[*at].why_not_with(next).is_none())
             };
-            later.filter(fits).map(|next| [&chosen[..], &[next]].concat()).collect::<Vec<_>>()
+            later
+                .filter(fits)
+                .map(|next| [&chosen[..], &[next]].concat())
+                .collect::<Vec<_>>()
         };
         choices = choices.into_iter().flat_map(extend).collect();
     }
     let features = |chosen: Vec<usize>| chosen.iter().map(|at| &FEATURES[*at]).collect();
-    let meeting = |chosen| Meeting { servers, features: features(chosen), has_liveness: false };
+    let meeting = |chosen| Meeting {
+        servers,
+        features: features(chosen),
+        has_liveness: false,
+    };
     choices.into_iter().map(meeting).collect()
 }
 
@@ -345,10 +411,21 @@ impl Meeting {
 
     fn bounds(&self) -> Bounds {
         // A transfer needs a second term.
-        let terms: u32 = if self.servers <= 2 || self.has("transfers") { 2 } else { 1 };
+        let terms: u32 = if self.servers <= 2 || self.has("transfers") {
+            2
+        } else {
+            1
+        };
         let (max_term, max_timeouts) = (terms.into(), Some(terms));
-        let mut bounds = Bounds { servers: self.servers, max_term, max_timeouts, ..Bounds::default() };
-        self.features.iter().for_each(|feature| (feature.add)(&mut bounds));
+        let mut bounds = Bounds {
+            servers: self.servers,
+            max_term,
+            max_timeouts,
+            ..Bounds::default()
+        };
+        self.features
+            .iter()
+            .for_each(|feature| (feature.add)(&mut bounds));
         bounds
     }
 
@@ -356,10 +433,17 @@ impl Meeting {
     fn scope(&self) -> Scope {
         let at_once = |features: &[&Feature]| {
             let names: Vec<_> = features.iter().map(|feature| feature.name).collect();
-            let conditions = features.iter().map(|feature| feature.is_at_work).collect::<Vec<_>>().leak();
+            let conditions = features
+                .iter()
+                .map(|feature| feature.is_at_work)
+                .collect::<Vec<_>>()
+                .leak();
             let when = if names.len() > 1 { " at once" } else { "" };
             let name = format!("at work{when}: {}", names.join(", ")).leak();
-            &*Box::leak(Box::new(Witness { name, seen: Seen::AtOnce(conditions) }))
+            &*Box::leak(Box::new(Witness {
+                name,
+                seen: Seen::AtOnce(conditions),
+            }))
         };
         // A feature has its own witness if every sole server has it, or if the world has more than a triple.
         let is_alone = |feature: &&Feature| match self.servers {
@@ -367,8 +451,14 @@ impl Meeting {
             _ => self.features.len() > 3,
         };
         let (alone, together): (Vec<_>, Vec<_>) = self.features.iter().copied().partition(is_alone);
-        let groups = alone.chunks(1).chain(Some(&together[..]).filter(|group| !group.is_empty()));
-        let mut liveness = vec![LEADER_EMERGES, CUT_OFF_SERVER_CATCHES_UP, HASTY_SERVER_DOES_NOT_BLOCK];
+        let groups = alone
+            .chunks(1)
+            .chain(Some(&together[..]).filter(|group| !group.is_empty()));
+        let mut liveness = vec![
+            LEADER_EMERGES,
+            CUT_OFF_SERVER_CATCHES_UP,
+            HASTY_SERVER_DOES_NOT_BLOCK,
+        ];
         for name in self.features.iter().flat_map(|feature| feature.liveness) {
             liveness.extend((!liveness.contains(name)).then_some(name));
         }
@@ -389,7 +479,10 @@ impl Meeting {
 /// Returns the commands in a server's log, including those that its snapshot has replaced.
 fn commands(server: &Server) -> Vec<Entry> {
     let entries = server.observed().entries().into_owned();
-    entries.into_iter().filter(|entry| matches!(entry.payload, Payload::Command(_))).collect()
+    entries
+        .into_iter()
+        .filter(|entry| matches!(entry.payload, Payload::Command(_)))
+        .collect()
 }
 
 /// Returns whether a server has forgotten something, as only a restart makes it: what it had applied, or the leader
@@ -405,12 +498,18 @@ fn has_restarted(server: &Server) -> bool {
 
 /// Returns whether a leader with this read mode has a read that it has not answered yet.
 fn is_reading(server: &Server, mode: ReadMode) -> bool {
-    let reads = server.raft().reads().filter(|_| server.raft().config().features().reads == mode);
-    reads.is_some_and(|reads| reads.open.is_some() || !reads.waiting.is_empty() || !reads.logged.is_empty())
+    let reads = server
+        .raft()
+        .reads()
+        .filter(|_| server.raft().config().features().reads == mode);
+    reads.is_some_and(|reads| {
+        reads.open.is_some() || !reads.waiting.is_empty() || !reads.logged.is_empty()
+    })
 }
 
 fn has_two_in_flight(raft: &Raft) -> bool {
     let is_two_ahead = |progress: &Progress| progress.next_index.0 > progress.match_index.0 + 2;
-    raft.all_progress()
-        .any(|(_, progress)| matches!(progress.flow, Flow::Replicate { .. }) && is_two_ahead(progress))
+    raft.all_progress().any(|(_, progress)| {
+        matches!(progress.flow, Flow::Replicate { .. }) && is_two_ahead(progress)
+    })
 }

@@ -5,7 +5,10 @@ use serde::Serialize;
 
 macro_rules! source {
     ($name:literal) => {
-        (concat!("impl/core/src/", $name), include_str!(concat!("../../../../impl/core/src/", $name)))
+        (
+            concat!("impl/core/src/", $name),
+            include_str!(concat!("../../../../impl/core/src/", $name)),
+        )
     };
 }
 
@@ -40,16 +43,26 @@ pub struct Code {
 /// `rule!(self, Name, …)`.
 pub fn code(rule: Rule) -> Option<Code> {
     let words = rule.name().split('-');
-    let name: String = words.map(|word| word[..1].to_uppercase() + &word[1..]).collect();
+    let name: String = words
+        .map(|word| word[..1].to_uppercase() + &word[1..])
+        .collect();
     let names = [",", "(", ")"].map(|end| format!(", {name}{end}"));
     SOURCES.into_iter().find_map(|(file, source)| {
         let lines: Vec<_> = source.lines().map(str::trim).collect();
-        let has_macro = |at: &usize| ["guard!(", "rule!("].iter().any(|start| lines[*at].contains(start));
+        let has_macro = |at: &usize| {
+            ["guard!(", "rule!("]
+                .iter()
+                .any(|start| lines[*at].contains(start))
+        };
         let mut places = (0..lines.len()).filter(has_macro);
         places.find_map(|at| {
             let text = expression(&lines[at..]);
             let is_upheld = names.iter().any(|name| text.contains(name));
-            is_upheld.then_some(Code { file, line: at + 1, text })
+            is_upheld.then_some(Code {
+                file,
+                line: at + 1,
+                text,
+            })
         })
     })
 }
@@ -57,6 +70,8 @@ pub fn code(rule: Rule) -> Option<Code> {
 /// Joins lines until all parentheses are closed.
 fn expression(lines: &[&str]) -> String {
     let is_open = |text: &str| text.matches('(').count() > text.matches(')').count();
-    let end = (1..lines.len()).find(|end| !is_open(&lines[..*end].concat())).unwrap_or(1);
+    let end = (1..lines.len())
+        .find(|end| !is_open(&lines[..*end].concat()))
+        .unwrap_or(1);
     lines[..end].join(" ").replace("( ", "(").replace(" )", ")")
 }

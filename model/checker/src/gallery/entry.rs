@@ -58,9 +58,13 @@ impl Counterexample {
         check_facts(header)?;
         let (rule, meaning) = columns(header.required("rule")?);
         if rule != name {
-            return Err(header.error("rule", format!("`{rule}` differs from the name of the file")));
+            return Err(header.error(
+                "rule",
+                format!("`{rule}` differs from the name of the file"),
+            ));
         }
-        let weakening = weakening(name, header.required("way")?).map_err(|why| header.error("way", why))?;
+        let weakening =
+            weakening(name, header.required("way")?).map_err(|why| header.error("way", why))?;
         let (section, statement) = match weakening {
             Weakening::Rule(rule) => (rule.section(), rule.statement()),
             Weakening::HostBug(_) => meaning
@@ -109,22 +113,34 @@ fn weakening(name: &str, way: &str) -> Result<Weakening, String> {
         ("rule", rule) => {
             let rule = if rule.is_empty() { name } else { rule };
             let names = Rule::ALL.iter().map(|rule| rule.name());
-            Rule::named(rule).map(Weakening::Rule).ok_or_else(|| unknown("rule of the core", rule, names))
+            Rule::named(rule)
+                .map(Weakening::Rule)
+                .ok_or_else(|| unknown("rule of the core", rule, names))
         }
         ("host", bug) => {
             let names = HostBug::ALL.map(|bug| format!("{bug:?}"));
             let at = names.iter().position(|name| name == bug);
-            let at = at.ok_or_else(|| unknown("host bug", bug, names.iter().map(String::as_str)))?;
+            let at =
+                at.ok_or_else(|| unknown("host bug", bug, names.iter().map(String::as_str)))?;
             Ok(Weakening::HostBug(HostBug::ALL[at]))
         }
-        _ => Err(format!("`{way}` is not a way: expected `rule`, `rule  NAME` or `host  NAME`")),
+        _ => Err(format!(
+            "`{way}` is not a way: expected `rule`, `rule  NAME` or `host  NAME`"
+        )),
     }
 }
 
 /// Parses the value of `order` into the position of the topic, and the position within the topic.
 fn order(text: &str) -> Result<(usize, u32), String> {
     let (topic, number) = text.split_once(' ').unwrap_or((text, ""));
-    let at =
-        TOPICS.iter().position(|known| *known == topic).ok_or_else(|| unknown("topic", topic, TOPICS))?;
-    Ok((at, number.parse().map_err(|_| format!("expected a number after `{topic}`"))?))
+    let at = TOPICS
+        .iter()
+        .position(|known| *known == topic)
+        .ok_or_else(|| unknown("topic", topic, TOPICS))?;
+    Ok((
+        at,
+        number
+            .parse()
+            .map_err(|_| format!("expected a number after `{topic}`"))?,
+    ))
 }

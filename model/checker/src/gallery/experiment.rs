@@ -38,9 +38,18 @@ impl Experiment<'_> {
     /// Returns the trace of the violation, if there is one: the header of the entry, with the results of these searches.
     pub fn trace(&self) -> Option<Trace> {
         let violation = self.without_rule.violation.as_ref()?;
-        let Counterexample { name, section, statement, property, header, .. } = self.entry;
+        let Counterexample {
+            name,
+            section,
+            statement,
+            property,
+            header,
+            ..
+        } = self.entry;
         let first = first_violated(self.entry, &violation.execution)
-            .map_or(String::new(), |(name, step)| format!("  (violated first: {name}, step {step})"));
+            .map_or(String::new(), |(name, step)| {
+                format!("  (violated first: {name}, step {step})")
+            });
         let updated = |(key, value): &(String, String)| match key.as_str() {
             "rule" => Some((key.clone(), format!("{name}  {section}: {statement}"))),
             "violates" => Some((key.clone(), format!("{property}{first}"))),
@@ -51,7 +60,12 @@ impl Experiment<'_> {
         facts.push(("found".into(), Searched::of(&self.without_rule).to_string()));
         facts.push(("rule on".into(), Searched::of(self.with_rule).to_string()));
         let steps = record(&violation.execution);
-        Some(Trace { title: header.title.clone(), facts, steps, why: violation.why.clone() })
+        Some(Trace {
+            title: header.title.clone(),
+            facts,
+            steps,
+            why: violation.why.clone(),
+        })
     }
 }
 
@@ -62,12 +76,19 @@ pub fn first_violated(
     execution: &Execution,
 ) -> Option<(&'static str, usize)> {
     // `focus` limits a model to one property. Replay the same steps without it, to test all properties.
-    let model = RaftModel::new(Setup { focus: None, remove_dead: false, ..counterexample.setup() });
+    let model = RaftModel::new(Setup {
+        focus: None,
+        remove_dead: false,
+        ..counterexample.setup()
+    });
     let mut watched = Execution::at(&model, model.initial());
     for (at, step) in execution.steps.iter().enumerate() {
         watched.push(&model, step.action.clone())?;
         // Skip liveness properties: only counterexamples about liveness test them.
-        let mut judged = model.setup().judged().filter(|property| !property.is_liveness());
+        let mut judged = model
+            .setup()
+            .judged()
+            .filter(|property| !property.is_liveness());
         let broken = judged.find(|property| watched.violation(property).is_some());
         if let Some(property) = broken {
             return (property.name != counterexample.property).then_some((property.name, at + 1));

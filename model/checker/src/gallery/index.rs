@@ -30,15 +30,35 @@ exceed *rule on*: if a disabled rule can give old messages an effect again, the 
 /// Returns the index as Markdown. The traces in `updated` replace the embedded ones of the same rules.
 pub fn index(updated: &[Trace]) -> String {
     let newest = |entry: &'static Counterexample| {
-        (entry, updated.iter().find(|trace| trace.name("rule") == entry.name).unwrap_or(entry.header))
+        (
+            entry,
+            updated
+                .iter()
+                .find(|trace| trace.name("rule") == entry.name)
+                .unwrap_or(entry.header),
+        )
     };
     let mut text = HEAD.to_string();
     text += "| rule | violates | steps | states | time | rule on | way | bug | seen in | a published checker needed |\n";
     text += "|---|---|---:|---:|---:|---:|---|---|---|---|\n";
-    text.extend(super::all().map(newest).map(|(entry, header)| row(entry, header)));
+    text.extend(
+        super::all()
+            .map(newest)
+            .map(|(entry, header)| row(entry, header)),
+    );
     let _ = writeln!(text, "\n## What happens\n");
-    for Counterexample { name, title, section, statement, .. } in super::all() {
-        let _ = writeln!(text, "- **[{name}]({name}.trace)** {title} *{section}: {statement}*");
+    for Counterexample {
+        name,
+        title,
+        section,
+        statement,
+        ..
+    } in super::all()
+    {
+        let _ = writeln!(
+            text,
+            "- **[{name}]({name}.trace)** {title} *{section}: {statement}*"
+        );
     }
     let _ = writeln!(text, "\n## Known bugs without a trace\n");
     for (bug, reason) in UNREACHABLE {
@@ -48,7 +68,13 @@ pub fn index(updated: &[Trace]) -> String {
 }
 
 /// Formats the number of states as `391 (2,311)`.
-fn size(Searched { states, full_states, .. }: Searched) -> String {
+fn size(
+    Searched {
+        states,
+        full_states,
+        ..
+    }: Searched,
+) -> String {
     if states == full_states {
         grouped(states)
     } else {
@@ -58,14 +84,27 @@ fn size(Searched { states, full_states, .. }: Searched) -> String {
 
 fn row(entry: &Counterexample, header: &Trace) -> String {
     let fact = |key| header.fact(key).unwrap_or_default();
-    let Counterexample { name, property: violates, bug, .. } = entry;
-    let seen = header.facts.iter().filter(|(key, _)| *key == "seen in").map(|(_, value)| columns(value));
-    let seen: Vec<_> = seen.map(|(name, address)| format!("[{name}]({address})")).collect();
+    let Counterexample {
+        name,
+        property: violates,
+        bug,
+        ..
+    } = entry;
+    let seen = header
+        .facts
+        .iter()
+        .filter(|(key, _)| *key == "seen in")
+        .map(|(_, value)| columns(value));
+    let seen: Vec<_> = seen
+        .map(|(name, address)| format!("[{name}]({address})"))
+        .collect();
     let [found, with_rule] = ["found", "rule on"].map(|key| Searched::parse(header, key));
     let (steps, time) = match found {
-        Some(Searched { end: End::Violated { steps, .. }, seconds, .. }) => {
-            (steps.to_string(), format!("{seconds:.2} s"))
-        }
+        Some(Searched {
+            end: End::Violated { steps, .. },
+            seconds,
+            ..
+        }) => (steps.to_string(), format!("{seconds:.2} s")),
         _ => Default::default(),
     };
     let [states, whole] = [found, with_rule].map(|searched| searched.map(size).unwrap_or_default());

@@ -43,15 +43,21 @@ pub enum End {
 impl Searched {
     pub(super) fn of(result: &SearchResult) -> Searched {
         let end = match &result.violation {
-            Some(found) => {
-                End::Violated { steps: found.execution.steps.len() as u64, is_shortest: found.shortest }
-            }
+            Some(found) => End::Violated {
+                steps: found.execution.steps.len() as u64,
+                is_shortest: found.shortest,
+            },
             None if result.is_complete() => End::Exhausted,
             None => End::Stopped,
         };
         let progress = &result.report.progress;
         let (states, seconds) = (progress.states, progress.elapsed.as_secs_f64());
-        Searched { end, states, full_states: result.report.full_states, seconds }
+        Searched {
+            end,
+            states,
+            full_states: result.report.full_states,
+            seconds,
+        }
     }
 
     /// Parses the value of `key` in a header. Returns `None` if it is missing, or has another format.
@@ -60,28 +66,49 @@ impl Searched {
             return None;
         };
         let end = match numbers(end).next() {
-            Some(steps) => End::Violated { steps, is_shortest: end.ends_with(SHORTEST) },
+            Some(steps) => End::Violated {
+                steps,
+                is_shortest: end.ends_with(SHORTEST),
+            },
             None if end == EXHAUSTED => End::Exhausted,
             None => End::Stopped,
         };
         let (states, full_states) = (numbers(states).next()?, numbers(states).last()?);
-        Some(Searched { end, states, full_states, seconds: numbers(seconds).next()? })
+        Some(Searched {
+            end,
+            states,
+            full_states,
+            seconds: numbers(seconds).next()?,
+        })
     }
 }
 
 /// Returns the numbers in a column, whatever stands between them.
 fn numbers<T: std::str::FromStr>(column: &str) -> impl Iterator<Item = T> {
-    column.split([' ', '(']).filter_map(|word| word.replace(',', "").parse().ok())
+    column
+        .split([' ', '('])
+        .filter_map(|word| word.replace(',', "").parse().ok())
 }
 
 impl fmt::Display for Searched {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.end {
-            End::Violated { steps, is_shortest: true } => write!(f, "{steps} steps, {SHORTEST}"),
-            End::Violated { steps, is_shortest: false } => write!(f, "{steps} steps"),
+            End::Violated {
+                steps,
+                is_shortest: true,
+            } => write!(f, "{steps} steps, {SHORTEST}"),
+            End::Violated {
+                steps,
+                is_shortest: false,
+            } => write!(f, "{steps} steps"),
             End::Exhausted => f.write_str(EXHAUSTED),
             End::Stopped => f.write_str("stopped at a limit"),
         }?;
-        write!(f, " · {} · {:.2} s", counted(self.states, self.full_states), self.seconds)
+        write!(
+            f,
+            " · {} · {:.2} s",
+            counted(self.states, self.full_states),
+            self.seconds
+        )
     }
 }

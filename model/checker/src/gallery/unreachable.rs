@@ -69,7 +69,10 @@ pub const UNREACHABLE: &[(&str, &str)] = &[
         "A follower advances commitIndex when it receives the entries, and applies them as soon as they are on disk. It does not \
          wait for another message.",
     ),
-    ("rename-without-dir-fsync", "This is about files, but the model's disk is a sequence of records."),
+    (
+        "rename-without-dir-fsync",
+        "This is about files, but the model's disk is a sequence of records.",
+    ),
     (
         "timeout-not-rerandomised",
         "No rule of the timers can be disabled. The property `timers fire in time` reports this mistake if it is put into them.",
@@ -79,14 +82,23 @@ pub const UNREACHABLE: &[(&str, &str)] = &[
         "In a search for safety violations, timers can fire at any time. In the schedule for liveness, an election takes no time, \
          so no other timer can fire during it.",
     ),
-    ("heartbeat-false-log-reversion", "Affects liveness only, through a false alarm."),
+    (
+        "heartbeat-false-log-reversion",
+        "Affects liveness only, through a false alarm.",
+    ),
     (
         "commit-not-recomputed-after-shrink",
         "A leader recomputes commitIndex whenever its own disk has finished a write, and the entry with the smaller configuration \
          is such a write. There is no guard to disable.",
     ),
-    ("joint-union-quorum", "The core changes one server at a time and has no joint consensus."),
-    ("joint-checks-first-config-only", "The core has no joint consensus."),
+    (
+        "joint-union-quorum",
+        "The core changes one server at a time and has no joint consensus.",
+    ),
+    (
+        "joint-checks-first-config-only",
+        "The core has no joint consensus.",
+    ),
     ("joint-never-left", "The core has no joint consensus."),
     (
         "joint-majority-down-wedge",

@@ -33,40 +33,75 @@ const FALLBACK_STATES_MAX: u64 = 20_000_000;
 pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
     let model = RaftModel::new(setup.clone());
     let explorer = planned(&model, plan).on_progress(watch);
-    let result =
-        catch_unwind(AssertUnwindSafe(|| explorer.run())).map_err(|panic| failed(panic_message(&*panic)))?;
+    let result = catch_unwind(AssertUnwindSafe(|| explorer.run()))
+        .map_err(|panic| failed(panic_message(&*panic)))?;
     // A bug in the Raft core can break the symmetry of servers. Search on without it, to find any violation.
     if let (Err(Error::NotSymmetric(why)), false) = (&result, plan.without_symmetry) {
-        warn!(why, "the servers are not interchangeable: searching again without symmetry reduction");
-        return search(setup, &Plan { without_symmetry: true, ..plan.clone() }, watch);
+        warn!(
+            why,
+            "the servers are not interchangeable: searching again without symmetry reduction"
+        );
+        return search(
+            setup,
+            &Plan {
+                without_symmetry: true,
+                ..plan.clone()
+            },
+            watch,
+        );
     }
     // It can also break a premise of term order. And term order adds executions, so a violation may not be real.
     if let (Err(why @ (Error::NotOrdered(_) | Error::Unconfirmed(_))), true) =
         (&result, plan.reductions.term_order)
     {
         warn!(%why, "searching again without term order");
-        let reductions = Reductions { term_order: false, ..plan.reductions };
-        return search(setup, &Plan { reductions, ..fallback(plan) }, watch);
+        let reductions = Reductions {
+            term_order: false,
+            ..plan.reductions
+        };
+        return search(
+            setup,
+            &Plan {
+                reductions,
+                ..fallback(plan)
+            },
+            watch,
+        );
     }
     // The core may also react to a message that was dropped as dead. Only a search that keeps it shows whether that does
     // any harm. Other processes may not have seen the message, and would not search again.
     let kept = model.must_keep();
-    let violating = result.as_ref().ok().filter(|report| report.violations().next().is_some());
+    let violating = result
+        .as_ref()
+        .ok()
+        .filter(|report| report.violations().next().is_some());
     // After a search with reductions, `conclude` looks for a shorter violation anyway.
     let is_shortened = violating.is_some_and(|report| report.reductions.any());
     if kept != setup.kept && plan.cluster.is_none() && !is_shortened {
-        warn!(?kept, "the core reacts to dead messages: searching again with them");
+        warn!(
+            ?kept,
+            "the core reacts to dead messages: searching again with them"
+        );
         let again = search(Setup { kept, ..setup }, &fallback(plan), watch)?;
         if again.violation.is_some() || violating.is_none() {
             return Ok(again);
         }
     }
-    conclude(&model, result.map_err(|error| failure(&error, plan))?, plan, watch)
+    conclude(
+        &model,
+        result.map_err(|error| failure(&error, plan))?,
+        plan,
+        watch,
+    )
 }
 
 /// Returns the plan for searching again, after a reduction has turned out to be wrong for this core.
 fn fallback(plan: &Plan) -> Plan {
-    Plan { max_states: plan.max_states.or(Some(FALLBACK_STATES_MAX)), resume: None, ..plan.clone() }
+    Plan {
+        max_states: plan.max_states.or(Some(FALLBACK_STATES_MAX)),
+        resume: None,
+        ..plan.clone()
+    }
 }
 
 /// Turns the explorer's report into a result. Confirms its first violation, and tries to find a shorter one.
@@ -78,12 +113,20 @@ fn conclude(
 ) -> Result<SearchResult, Failure> {
     let setup = model.setup().clone();
     // If several violations are equally short, the order of the properties decides.
-    let broken = report.violations().filter_map(|found| Some((&found.path, violated(model, found)?)));
+    let broken = report
+        .violations()
+        .filter_map(|found| Some((&found.path, violated(model, found)?)));
     let first = broken.min_by_key(|(path, property)| (path.len(), property.index()));
     if let (None, Some(panic)) = (first, report.discovery(PANIC)) {
         let message = panic.message.as_deref().unwrap_or_default();
-        let last = panic.path.last().map_or_else(|| "the initial state".to_string(), label);
-        return Err(failed(format!("{message} (after {} steps, in `{last}`)", panic.path.len())));
+        let last = panic
+            .path
+            .last()
+            .map_or_else(|| "the initial state".to_string(), label);
+        return Err(failed(format!(
+            "{message} (after {} steps, in `{last}`)",
+            panic.path.len()
+        )));
     }
     if first.is_none() && report.violations().next().is_some() {
         return Err(failed("a replay does not confirm the violation"));
@@ -95,16 +138,34 @@ fn conclude(
         }
     }
     let is_shortest = report.violations().all(|found| found.is_shortest);
-    let violation =
-        first.map(|(path, property)| Violation::confirm(model, property, named(model, path), is_shortest));
+    let violation = first.map(|(path, property)| {
+        Violation::confirm(model, property, named(model, path), is_shortest)
+    });
     let depth = |name| report.discovery(name).map(|found| found.path.len());
-    let witnesses = setup.witnesses.iter().map(|witness| (witness.name, depth(witness.name))).collect();
-    Ok(SearchResult { setup, violation: violation.transpose()?, witnesses, report })
+    let witnesses = setup
+        .witnesses
+        .iter()
+        .map(|witness| (witness.name, depth(witness.name)))
+        .collect();
+    Ok(SearchResult {
+        setup,
+        violation: violation.transpose()?,
+        witnesses,
+        report,
+    })
 }
 
 /// Returns the plan of a short search without reductions, for a violation that takes at most `steps`.
 fn shortening(plan: &Plan, steps: usize) -> Plan {
-    let Plan { threads, without_symmetry, mode, timeout, max_memory, interrupt, .. } = plan.clone();
+    let Plan {
+        threads,
+        without_symmetry,
+        mode,
+        timeout,
+        max_memory,
+        interrupt,
+        ..
+    } = plan.clone();
     let (max_depth, max_states) = (steps.try_into().ok(), Some(SHORTENING_STATES_MAX));
     Plan {
         threads,
@@ -126,17 +187,27 @@ fn violated(model: &RaftModel, found: &Discovery<RaftModel>) -> Option<&'static 
     }
     Property::named(found.property).or_else(|| {
         let execution = Execution::of(model, found.path.clone())?;
-        model.setup().judged().find(|property| execution.violation(property).is_some())
+        model
+            .setup()
+            .judged()
+            .find(|property| execution.violation(property).is_some())
     })
 }
 
 /// Tells bugs from causes outside the search: a checkpoint that cannot be read or written, a lost process, a full disk.
 fn failure(error: &Error, plan: &Plan) -> Failure {
     match error {
-        Error::Checkpoint(dir, _) if plan.resume.iter().any(|resume| Path::new(dir).starts_with(resume)) => {
+        Error::Checkpoint(dir, _)
+            if plan
+                .resume
+                .iter()
+                .any(|resume| Path::new(dir).starts_with(resume)) =>
+        {
             Failure::data(error.to_string())
         }
-        Error::Checkpoint(..) | Error::Cluster(_) | Error::Spill(..) => Failure::io(error.to_string()),
+        Error::Checkpoint(..) | Error::Cluster(_) | Error::Spill(..) => {
+            Failure::io(error.to_string())
+        }
         Error::NotDead(_) if plan.cluster.is_some() => Failure::usage(
             "the core reacts to a message that the search has dropped, so its result is void: search without --hosts",
         ),
@@ -147,20 +218,44 @@ fn failure(error: &Error, plan: &Plan) -> Failure {
 fn planned<'a>(model: &'a RaftModel, plan: &'a Plan) -> Explorer<'a, RaftModel> {
     let is_unreduced = model.setup().bounds.unreduced;
     let symmetry = !plan.without_symmetry && !is_unreduced && is_symmetric(model);
-    let reductions = if is_unreduced { Reductions::default() } else { plan.reductions };
-    let asked = explore(model).threads(plan.threads.max(1)).mode(plan.mode).reductions(reductions);
-    let asked = asked.symmetry(symmetry).interrupt(plan.interrupt.as_deref().unwrap_or(&INTERRUPTED));
-    let asked = plan.max_states.into_iter().fold(asked, Explorer::max_states);
+    let reductions = if is_unreduced {
+        Reductions::default()
+    } else {
+        plan.reductions
+    };
+    let asked = explore(model)
+        .threads(plan.threads.max(1))
+        .mode(plan.mode)
+        .reductions(reductions);
+    let asked = asked
+        .symmetry(symmetry)
+        .interrupt(plan.interrupt.as_deref().unwrap_or(&INTERRUPTED));
+    let asked = plan
+        .max_states
+        .into_iter()
+        .fold(asked, Explorer::max_states);
     let asked = plan.max_depth.into_iter().fold(asked, Explorer::max_depth);
     let asked = plan.timeout.into_iter().fold(asked, Explorer::timeout);
-    let bytes = plan.max_memory.map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
+    let bytes = plan
+        .max_memory
+        .map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
     let asked = bytes.into_iter().fold(asked, Explorer::max_memory);
     let asked = asked.model_id(model_id(model.setup()));
-    let asked = plan.checkpoint.iter().fold(asked, |asked, dir| asked.checkpoint(dir, CHECKPOINT_EVERY));
+    let asked = plan
+        .checkpoint
+        .iter()
+        .fold(asked, |asked, dir| asked.checkpoint(dir, CHECKPOINT_EVERY));
     let asked = plan.resume.iter().fold(asked, Explorer::resume);
-    let asked = plan.spill.iter().fold(asked, |asked, dir| asked.spill(Spill::new(dir)));
+    let asked = plan
+        .spill
+        .iter()
+        .fold(asked, |asked, dir| asked.spill(Spill::new(dir)));
     #[cfg(feature = "distributed")]
-    let asked = plan.cluster.iter().cloned().fold(asked, Explorer::distributed);
+    let asked = plan
+        .cluster
+        .iter()
+        .cloned()
+        .fold(asked, Explorer::distributed);
     asked
 }
 
@@ -168,9 +263,18 @@ fn planned<'a>(model: &'a RaftModel, plan: &'a Plan) -> Explorer<'a, RaftModel> 
 fn model_id(setup: &Setup) -> String {
     // The `Debug` text of properties and witnesses has the addresses of functions, so their names stand for them.
     let focus = setup.focus.map(|property| property.name);
-    let liveness: Vec<_> = setup.liveness.iter().map(|property| property.name).collect();
+    let liveness: Vec<_> = setup
+        .liveness
+        .iter()
+        .map(|property| property.name)
+        .collect();
     let witnesses: Vec<_> = setup.witnesses.iter().map(|witness| witness.name).collect();
-    let rest = Setup { focus: None, liveness: Vec::new(), witnesses: Vec::new(), ..setup.clone() };
+    let rest = Setup {
+        focus: None,
+        liveness: Vec::new(),
+        witnesses: Vec::new(),
+        ..setup.clone()
+    };
     format!("{focus:?} {liveness:?} {witnesses:?} {rest:?}")
 }
 
@@ -188,9 +292,14 @@ fn named(model: &RaftModel, path: &[Action]) -> Vec<Action> {
         return path.to_vec();
     }
     let symmetries = model.symmetries().into_iter();
-    let paths =
-        symmetries.map(|by| path.iter().map(|action| renamed(model, action, &by)).collect::<Vec<_>>());
-    paths.min_by_key(|path| path.iter().map(label).collect::<Vec<_>>()).unwrap_or_default()
+    let paths = symmetries.map(|by| {
+        path.iter()
+            .map(|action| renamed(model, action, &by))
+            .collect::<Vec<_>>()
+    });
+    paths
+        .min_by_key(|path| path.iter().map(label).collect::<Vec<_>>())
+        .unwrap_or_default()
 }
 
 fn renamed(model: &RaftModel, action: &Action, by: &Permutation) -> Action {
@@ -200,7 +309,9 @@ fn renamed(model: &RaftModel, action: &Action, by: &Permutation) -> Action {
             (*src, *dst, *msg) = (by.of(*src), by.of(*dst), model.permute_message(msg, by));
         }
         Action::Timeout(id, timer) => (*id, *timer) = (by.of(*id), model.permute_timer(timer, by)),
-        Action::Crash(id) | Action::Recover(id) | Action::SelectRandom { actor: id, .. } => *id = by.of(*id),
+        Action::Crash(id) | Action::Recover(id) | Action::SelectRandom { actor: id, .. } => {
+            *id = by.of(*id)
+        }
     }
     action
 }

@@ -22,7 +22,14 @@ const LOOK: Duration = Duration::from_millis(20);
 /// Searches the world of `setup`.
 pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
     let (setup, dropped_pairs) = if plan.engine == Engine::StaterightSimulation {
-        (Setup { only_changes: true, remove_dead: false, ..setup }, 0)
+        (
+            Setup {
+                only_changes: true,
+                remove_dead: false,
+                ..setup
+            },
+            0,
+        )
     } else {
         with_tested_drops(setup, plan)?
     };
@@ -38,30 +45,49 @@ fn with_tested_drops(setup: Setup, plan: &Plan) -> Result<(Setup, u64), Failure>
         return Ok((setup, 0));
     }
 
-    let plan = Plan { engine: Engine::Explorer, reductions: Reductions::NONE, ..plan.clone() };
+    let plan = Plan {
+        engine: Engine::Explorer,
+        reductions: Reductions::NONE,
+        ..plan.clone()
+    };
     let tested = explorer::search(setup.clone(), &plan, &|_| ())?;
     if tested.is_complete() {
         Ok((tested.setup, tested.report.dropped_pairs))
     } else if tested.violation.is_some() {
         Ok((tested.setup, 0))
     } else {
-        Ok((Setup { remove_dead: false, ..setup }, 0))
+        Ok((
+            Setup {
+                remove_dead: false,
+                ..setup
+            },
+            0,
+        ))
     }
 }
 
 fn spawn(model: RaftModel, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
-    let builder = model.checker().finish_when(HasDiscoveries::AnyFailures).threads(plan.threads.max(1));
+    let builder = model
+        .checker()
+        .finish_when(HasDiscoveries::AnyFailures)
+        .threads(plan.threads.max(1));
     match plan.engine {
         Engine::StaterightDfs => drive(builder.spawn_dfs(), plan, watch),
-        Engine::StaterightSimulation => {
-            drive(builder.spawn_simulation(plan.seed, UniformChooser), plan, watch)
-        }
+        Engine::StaterightSimulation => drive(
+            builder.spawn_simulation(plan.seed, UniformChooser),
+            plan,
+            watch,
+        ),
         Engine::Explorer | Engine::StaterightBfs => drive(builder.spawn_bfs(), plan, watch),
     }
 }
 
 /// Watches a search until it ends, and stops it at a limit.
-fn drive(mut checker: impl Checker<RaftModel>, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
+fn drive(
+    mut checker: impl Checker<RaftModel>,
+    plan: &Plan,
+    watch: Watch,
+) -> Result<SearchResult, Failure> {
     let (start, handles, mut limit) = (Instant::now(), checker.handles(), None);
     let (setup, meters) = (checker.model().setup().clone(), checker.model().counters());
     while !handles.iter().all(JoinHandle::is_finished) {
@@ -73,12 +99,19 @@ fn drive(mut checker: impl Checker<RaftModel>, plan: &Plan, watch: Watch) -> Res
         }
     }
     for handle in handles {
-        handle.join().map_err(|panic| failed(panic_message(&*panic)))?;
+        handle
+            .join()
+            .map_err(|panic| failed(panic_message(&*panic)))?;
     }
     let progress = progress(&checker, start, plan.engine);
     let coverage = Kind::ALL.map(|kind| {
         let (enabled, taken) = meters.coverage(kind);
-        Coverage { kind: kind.name(), enabled, taken, first_depth: None }
+        Coverage {
+            kind: kind.name(),
+            enabled,
+            taken,
+            first_depth: None,
+        }
     });
     let report = Report {
         full_states: progress.states,
@@ -95,10 +128,19 @@ fn drive(mut checker: impl Checker<RaftModel>, plan: &Plan, watch: Watch) -> Res
         ..Report::default()
     };
     let depth = |at| meters.seen_at(at).map(|depth| depth as usize);
-    let witnesses =
-        setup.witnesses.iter().enumerate().map(|(at, witness)| (witness.name, depth(at))).collect();
+    let witnesses = setup
+        .witnesses
+        .iter()
+        .enumerate()
+        .map(|(at, witness)| (witness.name, depth(at)))
+        .collect();
     meters.resume();
-    Ok(SearchResult { setup, report, violation: violation(&checker, plan).transpose()?, witnesses })
+    Ok(SearchResult {
+        setup,
+        report,
+        violation: violation(&checker, plan).transpose()?,
+        witnesses,
+    })
 }
 
 fn progress(checker: &impl Checker<RaftModel>, start: Instant, engine: Engine) -> Progress {
@@ -106,32 +148,67 @@ fn progress(checker: &impl Checker<RaftModel>, start: Instant, engine: Engine) -
     let is_sampling = engine == Engine::StaterightSimulation;
     let generated = checker.state_count() as u64;
     // Random walks do not know which of their states are distinct.
-    let states = if is_sampling { generated } else { checker.unique_state_count() as u64 };
+    let states = if is_sampling {
+        generated
+    } else {
+        checker.unique_state_count() as u64
+    };
     let frontier = states.saturating_sub(meters.expanded());
     // stateright counts the states of a path, which is one more than its steps. Our counters include steps that led to
     // no new state, so they can be one too deep.
-    let steps = u32::try_from(checker.max_depth()).unwrap_or(u32::MAX).saturating_sub(1);
+    let steps = u32::try_from(checker.max_depth())
+        .unwrap_or(u32::MAX)
+        .saturating_sub(1);
     let depth = if is_sampling { meters.depth() } else { steps };
     let bytes = usize::try_from(memory::current()).unwrap_or(usize::MAX);
-    Progress { states, generated, frontier, depth, bytes, elapsed: start.elapsed(), ..Progress::default() }
+    Progress {
+        states,
+        generated,
+        frontier,
+        depth,
+        bytes,
+        elapsed: start.elapsed(),
+        ..Progress::default()
+    }
 }
 
 fn reached(progress: &Progress, plan: &Plan) -> Option<Limit> {
     let limits = [
         (Limit::Interrupt, INTERRUPTED.load(Ordering::Relaxed)),
-        (Limit::States, plan.max_states.is_some_and(|max| progress.states >= max)),
-        (Limit::Time, plan.timeout.is_some_and(|max| progress.elapsed >= max)),
-        (Limit::Memory, plan.max_memory.is_some_and(|max| progress.bytes as u64 >= max)),
+        (
+            Limit::States,
+            plan.max_states.is_some_and(|max| progress.states >= max),
+        ),
+        (
+            Limit::Time,
+            plan.timeout.is_some_and(|max| progress.elapsed >= max),
+        ),
+        (
+            Limit::Memory,
+            plan.max_memory
+                .is_some_and(|max| progress.bytes as u64 >= max),
+        ),
     ];
-    limits.into_iter().find_map(|(limit, is_reached)| is_reached.then_some(limit))
+    limits
+        .into_iter()
+        .find_map(|(limit, is_reached)| is_reached.then_some(limit))
 }
 
 /// Returns the violation with the fewest steps, if there is one.
 fn violation(checker: &impl Checker<RaftModel>, plan: &Plan) -> Option<Result<Violation, Failure>> {
     let meters = checker.model().counters();
-    let met = Property::all().filter_map(|property| Some((meters.violated_at(property.index())?, property)));
+    let met = Property::all()
+        .filter_map(|property| Some((meters.violated_at(property.index())?, property)));
     let (_, property) = met.min_by_key(|(depth, property)| (*depth, property.index()))?;
-    let actions = checker.discovery(property.name).map(stateright::Path::into_actions).unwrap_or_default();
+    let actions = checker
+        .discovery(property.name)
+        .map(stateright::Path::into_actions)
+        .unwrap_or_default();
     let shortest = plan.engine == Engine::StaterightBfs && plan.threads <= 1;
-    Some(Violation::confirm(checker.model(), property, actions, shortest))
+    Some(Violation::confirm(
+        checker.model(),
+        property,
+        actions,
+        shortest,
+    ))
 }

@@ -40,7 +40,11 @@ pub fn run(input: &[u8], reached: &mut Reached) {
             });
             if trace.steps.len() <= STEPS_MAX && source.byte().is_multiple_of(4) {
                 let is_replayed = replays(&trace);
-                reached.note(if is_replayed { "traces that replay" } else { "traces that do not replay" });
+                reached.note(if is_replayed {
+                    "traces that replay"
+                } else {
+                    "traces that do not replay"
+                });
             }
         }
         Err(error) => {
@@ -49,7 +53,10 @@ pub fn run(input: &[u8], reached: &mut Reached) {
             } else {
                 "rejected in the first line"
             });
-            assert!(error.line <= text.lines().count().max(1), "{error}: the text has no such line");
+            assert!(
+                error.line <= text.lines().count().max(1),
+                "{error}: the text has no such line"
+            );
         }
     }
 }
@@ -61,7 +68,11 @@ fn replays(trace: &Trace) -> bool {
 
 /// Removes the line numbers, which are not part of a trace's content.
 fn without_lines(trace: Trace) -> Trace {
-    let steps = trace.steps.into_iter().map(|step| Recorded { line: 0, ..step }).collect();
+    let steps = trace
+        .steps
+        .into_iter()
+        .map(|step| Recorded { line: 0, ..step })
+        .collect();
     Trace { steps, ..trace }
 }
 
@@ -70,9 +81,17 @@ fn traces() -> &'static [String] {
     TRACES.get_or_init(|| {
         let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../counterexamples");
         let files = fs::read_dir(&directory).expect("the counterexamples can be listed");
-        let mut paths: Vec<_> = files.filter_map(|file| file.ok().map(|file| file.path())).collect();
-        paths.retain(|path| path.extension().is_some_and(|extension| extension == "trace"));
+        let mut paths: Vec<_> = files
+            .filter_map(|file| file.ok().map(|file| file.path()))
+            .collect();
+        paths.retain(|path| {
+            path.extension()
+                .is_some_and(|extension| extension == "trace")
+        });
         paths.sort();
-        paths.iter().map(|path| fs::read_to_string(path).expect("a trace can be read")).collect()
+        paths
+            .iter()
+            .map(|path| fs::read_to_string(path).expect("a trace can be read"))
+            .collect()
     })
 }

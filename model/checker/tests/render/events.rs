@@ -24,7 +24,11 @@ fn data(page: &str) -> Stream {
 fn assert_follows(stream: &Stream, execution: &Execution, first: usize) {
     let mut servers = stream.initial.clone();
     assert_eq!(servers, execution.states(execution.before(first)));
-    assert_eq!(stream.events.len(), execution.steps.len() - first, "there is an event for every step");
+    assert_eq!(
+        stream.events.len(),
+        execution.steps.len() - first,
+        "there is an event for every step"
+    );
     for (event, step) in stream.events.iter().zip(&execution.steps[first..]) {
         servers.extend(event.after.clone());
         assert_eq!(servers, execution.states(&step.after), "step {}", event.at);
@@ -52,7 +56,11 @@ fn messages_arrive_from_the_events_that_sent_them() {
         for (at, from, to, message) in deliveries(&execution) {
             let id = stream.events[at].delivered.expect("it is a delivery");
             let sender = &stream.events[sending(&execution, at, from, to, &message)];
-            let sent = sender.sent.iter().find(|sent| sent.id == id).expect("the message was sent there");
+            let sent = sender
+                .sent
+                .iter()
+                .find(|sent| sent.id == id)
+                .expect("the message was sent there");
             assert_eq!((&sent.from, &sent.to), (&from.to_string(), &to.to_string()));
             assert_eq!(sent.text, message.body.to_string());
         }
@@ -66,7 +74,13 @@ fn lost_messages_are_dropped() {
         &["timeout n1", "lose n1@1 → n2 RequestVote last=0@0"],
     );
     let stream = plain(&execution);
-    let to = |event: &Event| event.sent.iter().map(|sent| (sent.id, sent.to.clone())).collect::<Vec<_>>();
+    let to = |event: &Event| {
+        event
+            .sent
+            .iter()
+            .map(|sent| (sent.id, sent.to.clone()))
+            .collect::<Vec<_>>()
+    };
     let lost = stream.events[1].dropped.expect("the message is lost");
     assert!(to(&stream.events[0]).contains(&(lost, "n2".to_string())));
     assert_eq!(stream.events[1].kind, Kind::Drop);
@@ -75,19 +89,30 @@ fn lost_messages_are_dropped() {
 #[test]
 fn elections_commits_faults_and_violations_are_marked() {
     let events = plain(&short()).events;
-    let marks: Vec<_> = events.iter().filter_map(|event| Some((event.at, event.mark?))).collect();
+    let marks: Vec<_> = events
+        .iter()
+        .filter_map(|event| Some((event.at, event.mark?)))
+        .collect();
     let expected = [(3, Mark::Election), (6, Mark::Commit), (7, Mark::Fault)];
     assert_eq!(marks, expected);
     let (stream, why) = violated("persist-vote");
     let last = stream.events.last().expect("there are events");
-    let violation = last.violation.as_ref().expect("the last event violates the property");
+    let violation = last
+        .violation
+        .as_ref()
+        .expect("the last event violates the property");
     assert_eq!((last.mark, &violation.text), (Some(Mark::Violation), &why));
-    assert_eq!(violation.servers.len(), 2, "two servers led one term: {violation:?}");
+    assert_eq!(
+        violation.servers.len(),
+        2,
+        "two servers led one term: {violation:?}"
+    );
 }
 
 /// Returns the stream of a recorded counterexample.
 fn recorded(rule: &str) -> Stream {
-    let trace = Trace::parse(gallery::named(rule).expect("there is a trace").trace).expect("it is valid");
+    let trace =
+        Trace::parse(gallery::named(rule).expect("there is a trace").trace).expect("it is valid");
     trace.stream(&trace.replay().expect("it can be replayed"))
 }
 
@@ -100,7 +125,10 @@ fn reasons_name_the_section_that_a_disabled_rule_violates() {
         ("stale-snapshot-ignored", "against §7"),
         ("count-own-disk-after-sync", "against D 10.2.1"),
     ] {
-        let reasons = recorded(rule).events.into_iter().flat_map(|event| event.because);
+        let reasons = recorded(rule)
+            .events
+            .into_iter()
+            .flat_map(|event| event.because);
         let against: Vec<_> = reasons.filter(|why| why.contains("against")).collect();
         assert!(
             !against.is_empty() && against.iter().all(|why| why.ends_with(section)),
@@ -112,8 +140,14 @@ fn reasons_name_the_section_that_a_disabled_rule_violates() {
 #[test]
 fn liveness_violations_describe_what_follows() {
     let stream = recorded("leaving-voter-campaigns");
-    let violation = stream.events.last().and_then(|event| event.violation.as_ref());
-    assert_eq!(violation.map(|violation| violation.text.as_str()), Some("from here on, no server leads"));
+    let violation = stream
+        .events
+        .last()
+        .and_then(|event| event.violation.as_ref());
+    assert_eq!(
+        violation.map(|violation| violation.text.as_str()),
+        Some("from here on, no server leads")
+    );
     assert!(stream.details[0].lines.len() > 5, "{:?}", stream.details);
     assert!(draw::text(&stream, 5000).contains(&stream.details[0].lines.join(" · ")));
 }
@@ -123,9 +157,16 @@ fn liveness_violations_describe_what_follows() {
 fn every_counterexample_ends_with_its_violation() {
     for entry in gallery::all() {
         let stream = recorded(entry.name);
-        assert_eq!(stream.verdict.as_ref().map(|badge| badge.name), Some(Verdict::ViolatedAsExpected));
+        assert_eq!(
+            stream.verdict.as_ref().map(|badge| badge.name),
+            Some(Verdict::ViolatedAsExpected)
+        );
         let why = Trace::parse(entry.trace).expect("it is valid").why;
-        assert!(draw::text(&stream, 100_000).contains(&why), "{}", entry.name);
+        assert!(
+            draw::text(&stream, 100_000).contains(&why),
+            "{}",
+            entry.name
+        );
     }
 }
 
@@ -144,14 +185,27 @@ fn a_page_is_self_contained() {
 fn a_long_page_omits_its_first_steps_and_says_so() {
     let execution = walk(WIDE, 300, 3);
     let whole = page_within(nasty(&execution), BYTES_MAX);
-    assert!(whole.len() < BYTES_MAX && data(&whole).notes.is_empty(), "{}", whole.len());
+    assert!(
+        whole.len() < BYTES_MAX && data(&whole).notes.is_empty(),
+        "{}",
+        whole.len()
+    );
     let short = page_within(nasty(&execution), 150_000);
     assert!(short.len() < 150_000, "{}", short.len());
     let stream = data(&short);
     let first = usize::try_from(stream.events[0].at).expect("it is a small number") - 1;
     assert_follows(&stream, &execution, first);
-    assert_eq!(stream.notes, [format!("Steps 1 to {first} are not shown, to keep this page small.")]);
-    assert!(stream.events.len() > 30, "the page has room for more than {} events", stream.events.len());
+    assert_eq!(
+        stream.notes,
+        [format!(
+            "Steps 1 to {first} are not shown, to keep this page small."
+        )]
+    );
+    assert!(
+        stream.events.len() > 30,
+        "the page has room for more than {} events",
+        stream.events.len()
+    );
 }
 
 #[test]
@@ -161,7 +215,11 @@ fn a_page_of_thousands_of_steps_stays_small() {
     let whole = page_within(nasty(&execution), BYTES_MAX);
     assert!(whole.len() < BYTES_MAX, "{}", whole.len());
     let short = page_within(nasty(&execution), 500_000);
-    assert!(short.len() < 500_000 && short.contains("are not shown"), "{}", short.len());
+    assert!(
+        short.len() < 500_000 && short.contains("are not shown"),
+        "{}",
+        short.len()
+    );
 }
 
 /// Script that steps through a page, and writes the results into attributes of the page.
@@ -197,14 +255,27 @@ console.error = (...all) => note(all.join(" "));
 fn chromium() -> Option<PathBuf> {
     let dirs: Vec<_> = std::env::split_paths(&std::env::var_os("PATH")?).collect();
     let names = ["chromium", "chromium-browser", "google-chrome"];
-    names.iter().flat_map(|name| dirs.iter().map(move |dir| dir.join(name))).find(|path| path.is_file())
+    names
+        .iter()
+        .flat_map(|name| dirs.iter().map(move |dir| dir.join(name)))
+        .find(|path| path.is_file())
 }
 
 fn dom(chromium: &Path, page: &Path) -> String {
     let profile = page.with_extension("profile");
     let output = Command::new(chromium)
-        .args(["--headless", "--no-sandbox", "--disable-gpu", "--no-first-run", "--disable-sync"])
-        .args(["--disable-background-networking", "--disable-component-update", "--disable-quic"])
+        .args([
+            "--headless",
+            "--no-sandbox",
+            "--disable-gpu",
+            "--no-first-run",
+            "--disable-sync",
+        ])
+        .args([
+            "--disable-background-networking",
+            "--disable-component-update",
+            "--disable-quic",
+        ])
         .arg(format!("--user-data-dir={}", profile.display()))
         .args(["--virtual-time-budget=5000", "--dump-dom"])
         .arg(format!("file://{}", page.display()))
@@ -222,11 +293,9 @@ fn a_browser_plays_the_page_without_errors() {
     };
     let execution = long();
     let page = page(&nasty(&execution));
-    let page = page.replacen("<head>", &format!("<head>{WATCH}"), 1).replacen(
-        "</body>",
-        &format!("{PROBE}</body>"),
-        1,
-    );
+    let page = page
+        .replacen("<head>", &format!("<head>{WATCH}"), 1)
+        .replacen("</body>", &format!("{PROBE}</body>"), 1);
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("viewer.html");
     std::fs::write(&path, page).expect("the page can be written");
     let dom = dom(&chromium, &path);
@@ -236,8 +305,17 @@ fn a_browser_plays_the_page_without_errors() {
     };
     assert_eq!(attribute("error"), None);
     let steps = execution.steps.len().to_string();
-    assert_eq!(attribute("steps").as_ref(), Some(&steps), "{}", &dom[..dom.len().min(2000)]);
-    assert_eq!(attribute("changes").as_ref(), Some(&steps), "every step changes the stage");
+    assert_eq!(
+        attribute("steps").as_ref(),
+        Some(&steps),
+        "{}",
+        &dom[..dom.len().min(2000)]
+    );
+    assert_eq!(
+        attribute("changes").as_ref(),
+        Some(&steps),
+        "every step changes the stage"
+    );
     assert!(
         attribute("current").is_some_and(|text| text.starts_with(&steps)),
         "the last event is the current one"

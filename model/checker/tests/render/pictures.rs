@@ -13,17 +13,23 @@ fn titles(drawn: &str, class: &str) -> Vec<String> {
     groups
         .map(|group| {
             let title = group.children().find(|child| child.has_tag_name("title"));
-            title.and_then(|title| title.text()).expect("it has a title").to_string()
+            title
+                .and_then(|title| title.text())
+                .expect("it has a title")
+                .to_string()
         })
         .collect()
 }
 
 fn has_class(node: &Node, class: &str) -> bool {
-    node.attribute("class").is_some_and(|classes| classes.split(' ').any(|one| one == class))
+    node.attribute("class")
+        .is_some_and(|classes| classes.split(' ').any(|one| one == class))
 }
 
 fn number(node: &Node, name: &str) -> i32 {
-    node.attribute(name).and_then(|text| text.parse().ok()).expect("a coordinate is a number")
+    node.attribute(name)
+        .and_then(|text| text.parse().ok())
+        .expect("a coordinate is a number")
 }
 
 #[test]
@@ -35,15 +41,27 @@ fn every_delivered_message_has_an_arrow() {
             let sent = sending(&execution, at, from, to, &message) + 1;
             let term = message.term;
             let message = format!("{from}@{term} → {to} {}", message.body);
-            expected.push(format!("{message}, sent at step {sent}, delivered at step {}", at + 1));
+            expected.push(format!(
+                "{message}, sent at step {sent}, delivered at step {}",
+                at + 1
+            ));
         }
         let mut arrows = titles(&drawn, "delivered");
         arrows.sort();
         expected.sort();
         assert_eq!(arrows, expected);
-        let sent: usize = execution.steps.iter().map(|step| step.done.sent.len()).sum();
+        let sent: usize = execution
+            .steps
+            .iter()
+            .map(|step| step.done.sent.len())
+            .sum();
         let lost = titles(&drawn, "lost");
-        assert!(lost.len() <= sent && lost.iter().all(|title| title.ends_with("never delivered here")));
+        assert!(
+            lost.len() <= sent
+                && lost
+                    .iter()
+                    .all(|title| title.ends_with("never delivered here"))
+        );
     }
 }
 
@@ -51,16 +69,33 @@ fn every_delivered_message_has_an_arrow() {
 fn arrows_end_at_the_events_of_their_steps() {
     let drawn = svg(&plain(&short()));
     let document = Document::parse(&drawn).expect("a picture is well-formed XML");
-    let events: Vec<_> = document.descendants().filter(|node| node.has_tag_name("circle")).collect();
+    let events: Vec<_> = document
+        .descendants()
+        .filter(|node| node.has_tag_name("circle"))
+        .collect();
     let at = |x: i32, y: i32| {
-        events.iter().any(|event| (number(event, "cx") - x).abs() <= 8 && number(event, "cy") == y)
+        events
+            .iter()
+            .any(|event| (number(event, "cx") - x).abs() <= 8 && number(event, "cy") == y)
     };
-    let arrows: Vec<_> = document.descendants().filter(|node| has_class(node, "delivered")).collect();
+    let arrows: Vec<_> = document
+        .descendants()
+        .filter(|node| has_class(node, "delivered"))
+        .collect();
     assert_eq!(arrows.len(), 5);
     for arrow in arrows {
-        let line = arrow.children().find(|child| child.has_tag_name("line")).expect("an arrow has a line");
-        assert!(at(number(&line, "x1"), number(&line, "y1")), "it starts at an event");
-        assert!(at(number(&line, "x2"), number(&line, "y2")), "it ends at an event");
+        let line = arrow
+            .children()
+            .find(|child| child.has_tag_name("line"))
+            .expect("an arrow has a line");
+        assert!(
+            at(number(&line, "x1"), number(&line, "y1")),
+            "it starts at an event"
+        );
+        assert!(
+            at(number(&line, "x2"), number(&line, "y2")),
+            "it ends at an event"
+        );
     }
 }
 
@@ -69,12 +104,19 @@ fn everything_is_inside_the_picture() {
     for execution in [short(), long(), walk(WIDE, 300, 5)] {
         let drawn = svg(&nasty(&execution));
         let document = Document::parse(&drawn).expect("a picture is well-formed XML");
-        let (width, height) =
-            (number(&document.root_element(), "width"), number(&document.root_element(), "height"));
+        let (width, height) = (
+            number(&document.root_element(), "width"),
+            number(&document.root_element(), "height"),
+        );
         for node in document.descendants().filter(Node::is_element) {
-            for (name, limit) in
-                [("x", width), ("cx", width), ("x1", width), ("x2", width), ("cy", height), ("y2", height)]
-            {
+            for (name, limit) in [
+                ("x", width),
+                ("cx", width),
+                ("x1", width),
+                ("x2", width),
+                ("cy", height),
+                ("y2", height),
+            ] {
                 if node.attribute(name).is_some() {
                     assert!((0..=limit).contains(&number(&node, name)), "{node:?}");
                 }
@@ -86,8 +128,11 @@ fn everything_is_inside_the_picture() {
 /// Returns the title of each entry's box, and the value of one of its attributes.
 fn boxes(drawn: &str, attribute: &str) -> Vec<(String, Option<String>)> {
     let document = Document::parse(drawn).expect("a picture is well-formed XML");
-    let entries = document.descendants().filter(|node| has_class(node, "entry"));
-    let slots = entries.filter_map(|entry| entry.children().find(|child| child.has_tag_name("rect")));
+    let entries = document
+        .descendants()
+        .filter(|node| has_class(node, "entry"));
+    let slots =
+        entries.filter_map(|entry| entry.children().find(|child| child.has_tag_name("rect")));
     titles(drawn, "entry")
         .into_iter()
         .zip(slots.map(|slot| slot.attribute(attribute).map(String::from)))
@@ -97,8 +142,14 @@ fn boxes(drawn: &str, attribute: &str) -> Vec<(String, Option<String>)> {
 #[test]
 fn committed_entries_have_a_thick_border() {
     let drawn = boxes(&svg(&plain(&short())), "stroke-width");
-    assert!(drawn.contains(&("1@1, on disk, committed".into(), Some("2.5".into()))), "{drawn:?}");
-    assert!(drawn.contains(&("2@1=a1, on disk".into(), Some("1".into()))), "{drawn:?}");
+    assert!(
+        drawn.contains(&("1@1, on disk, committed".into(), Some("2.5".into()))),
+        "{drawn:?}"
+    );
+    assert!(
+        drawn.contains(&("2@1=a1, on disk".into(), Some("1".into()))),
+        "{drawn:?}"
+    );
 }
 
 #[test]
@@ -136,5 +187,8 @@ fn lanes_and_kinds_of_message_can_be_hidden() {
     let only = svg(&selected(plain(&long()), None, &[], &["VoteReply"]));
     let arrows = titles(&only, "delivered");
     assert_eq!(arrows.len(), 3);
-    assert!(arrows.iter().all(|title| title.contains("VoteReply")), "{arrows:?}");
+    assert!(
+        arrows.iter().all(|title| title.contains("VoteReply")),
+        "{arrows:?}"
+    );
 }

@@ -7,7 +7,9 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
 fn model(bounds: &str) -> RaftModel {
-    RaftModel::new(Setup::new(bounds.parse::<Bounds>().expect("bounds can be read")))
+    RaftModel::new(Setup::new(
+        bounds.parse::<Bounds>().expect("bounds can be read"),
+    ))
 }
 
 /// Takes the steps with these labels. `…` at the end of a label matches any text.
@@ -22,7 +24,8 @@ pub fn execute(bounds: &str, labels: &[&str]) -> Execution {
         };
         let labels: Vec<_> = possible.iter().map(|(action, _)| label(action)).collect();
         let at = labels.iter().position(|text| matches(text));
-        let at = at.unwrap_or_else(|| panic!("`{wanted}` cannot happen, but\n{}", labels.join("\n")));
+        let at =
+            at.unwrap_or_else(|| panic!("`{wanted}` cannot happen, but\n{}", labels.join("\n")));
         execution.push(&model, possible[at].0.clone());
     }
     execution
@@ -106,7 +109,10 @@ pub fn buffered() -> Execution {
 pub fn broken(name: &str, seed: u64) -> (Execution, String) {
     let counterexample = gallery::named(name).expect("the gallery has it");
     // Without a rule, the core may react to a message that is dead for a correct one.
-    let model = RaftModel::new(Setup { remove_dead: false, ..counterexample.setup() });
+    let model = RaftModel::new(Setup {
+        remove_dead: false,
+        ..counterexample.setup()
+    });
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     for _ in 0..100_000 {
         let mut execution = Execution::at(&model, model.initial());
@@ -122,8 +128,8 @@ pub fn broken(name: &str, seed: u64) -> (Execution, String) {
 
 fn draw(model: &RaftModel, execution: &Execution, rng: &mut ChaCha8Rng) -> Option<Action> {
     let possible = model.successors(execution.last());
-    let at =
-        usize::try_from(rng.next_u64() % possible.len().max(1) as u64).expect("it is less than a length");
+    let at = usize::try_from(rng.next_u64() % possible.len().max(1) as u64)
+        .expect("it is less than a length");
     possible.get(at).map(|(action, _)| action.clone())
 }
 
@@ -133,7 +139,9 @@ pub fn walk(bounds: &str, length: usize, seed: u64) -> Execution {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let mut execution = Execution::at(&model, model.initial());
     while execution.steps.len() < length {
-        let Some(action) = draw(&model, &execution, &mut rng) else { break };
+        let Some(action) = draw(&model, &execution, &mut rng) else {
+            break;
+        };
         execution.push(&model, action);
     }
     execution

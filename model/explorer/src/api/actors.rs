@@ -51,7 +51,9 @@ impl<S: System> Explorable for S {
         };
         if matches!(report.limit, None | Some(Limit::Violation)) && model.corrects_dead() {
             if explorer.settings.resume.is_some() || explorer.settings.cluster.is_some() {
-                return Err(Error::NotDead("search again in one process, and without `resume`".into()));
+                return Err(Error::NotDead(
+                    "search again in one process, and without `resume`".into(),
+                ));
             }
             drop(model);
             return Self::search(explorer);
@@ -122,10 +124,14 @@ impl<S: System> Explorer<'_, S> {
             name,
             reads: Reads::State(holds),
         };
-        let all =
-            system.properties().into_iter().chain(self.goals.iter().map(goal)).chain(system.preconditions());
-        let all = all
-            .filter(|property| !settings.is_safety_only || property.expectation != Expectation::Eventually);
+        let all = system
+            .properties()
+            .into_iter()
+            .chain(self.goals.iter().map(goal))
+            .chain(system.preconditions());
+        let all = all.filter(|property| {
+            !settings.is_safety_only || property.expectation != Expectation::Eventually
+        });
         let properties = Properties::new(all.map(Property::erased).collect(), self.claims())?;
         system.audit()?;
         let actors = system.model().actors.len();
@@ -140,13 +146,19 @@ impl<S: System> Explorer<'_, S> {
             None => system.symmetries(),
         };
         Permutation::check_group(&group, actors).map_err(Error::NotSymmetric)?;
-        let mut reductions =
-            settings.reductions.possible_for(system, properties.facts.of_states != 0 || needs_graph);
+        let mut reductions = settings
+            .reductions
+            .possible_for(system, properties.facts.of_states != 0 || needs_graph);
         // Each process knows other actor states, so they could disagree about the premises.
         reductions.term_order &= settings.cluster.is_none();
         let rewrites = self.symmetry.as_ref();
-        let mut model =
-            TypedModel::<Erased<S>>::new(system, rewrites, properties, (group, reductions), settings.seed());
+        let mut model = TypedModel::<Erased<S>>::new(
+            system,
+            rewrites,
+            properties,
+            (group, reductions),
+            settings.seed(),
+        );
         model.fairness = self.fairness.as_deref();
         if settings.takes_ignored == Some(true) {
             model.tables.ignored = Ignored::Recorded;
@@ -161,10 +173,18 @@ impl<S: System> Explorer<'_, S> {
         let threads = self.settings.threads;
         let began = Instant::now();
         // A search that has run out of time or memory, or was interrupted, must end at once.
-        let must_end = matches!(numbered.limit, Some(Limit::Time | Limit::Memory | Limit::Interrupt));
-        let dropped = if must_end { DroppedTest::new() } else { model.test_dropped(threads) };
+        let must_end = matches!(
+            numbered.limit,
+            Some(Limit::Time | Limit::Memory | Limit::Interrupt)
+        );
+        let dropped = if must_end {
+            DroppedTest::new()
+        } else {
+            model.test_dropped(threads)
+        };
         if numbered.limit.is_none() {
-            premise_pairs = model.audit_other_terms(numbered.progress.states, threads, dropped.replies);
+            premise_pairs =
+                model.audit_other_terms(numbered.progress.states, threads, dropped.replies);
         }
         numbered.progress.elapsed += began.elapsed();
         // A violation is real even if a reduction is wrong, but there may be a shorter one.
@@ -192,27 +212,55 @@ impl<S: System> Explorer<'_, S> {
             Ok(())
         })?;
         let report = numbered.report(&machine.properties, discoveries);
-        Ok(Report { reductions, premise_pairs, dropped_pairs: dropped.pairs, ..report })
+        Ok(Report {
+            reductions,
+            premise_pairs,
+            dropped_pairs: dropped.pairs,
+            ..report
+        })
     }
 
     /// Searches without reductions for the violation of a property, or for a panic, near the path on which a reduced
     /// search has found it. `guide` has the actions of that path. Returns those of the new one.
     fn find_again(&self, property: &str, guide: Vec<Action<S>>) -> Result<Vec<Action<S>>, Error> {
-        let (system, Settings { threads, max_memory, .. }) = (self.system, &self.settings);
+        let (
+            system,
+            Settings {
+                threads,
+                max_memory,
+                ..
+            },
+        ) = (self.system, &self.settings);
         // An interrupt must not lose a violation that is found already.
         let (threads, max_memory) = (*threads, *max_memory);
         let max_states = Some(FIND_AGAIN_STATES_MAX);
-        let settings = Settings { threads, max_states, max_memory, ..Settings::default() };
-        let wanted = system.properties().into_iter().filter(|other| other.name == property);
+        let settings = Settings {
+            threads,
+            max_states,
+            max_memory,
+            ..Settings::default()
+        };
+        let wanted = system
+            .properties()
+            .into_iter()
+            .filter(|other| other.name == property);
         let properties = Properties::new(wanted.map(Property::erased).collect(), Vec::new())?;
-        let unreduced = (vec![Permutation::identity(system.model().actors.len())], Reductions::default());
+        let unreduced = (
+            vec![Permutation::identity(system.model().actors.len())],
+            Reductions::default(),
+        );
         let mut model = TypedModel::<Erased<S>>::new(system, None, properties, unreduced, 0);
         model.guide = Some(guide);
         // If there is a property, it has the first index. Otherwise a panic has.
-        let found =
-            search(&settings, model.machine())?.discoveries.into_iter().find(|found| found.property == 0);
-        let missed =
-            || Error::Unconfirmed(format!("`{property}` was not violated again without the reductions"));
+        let found = search(&settings, model.machine())?
+            .discoveries
+            .into_iter()
+            .find(|found| found.property == 0);
+        let missed = || {
+            Error::Unconfirmed(format!(
+                "`{property}` was not violated again without the reductions"
+            ))
+        };
         let found = found.ok_or_else(missed)?;
         let actions = model.actions(&model.machine().follow(&found.hops)?);
         model.confirm(&found, &actions).map(|()| actions)

@@ -30,11 +30,13 @@ pub enum Vacuity {
 impl fmt::Display for Vacuity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Vacuity::NoProperty => f.write_str("no property was checked: add one, for example with `always`"),
-            Vacuity::NoState => f.write_str("the model has no initial state within its boundary"),
-            Vacuity::IdleRestarts => {
-                f.write_str("no restart changed a node: implement `Node::restart`, or allow no restarts")
+            Vacuity::NoProperty => {
+                f.write_str("no property was checked: add one, for example with `always`")
             }
+            Vacuity::NoState => f.write_str("the model has no initial state within its boundary"),
+            Vacuity::IdleRestarts => f.write_str(
+                "no restart changed a node: implement `Node::restart`, or allow no restarts",
+            ),
             Vacuity::Unreached(name) => write!(f, "never reached: {name}"),
         }
     }
@@ -63,9 +65,14 @@ impl<S: Explorable> Explorer<'_, S> {
             }
         };
         let verdict = report.verdict();
-        println!("{}", report.text(&|action| S::action_text(self.system, action)));
+        println!(
+            "{}",
+            report.text(&|action| S::action_text(self.system, action))
+        );
         match report.save(self.system, directory) {
-            Ok(files) => files.iter().for_each(|file| println!("  {}", directory.join(file).display())),
+            Ok(files) => files
+                .iter()
+                .for_each(|file| println!("  {}", directory.join(file).display())),
             Err(error) => {
                 println!("ERROR cannot write to {}: {error}", directory.display());
                 return Verdict::Error;
@@ -99,9 +106,13 @@ impl<S: Explorable> Report<S> {
     pub fn vacuities(&self) -> Vec<Vacuity> {
         let is_checked = |name| name != RESTART && !self.unchecked.contains(&name);
         let has_property = self.properties.iter().any(|(name, _)| is_checked(*name));
-        let unreached = self
-            .unreached()
-            .map(|name| if name == RESTART { Vacuity::IdleRestarts } else { Vacuity::Unreached(name) });
+        let unreached = self.unreached().map(|name| {
+            if name == RESTART {
+                Vacuity::IdleRestarts
+            } else {
+                Vacuity::Unreached(name)
+            }
+        });
         (!has_property)
             .then_some(Vacuity::NoProperty)
             .into_iter()
@@ -124,20 +135,31 @@ impl<S: Explorable> Report<S> {
 
     /// Returns the names of the `sometimes` properties that were not reached.
     fn unreached(&self) -> impl Iterator<Item = &'static str> {
-        let expected = self.properties.iter().filter(|(_, claim)| *claim == Claim::Sometimes);
+        let expected = self
+            .properties
+            .iter()
+            .filter(|(_, claim)| *claim == Claim::Sometimes);
         let names = expected.map(|(name, _)| *name);
         // Several properties can have the same name.
         let reached = |name| {
-            self.discoveries.iter().filter(|found| found.property == name && !found.is_violation).count()
+            self.discoveries
+                .iter()
+                .filter(|found| found.property == name && !found.is_violation)
+                .count()
         };
-        names.clone().filter(move |name| reached(*name) < names.clone().filter(|other| other == name).count())
+        names.clone().filter(move |name| {
+            reached(*name) < names.clone().filter(|other| other == name).count()
+        })
     }
 
     /// Returns the verdict and its reasons, in several lines.
     fn text(&self, describe: &dyn Fn(&S::Action) -> String) -> String {
         let (states, seconds) = (self.progress.states, self.progress.elapsed.as_secs_f64());
-        let mut lines =
-            vec![format!("{} {states} states, {} steps deep, in {seconds:.1} s", self.verdict(), self.depth)];
+        let mut lines = vec![format!(
+            "{} {states} states, {} steps deep, in {seconds:.1} s",
+            self.verdict(),
+            self.depth
+        )];
         lines.extend(
             self.limit
                 .and_then(|limit| match limit {
@@ -153,25 +175,40 @@ impl<S: Explorable> Report<S> {
         );
         lines.extend(self.growing.iter().map(ToString::to_string));
         for violation in self.violations() {
-            let why = violation.explanation().and_then(|why| Some(format!(": {}", why.lines().next()?)));
-            lines.push(format!("{} {}{}", violation.property, violation.outcome(), why.unwrap_or_default()));
+            let why = violation
+                .explanation()
+                .and_then(|why| Some(format!(": {}", why.lines().next()?)));
+            lines.push(format!(
+                "{} {}{}",
+                violation.property,
+                violation.outcome(),
+                why.unwrap_or_default()
+            ));
             lines.extend(
-                (violation.initial > 0).then(|| format!("      from `init_states()[{}]`", violation.initial)),
+                (violation.initial > 0)
+                    .then(|| format!("      from `init_states()[{}]`", violation.initial)),
             );
-            let steps = (1..).zip(&violation.path).skip(violation.path.len().saturating_sub(STEPS_SHOWN));
+            let steps = (1..)
+                .zip(&violation.path)
+                .skip(violation.path.len().saturating_sub(STEPS_SHOWN));
             lines.extend(steps.map(|(at, action)| format!("{at:4}  {}", describe(action))));
         }
         let cut_off = self.cut_off.iter();
-        lines.extend(
-            cut_off.map(|(name, paths)| {
-                format!("undecided: {name} (paths cut off by a bound or limit: {paths})")
-            }),
-        );
+        lines.extend(cut_off.map(|(name, paths)| {
+            format!("undecided: {name} (paths cut off by a bound or limit: {paths})")
+        }));
         if self.is_complete() {
             lines.extend(self.vacuities().iter().map(ToString::to_string));
-            lines.extend(self.unchecked.iter().map(|name| format!("not checked, for lack of data: {name}")));
+            lines.extend(
+                self.unchecked
+                    .iter()
+                    .map(|name| format!("not checked, for lack of data: {name}")),
+            );
         } else {
-            lines.extend(self.unreached().map(|name| format!("not reached so far: {name}")));
+            lines.extend(
+                self.unreached()
+                    .map(|name| format!("not reached so far: {name}")),
+            );
         }
         lines.extend(self.note_lines());
         lines.join("\n  ")
@@ -184,7 +221,8 @@ impl<S: Explorable> Report<S> {
         for violation in self.violations() {
             let name = file_name(violation.property);
             files.push((format!("{name}.html"), violation.page(system)));
-            files.extend(S::test_source(system, violation).map(|test| (format!("{name}.rs"), test)));
+            files
+                .extend(S::test_source(system, violation).map(|test| (format!("{name}.rs"), test)));
         }
         for (name, text) in &files {
             fs::write(directory.join(name), text)?;
@@ -196,9 +234,13 @@ impl<S: Explorable> Report<S> {
     fn junit(&self, system: &S::Model) -> String {
         let listed = self.properties.iter().copied();
         // Without a failed test, continuous integration would show a search without properties as passed.
-        let lacks_property = self.vacuities().contains(&Vacuity::NoProperty) || self.progress.states == 0;
+        let lacks_property =
+            self.vacuities().contains(&Vacuity::NoProperty) || self.progress.states == 0;
         let missing = lacks_property.then_some(("a property is checked", Claim::Sometimes));
-        let cases: Vec<_> = listed.chain([(PANIC, Claim::Always)]).chain(missing).collect();
+        let cases: Vec<_> = listed
+            .chain([(PANIC, Claim::Always)])
+            .chain(missing)
+            .collect();
         let (mut failures, mut skipped, mut body) = (0, 0, String::new());
         for (name, expectation) in &cases {
             let found = self.discovery(name);
@@ -226,7 +268,10 @@ impl<S: Explorable> Report<S> {
                 _ => String::new(),
             };
             let name = raftlab_viewer::escape(name);
-            let _ = writeln!(body, "  <testcase classname=\"explorer\" name=\"{name}\">{result}</testcase>");
+            let _ = writeln!(
+                body,
+                "  <testcase classname=\"explorer\" name=\"{name}\">{result}</testcase>"
+            );
         }
         format!(
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
@@ -240,13 +285,21 @@ impl<S: Explorable> Report<S> {
 
 /// Returns the steps of a path as XML text, one in each line.
 fn steps<S: Explorable>(system: &S::Model, discovery: &Discovery<S>) -> String {
-    let lines = discovery.path.iter().map(|action| raftlab_viewer::escape(&S::action_text(system, action)));
+    let lines = discovery
+        .path
+        .iter()
+        .map(|action| raftlab_viewer::escape(&S::action_text(system, action)));
     lines.collect::<Vec<_>>().join("\n")
 }
 
 /// Returns the name of a property as a file name, such as `election-safety`.
 fn file_name(property: &str) -> String {
-    let property = property.replace('\'', "").replace('<', " less ").replace('>', " greater ");
-    let words = property.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty());
+    let property = property
+        .replace('\'', "")
+        .replace('<', " less ")
+        .replace('>', " greater ");
+    let words = property
+        .split(|c: char| !c.is_alphanumeric())
+        .filter(|word| !word.is_empty());
     words.collect::<Vec<_>>().join("-").to_lowercase()
 }

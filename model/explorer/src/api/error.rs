@@ -12,10 +12,14 @@ pub const PROPERTIES_MAX: usize = 32;
 #[non_exhaustive]
 pub enum Error {
     /// An `eventually` property reads steps or messages.
-    #[error("the `eventually` property `{0}` reads steps or messages, but must be a condition on states")]
+    #[error(
+        "the `eventually` property `{0}` reads steps or messages, but must be a condition on states"
+    )]
     Eventually(&'static str),
     /// The model has too many properties.
-    #[error("the model has {0} properties, but `explore` supports {PROPERTIES_MAX}, and `explore_model` 63")]
+    #[error(
+        "the model has {0} properties, but `explore` supports {PROPERTIES_MAX}, and `explore_model` 63"
+    )]
     TooManyProperties(usize),
     /// The model has too many actors.
     #[error(
@@ -89,7 +93,9 @@ pub enum Error {
         results: [String; 2],
     },
     /// The [view](crate::Node::view) of a node is incomplete.
-    #[error("`Node::view` leaves out something that matters later, so that states would be missed: {0}")]
+    #[error(
+        "`Node::view` leaves out something that matters later, so that states would be missed: {0}"
+    )]
     View(String),
     /// [`Node::is_dead`](crate::Node::is_dead) or [`System::is_dead`](crate::System::is_dead) is wrong.
     #[error("`is_dead` returned true for a message that has an effect later: {0}")]
@@ -130,6 +136,9 @@ impl Error {
             std::io::ErrorKind::StorageFull => "; use a disk with more space, or allow more memory",
             _ => "",
         };
-        Error::Spill(directory.display().to_string(), format!("{error}{what_helps}"))
+        Error::Spill(
+            directory.display().to_string(),
+            format!("{error}{what_helps}"),
+        )
     }
 }

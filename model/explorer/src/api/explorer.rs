@@ -77,7 +77,13 @@ impl<'a, S: Explorable> Explorer<'a, S> {
             has_terminal: std::io::stderr().is_terminal(),
             ..Settings::default()
         };
-        Explorer { system, symmetry: None, goals: Vec::new(), fairness: None, settings }
+        Explorer {
+            system,
+            symmetry: None,
+            goals: Vec::new(),
+            fairness: None,
+            settings,
+        }
     }
 
     /// Declares weak fairness, as `WF` does in TLA+. `class` returns the class of an action, such as the process that
@@ -97,7 +103,8 @@ impl<'a, S: Explorable> Explorer<'a, S> {
         C: Hash + PartialEq + Send + Sync + 'a,
     {
         let classes = Classes::new();
-        let number = move |action: &S::Action| class(action).map_or(UNFAIR, |class| classes.number(class));
+        let number =
+            move |action: &S::Action| class(action).map_or(UNFAIR, |class| classes.number(class));
         self.fairness = Some(Box::new(number));
         self
     }
@@ -109,7 +116,8 @@ impl<'a, S: Explorable> Explorer<'a, S> {
     /// message, and will never change an actor or the messages in flight.
     #[must_use]
     pub fn no_deadlock(mut self, is_finished: S::Condition) -> Self {
-        self.goals.push(("no deadlock", Claim::NoDeadlock, is_finished));
+        self.goals
+            .push(("no deadlock", Claim::NoDeadlock, is_finished));
         self
     }
 
@@ -275,7 +283,9 @@ impl<'a, S: Explorable> Explorer<'a, S> {
         let result = catch(|| {
             let claims = self.claims();
             settings.check(&claims)?;
-            settings.watchdog.guard(settings.timeout, &claims, || S::search(self))
+            settings
+                .watchdog
+                .guard(settings.timeout, &claims, || S::search(self))
         });
         settings.hide_progress();
         result.map_err(Error::Panicked)?
@@ -283,8 +293,11 @@ impl<'a, S: Explorable> Explorer<'a, S> {
 
     /// Returns the names and kinds of the properties to check.
     pub(crate) fn claims(&self) -> Vec<(&'static str, Claim)> {
-        let all = S::claims(self.system).into_iter().chain(self.goals.iter().map(|goal| (goal.0, goal.1)));
-        all.filter(|(_, claim)| !self.settings.is_safety_only || !claim.needs_graph()).collect()
+        let all = S::claims(self.system)
+            .into_iter()
+            .chain(self.goals.iter().map(|goal| (goal.0, goal.1)));
+        all.filter(|(_, claim)| !self.settings.is_safety_only || !claim.needs_graph())
+            .collect()
     }
 }
 
@@ -301,10 +314,19 @@ impl Settings<'_> {
             return Err(Error::Cluster("requires `Mode::Fingerprints`".into()));
         }
         if self.cluster.is_some() && self.resume.is_some() && self.model_id.is_none() {
-            return Err(Error::Cluster("set a `model_id`, both to write checkpoints and to resume".into()));
+            return Err(Error::Cluster(
+                "set a `model_id`, both to write checkpoints and to resume".into(),
+            ));
         }
-        let Some(spill) = &self.spill else { return Ok(()) };
-        let refused = |why: &str| Err(Error::Spill(spill.directory.display().to_string(), why.into()));
+        let Some(spill) = &self.spill else {
+            return Ok(());
+        };
+        let refused = |why: &str| {
+            Err(Error::Spill(
+                spill.directory.display().to_string(),
+                why.into(),
+            ))
+        };
         if is_exact {
             return refused("requires `Mode::Fingerprints`");
         }

@@ -28,9 +28,16 @@ type Visitor<'a> = &'a mut dyn FnMut(usize, &str, &dyn Debug);
 
 impl fmt::Display for Growth {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Growth { field, is_length, sizes: [first, second, third] } = self;
+        let Growth {
+            field,
+            is_length,
+            sizes: [first, second, third],
+        } = self;
         let what = if *is_length { "the length of " } else { "" };
-        write!(f, "{what}`{field}` keeps growing: {first}, {second}, {third}")
+        write!(
+            f,
+            "{what}`{field}` keeps growing: {first}, {second}, {third}"
+        )
     }
 }
 
@@ -45,16 +52,29 @@ pub(crate) fn find(
         follow(hops, &mut |at, name, part| {
             // Of a long path, only a sample of the states is printed.
             if (steps - at).is_multiple_of(steps / 60 + 1) {
-                measure(name, &format!("{part:#?}"), &mut |field, is_length, size| {
-                    let sizes = fields.entry((field.to_string(), is_length)).or_default();
-                    sizes[at * 3 / hops.len()..].iter_mut().for_each(|most| *most = size.max(*most));
-                });
+                measure(
+                    name,
+                    &format!("{part:#?}"),
+                    &mut |field, is_length, size| {
+                        let sizes = fields.entry((field.to_string(), is_length)).or_default();
+                        sizes[at * 3 / hops.len()..]
+                            .iter_mut()
+                            .for_each(|most| *most = size.max(*most));
+                    },
+                );
             }
         })?;
     }
-    let growing = fields.into_iter().filter(|(_, sizes)| sizes[0] < sizes[1] && sizes[1] < sizes[2]);
-    let mut growing: Vec<_> =
-        growing.map(|((field, is_length), sizes)| Growth { field, is_length, sizes }).collect();
+    let growing = fields
+        .into_iter()
+        .filter(|(_, sizes)| sizes[0] < sizes[1] && sizes[1] < sizes[2]);
+    let mut growing: Vec<_> = growing
+        .map(|((field, is_length), sizes)| Growth {
+            field,
+            is_length,
+            sizes,
+        })
+        .collect();
     growing.sort_by_key(|growth| growth.sizes[2] - growth.sizes[1]);
     Ok(growing.into_iter().rev().take(FIELDS_MAX).collect())
 }
@@ -65,23 +85,32 @@ fn measure(name: &str, text: &str, each: &mut dyn FnMut(&str, bool, u64)) {
     let mut open = vec![(name.to_string(), 0)];
     for line in text.lines().map(|line| line.trim().trim_end_matches(',')) {
         if line.starts_with([')', ']', '}']) && open.len() > 1 {
-            open.pop().into_iter().for_each(|(field, length)| each(&field, true, length));
+            open.pop()
+                .into_iter()
+                .for_each(|(field, length)| each(&field, true, length));
             // After a key of several lines, its value follows in the same line.
             if line.len() == 1 {
                 continue;
             }
         }
-        let Some((outer, length)) = open.last_mut() else { return };
+        let Some((outer, length)) = open.last_mut() else {
+            return;
+        };
         *length += u64::from(!line.starts_with([')', ']', '}']));
         let (key, value) = line.split_once(": ").unwrap_or(("", line));
-        let field =
-            if key.starts_with(char::is_lowercase) { format!("{outer}.{key}") } else { outer.clone() };
+        let field = if key.starts_with(char::is_lowercase) {
+            format!("{outer}.{key}")
+        } else {
+            outer.clone()
+        };
         if value.ends_with(['(', '[', '{']) {
             open.push((field, 0));
         } else if value.starts_with('"') {
             each(&field, true, value.trim_matches('"').len() as u64);
         } else {
-            let numbers = value.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok());
+            let numbers = value
+                .split(|c: char| !c.is_ascii_digit())
+                .filter_map(|digits| digits.parse().ok());
             numbers.for_each(|number| each(&field, false, number));
         }
     }

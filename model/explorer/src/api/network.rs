@@ -56,7 +56,8 @@ impl<S: System> Explorer<'_, S> {
         let has_messages = tables.envelopes.len() > 0;
         let may_crash = tables.max_crashes > 0;
 
-        let mut no_ops = (0..tables.summaries.len()).flat_map(|number| &tables.summaries.get(number).no_ops);
+        let mut no_ops =
+            (0..tables.summaries.len()).flat_map(|number| &tables.summaries.get(number).no_ops);
         let has_free_inputs = no_ops.any(|(_, cause, _)| cause.is_some());
 
         // Where nothing waits behind a message or looks at it, an endless delay covers its loss.
@@ -64,18 +65,39 @@ impl<S: System> Explorer<'_, S> {
         let assumes_no_loss = has_messages && !tables.lossy && loss_matters;
         report.assumptions.extend(applicable([
             (Assumption::NoLoss, assumes_no_loss),
-            (Assumption::NoDuplicates, has_messages && tables.network != NetworkKind::Set),
+            (
+                Assumption::NoDuplicates,
+                has_messages && tables.network != NetworkKind::Set,
+            ),
             (Assumption::InOrder, has_messages && is_ordered),
-            (Assumption::MessagesAwaitRestart, assumes_no_loss && may_crash),
-            (Assumption::ActorsRestart, is_liveness && may_crash && self.fairness.is_none()),
-            (Assumption::IgnoredInputsRepeat, is_liveness && has_free_inputs),
+            (
+                Assumption::MessagesAwaitRestart,
+                assumes_no_loss && may_crash,
+            ),
+            (
+                Assumption::ActorsRestart,
+                is_liveness && may_crash && self.fairness.is_none(),
+            ),
+            (
+                Assumption::IgnoredInputsRepeat,
+                is_liveness && has_free_inputs,
+            ),
         ]));
 
         let has_ignored = tables.has_ignored.load(Ordering::Relaxed);
         report.differences.extend(applicable([
-            (Difference::IgnoredDeliveries, has_ignored && tables.ignored != Ignored::Skipped),
-            (Difference::OptionalDuplicates, has_messages && tables.records_arrivals),
-            (Difference::OwnersOfTimers, reads_states && model.has_several_timer_owners()),
+            (
+                Difference::IgnoredDeliveries,
+                has_ignored && tables.ignored != Ignored::Skipped,
+            ),
+            (
+                Difference::OptionalDuplicates,
+                has_messages && tables.records_arrivals,
+            ),
+            (
+                Difference::OwnersOfTimers,
+                reads_states && model.has_several_timer_owners(),
+            ),
         ]));
     }
 
@@ -99,7 +121,9 @@ impl<S: System> Explorer<'_, S> {
     /// search, and the assumptions that remain.
     pub(super) fn test_ignored_deliveries(&self, report: &mut Report<S>) -> Result<(), Error> {
         if self.settings.takes_ignored == Some(false) {
-            report.assumptions.push(Assumption::IgnoredDeliveries { tested_depth: None });
+            report
+                .assumptions
+                .push(Assumption::IgnoredDeliveries { tested_depth: None });
             return Ok(());
         }
 
@@ -115,13 +139,17 @@ impl<S: System> Explorer<'_, S> {
             keeps_going: true,
             is_safety_only: self.settings.is_safety_only,
             takes_ignored: Some(true),
-            enough_states: Some(SECOND_SEARCH_STATES.max(report.progress.states / SECOND_SEARCH_SHARE)),
+            enough_states: Some(
+                SECOND_SEARCH_STATES.max(report.progress.states / SECOND_SEARCH_SHARE),
+            ),
             ..Settings::default()
         };
         let second = S::search(&explorer)?;
         if !second.is_complete() || !second.cut_off.is_empty() {
             let finished_depth = second.levels.last().map(|level| level.depth);
-            report.assumptions.push(Assumption::IgnoredDeliveries { tested_depth: finished_depth });
+            report.assumptions.push(Assumption::IgnoredDeliveries {
+                tested_depth: finished_depth,
+            });
         }
 
         // Many models rely on stateright to keep ignored duplicates out of the history, such as a second copy of the
@@ -130,7 +158,11 @@ impl<S: System> Explorer<'_, S> {
         let may_record_duplicates = is_duplicating && self.system.records_history();
         let mut undecided = None;
         for found in second.discoveries {
-            if !found.is_violation || report.violations().any(|known| known.property == found.property) {
+            if !found.is_violation
+                || report
+                    .violations()
+                    .any(|known| known.property == found.property)
+            {
                 continue;
             }
             if may_record_duplicates && repeats_a_delivery::<S>(&found.path) {

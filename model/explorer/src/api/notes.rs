@@ -141,8 +141,10 @@ impl<S: Explorable> Report<S> {
             self.assumptions.push(fairness);
         }
 
-        let is_eventually_cut_off =
-            self.cut_off.iter().any(|(name, _)| self.properties.contains(&(name, Claim::Eventually)));
+        let is_eventually_cut_off = self
+            .cut_off
+            .iter()
+            .any(|(name, _)| self.properties.contains(&(name, Claim::Eventually)));
         let differences = [
             (Difference::FairExecutions, has_eventually),
             (Difference::CutOffPaths, is_eventually_cut_off),
@@ -156,7 +158,10 @@ impl<S: Explorable> Report<S> {
     pub(crate) fn note_lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         if self.is_repeated {
-            lines.push("searched again from the start, in case the model has changed: see `model_id`".into());
+            lines.push(
+                "searched again from the start, in case the model has changed: see `model_id`"
+                    .into(),
+            );
         }
 
         if self.is_complete() && self.violations().next().is_none() {
@@ -164,12 +169,18 @@ impl<S: Explorable> Report<S> {
                 lines.push(format!("assumes: {assumption}").replace('\n', "\n           "));
             }
         }
-        lines.extend(self.differences.iter().map(|difference| format!("unlike stateright: {difference}")));
+        lines.extend(
+            self.differences
+                .iter()
+                .map(|difference| format!("unlike stateright: {difference}")),
+        );
         lines
     }
 }
 
 /// Returns the notes whose condition is true.
 pub(crate) fn applicable<T>(notes: impl IntoIterator<Item = (T, bool)>) -> impl Iterator<Item = T> {
-    notes.into_iter().filter_map(|(note, applies)| applies.then_some(note))
+    notes
+        .into_iter()
+        .filter_map(|(note, applies)| applies.then_some(note))
 }

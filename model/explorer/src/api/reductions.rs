@@ -94,13 +94,23 @@ pub trait Terms<A: Actor>: Sync {
 
 impl Reductions {
     /// Both reductions.
-    pub const ALL: Reductions = Reductions { replies_at_once: true, term_order: true, all_premises: false };
+    pub const ALL: Reductions = Reductions {
+        replies_at_once: true,
+        term_order: true,
+        all_premises: false,
+    };
 
     /// Only [`replies_at_once`](Reductions::replies_at_once).
-    pub const REPLIES: Reductions = Reductions { term_order: false, ..Reductions::ALL };
+    pub const REPLIES: Reductions = Reductions {
+        term_order: false,
+        ..Reductions::ALL
+    };
 
     /// No reduction, which is the default.
-    pub const NONE: Reductions = Reductions { replies_at_once: false, ..Reductions::REPLIES };
+    pub const NONE: Reductions = Reductions {
+        replies_at_once: false,
+        ..Reductions::REPLIES
+    };
 
     /// Returns whether at least one reduction is chosen.
     pub fn any(self) -> bool {
@@ -119,7 +129,8 @@ impl Reductions {
             || system.remembers_last_message();
         let is_possible = !reads_messages && model.lossy_network == LossyNetwork::No;
         // stateright limits how many actors are down at once, which depends on the order of steps.
-        let has_terms = system.terms().is_some() && model.max_crashes == 0 && first_messages.is_empty();
+        let has_terms =
+            system.terms().is_some() && model.max_crashes == 0 && first_messages.is_empty();
         Reductions {
             replies_at_once: self.replies_at_once && is_possible,
             term_order: self.term_order && is_possible && has_terms,

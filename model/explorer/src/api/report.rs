@@ -192,7 +192,11 @@ impl Distribution {
     pub fn imbalance(&self) -> f64 {
         let most: u64 = self.levels.iter().map(|level| level.most).sum();
         let all: u64 = self.levels.iter().map(|level| level.states).sum();
-        if all == 0 { 1.0 } else { most as f64 * self.processes as f64 / all as f64 }
+        if all == 0 {
+            1.0
+        } else {
+            most as f64 * self.processes as f64 / all as f64
+        }
     }
 }
 
@@ -277,12 +281,16 @@ impl<S: Explorable> Report<S> {
 
     /// Returns the counterexample of a property, or the example of a `sometimes` property, if one was found.
     pub fn discovery(&self, property: &str) -> Option<&Discovery<S>> {
-        self.discoveries.iter().find(|discovery| discovery.property == property)
+        self.discoveries
+            .iter()
+            .find(|discovery| discovery.property == property)
     }
 
     /// Returns all violations.
     pub fn violations(&self) -> impl Iterator<Item = &Discovery<S>> {
-        self.discoveries.iter().filter(|discovery| discovery.is_violation)
+        self.discoveries
+            .iter()
+            .filter(|discovery| discovery.is_violation)
     }
 }
 
@@ -290,14 +298,18 @@ impl<S: System> Report<S> {
     /// Sets [`Report::unchecked`], and removes the preconditions from the properties and the discoveries.
     pub(crate) fn find_unchecked(&mut self, system: &S) {
         let preconditions = system.preconditions();
-        self.properties.truncate(self.properties.len() - preconditions.len());
-        for property in
-            system.properties().iter().filter(|property| property.expectation == Expectation::Always)
+        self.properties
+            .truncate(self.properties.len() - preconditions.len());
+        for property in system
+            .properties()
+            .iter()
+            .filter(|property| property.expectation == Expectation::Always)
         {
             let name = property.name;
             let has_data = if preconditions.iter().any(|condition| condition.name == name) {
-                let mut reached =
-                    self.discoveries.extract_if(.., |found| found.property == name && !found.is_violation);
+                let mut reached = self
+                    .discoveries
+                    .extract_if(.., |found| found.property == name && !found.is_violation);
                 reached.next().is_some()
             } else {
                 match property.reads {
@@ -317,7 +329,9 @@ impl<S: System> Report<S> {
 impl Progress {
     /// Returns the number of states per second.
     pub fn rate(&self) -> u64 {
-        let millis = u64::try_from(self.elapsed.as_millis()).unwrap_or(u64::MAX).max(1);
+        let millis = u64::try_from(self.elapsed.as_millis())
+            .unwrap_or(u64::MAX)
+            .max(1);
         self.states.saturating_mul(1000) / millis
     }
 

@@ -56,17 +56,33 @@ pub(crate) struct Settings<'a> {
 impl Settings<'_> {
     /// Returns the seed of the fingerprints.
     pub fn seed(&self) -> u64 {
-        if let Mode::Fingerprints { seed } = self.mode { seed } else { 0 }
+        if let Mode::Fingerprints { seed } = self.mode {
+            seed
+        } else {
+            0
+        }
     }
 
     /// Returns the limit that is reached, if any, apart from depth and memory.
     pub fn reached_limit(&self, start: Instant, states: u64) -> Option<Limit> {
         let limits = [
-            (Limit::Interrupt, self.interrupt.is_some_and(|flag| flag.load(Ordering::Relaxed))),
-            (Limit::Time, self.timeout.is_some_and(|max| start.elapsed() >= max)),
-            (Limit::States, self.max_states.is_some_and(|max| states >= max)),
+            (
+                Limit::Interrupt,
+                self.interrupt
+                    .is_some_and(|flag| flag.load(Ordering::Relaxed)),
+            ),
+            (
+                Limit::Time,
+                self.timeout.is_some_and(|max| start.elapsed() >= max),
+            ),
+            (
+                Limit::States,
+                self.max_states.is_some_and(|max| states >= max),
+            ),
         ];
-        limits.into_iter().find_map(|(limit, is_reached)| is_reached.then_some(limit))
+        limits
+            .into_iter()
+            .find_map(|(limit, is_reached)| is_reached.then_some(limit))
     }
 
     /// Reports the progress.
@@ -74,12 +90,21 @@ impl Settings<'_> {
         if let Some(report) = &self.on_progress {
             report(progress);
         } else if self.has_terminal && progress.elapsed >= QUIET_TIME {
-            let Progress { states, depth, elapsed, .. } = progress;
+            let Progress {
+                states,
+                depth,
+                elapsed,
+                ..
+            } = progress;
             let mebibytes = crate::memory::current().max(progress.bytes as u64) >> 20;
             let (rate, seconds) = (progress.rate(), elapsed.as_secs());
-            let line =
-                format!("\r{states} states · {rate}/s · depth {depth} · {mebibytes} MiB · {seconds} s\x1b[K");
-            self.has_line.store(std::io::stderr().write_all(line.as_bytes()).is_ok(), Ordering::Relaxed);
+            let line = format!(
+                "\r{states} states · {rate}/s · depth {depth} · {mebibytes} MiB · {seconds} s\x1b[K"
+            );
+            self.has_line.store(
+                std::io::stderr().write_all(line.as_bytes()).is_ok(),
+                Ordering::Relaxed,
+            );
         }
     }
 
@@ -125,13 +150,19 @@ pub struct Spill {
 impl Spill {
     /// Creates settings that use this directory when the memory limit is reached.
     pub fn new(directory: impl Into<PathBuf>) -> Spill {
-        Spill { directory: directory.into(), slots_max: usize::MAX }
+        Spill {
+            directory: directory.into(),
+            slots_max: usize::MAX,
+        }
     }
 
     /// Sets the maximum number of slots of the in-memory table, 8 bytes each. The rest is stored on disk.
     #[must_use]
     pub fn slots_max(self, slots: usize) -> Spill {
-        Spill { slots_max: slots, ..self }
+        Spill {
+            slots_max: slots,
+            ..self
+        }
     }
 }
 
@@ -155,18 +186,29 @@ impl Cluster {
     /// The first level with at least 10,000 states is divided among the processes. At the start, they wait up to a
     /// minute for each other.
     pub fn new(process: usize, hosts: Vec<String>) -> Cluster {
-        Cluster { process, hosts, split_at: 10_000, connect_timeout: Duration::from_secs(60) }
+        Cluster {
+            process,
+            hosts,
+            split_at: 10_000,
+            connect_timeout: Duration::from_secs(60),
+        }
     }
 
     /// Sets the minimum number of states in the first level that is divided among the processes.
     #[must_use]
     pub fn split_at(self, states: u64) -> Cluster {
-        Cluster { split_at: states, ..self }
+        Cluster {
+            split_at: states,
+            ..self
+        }
     }
 
     /// Sets the maximum time to wait for the other processes at the start.
     #[must_use]
     pub fn connect_timeout(self, connect_timeout: Duration) -> Cluster {
-        Cluster { connect_timeout, ..self }
+        Cluster {
+            connect_timeout,
+            ..self
+        }
     }
 }

@@ -81,7 +81,10 @@ where
     #[must_use]
     pub fn interchangeable(mut self, range: Range<usize>) -> Self {
         let actors = self.system.model().actors.len();
-        assert!(range.end <= actors, "the range {range:?} exceeds the {actors} actors");
+        assert!(
+            range.end <= actors,
+            "the range {range:?} exceeds the {actors} actors"
+        );
         self.symmetry = Some(Rewrites {
             group: Permutation::all_of(range, actors),
             state: rewrite,

@@ -33,8 +33,11 @@ impl Permutation {
     /// ```
     pub fn new(places: Vec<usize>) -> Option<Permutation> {
         let mut taken = vec![false; places.len()];
-        let mut take =
-            |&place: &usize| taken.get_mut(place).is_some_and(|taken| !std::mem::replace(taken, true));
+        let mut take = |&place: &usize| {
+            taken
+                .get_mut(place)
+                .is_some_and(|taken| !std::mem::replace(taken, true))
+        };
         places.iter().all(&mut take).then_some(Permutation(places))
     }
 
@@ -42,7 +45,9 @@ impl Permutation {
     /// is wrong otherwise.
     pub(crate) fn check_group(group: &[Permutation], actors: usize) -> Result<(), String> {
         if group.first() != Some(&Permutation::identity(actors)) {
-            return Err(format!("the first permutation is not the identity of {actors} actors"));
+            return Err(format!(
+                "the first permutation is not the identity of {actors} actors"
+            ));
         }
         if let Some(other) = group.iter().find(|other| other.0.len() != actors) {
             return Err(format!("{:?} does not permute {actors} actors", other.0));
@@ -72,13 +77,18 @@ impl Permutation {
     /// Returns the inverse permutation.
     pub(crate) fn inverse(&self) -> Permutation {
         let mut places = vec![0; self.0.len()];
-        self.0.iter().enumerate().for_each(|(old, &new)| places[new] = old);
+        self.0
+            .iter()
+            .enumerate()
+            .for_each(|(old, &new)| places[new] = old);
         Permutation(places)
     }
 
     /// Returns the new id of `actor`. An id that belongs to no actor is unchanged.
     pub fn of(&self, actor: Id) -> Id {
-        self.0.get(usize::from(actor)).map_or(actor, |&new| Id::from(new))
+        self.0
+            .get(usize::from(actor))
+            .map_or(actor, |&new| Id::from(new))
     }
 
     /// Returns the new index of every actor.

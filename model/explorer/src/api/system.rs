@@ -30,8 +30,11 @@ pub type Action<S> = ActorModelAction<Msg<S>, Timer<S>, Random<S>>;
 
 /// A system without its own type. The code that runs a model is compiled for this type: once for all systems that have
 /// the same actors.
-pub(crate) type Erased<'a, S> = dyn System<Actor = <S as System>::Actor, Config = <S as System>::Config, History = <S as System>::History>
-    + 'a;
+pub(crate) type Erased<'a, S> = dyn System<
+        Actor = <S as System>::Actor,
+        Config = <S as System>::Config,
+        History = <S as System>::History,
+    > + 'a;
 
 /// A system of actors that can be explored.
 ///
@@ -150,7 +153,10 @@ pub trait System: Sync {
     /// Returns whether an action is a fault, which need never happen: see [`Explorer::fairness`](crate::Explorer::fairness).
     /// By default, losses and crashes are.
     fn is_fault(&self, action: &Action<Self>) -> bool {
-        matches!(action, ActorModelAction::Drop(_) | ActorModelAction::Crash(_))
+        matches!(
+            action,
+            ActorModelAction::Drop(_) | ActorModelAction::Crash(_)
+        )
     }
 
     /// Returns the names of the kinds of actions, for [`Report::coverage`](crate::Report::coverage).
@@ -179,7 +185,13 @@ pub trait System: Sync {
     /// The explorer does not trust this method. After the search, it delivers each removed message to the state in
     /// which it was removed, and to all later states of the receiver. If one has an effect, and no violation was found,
     /// the result is [`Error::NotDead`].
-    fn is_dead(&self, _receiver: Id, _state: &State<Self>, _sender: Id, _message: &Msg<Self>) -> bool {
+    fn is_dead(
+        &self,
+        _receiver: Id,
+        _state: &State<Self>,
+        _sender: Id,
+        _message: &Msg<Self>,
+    ) -> bool {
         false
     }
 
@@ -192,7 +204,12 @@ pub trait System: Sync {
     /// and it sends nothing, except to tell its term to the sender of a message that [term order](Terms) drops.
     ///
     /// If this returns false, as it does by default, the explorer delivers them one by one.
-    fn ignores_all(&self, _receiver: Id, _state: &State<Self>, _messages: &[&Envelope<Msg<Self>>]) -> bool {
+    fn ignores_all(
+        &self,
+        _receiver: Id,
+        _state: &State<Self>,
+        _messages: &[&Envelope<Msg<Self>>],
+    ) -> bool {
         false
     }
 
@@ -201,7 +218,11 @@ pub trait System: Sync {
 
     /// Lets a system that guesses [`System::is_dead`] test its guess on all actor states and messages of a search.
     /// Returns true if the guess was wrong and is now corrected. The search then starts again.
-    fn corrects_dead(&self, _states: &[(Id, &State<Self>)], _messages: &[&Envelope<Msg<Self>>]) -> bool {
+    fn corrects_dead(
+        &self,
+        _states: &[(Id, &State<Self>)],
+        _messages: &[&Envelope<Msg<Self>>],
+    ) -> bool {
         false
     }
 
@@ -336,7 +357,11 @@ impl<S: System> Property<S> {
             Reads::Message(holds) => Reads::Message(holds),
             Reads::History(holds) => Reads::History(holds),
         };
-        Property { expectation: self.expectation, name: self.name, reads }
+        Property {
+            expectation: self.expectation,
+            name: self.name,
+            reads,
+        }
     }
 }
 

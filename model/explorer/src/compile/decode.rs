@@ -19,9 +19,16 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         }
         let cell = state[via.actor()];
         let row = machine.row(cell);
-        let panic = if via.is_panic() { machine.panic(row.summary, state[tables.actors]) } else { None };
+        let panic = if via.is_panic() {
+            machine.panic(row.summary, state[tables.actors])
+        } else {
+            None
+        };
         let reaction = panic.unwrap_or_else(|| row.steps[via.step()].reaction());
-        self.action(tables.cells.get(cell).local, tables.reaction(reaction).event)
+        self.action(
+            tables.cells.get(cell).local,
+            tables.reaction(reaction).event,
+        )
     }
 }
 
@@ -31,7 +38,8 @@ impl Machine<'_> {
         if via.actor() == self.actors {
             return self.losses(state[self.actors])[via.step()].2;
         }
-        self.reaction(self.row(state[via.actor()]).steps[via.step()].reaction()).kind
+        self.reaction(self.row(state[via.actor()]).steps[via.step()].reaction())
+            .kind
     }
 
     /// Returns the fairness class of the step `via` from `state`.
@@ -52,14 +60,19 @@ impl Machine<'_> {
     pub fn steps(&self, state: &[u32]) -> Vec<(StepId, Vec<u32>)> {
         let global = state[self.actors];
         let mut steps = Vec::new();
-        let cells: Vec<_> = state[..self.actors].iter().map(|&cell| self.cells.get(cell)).collect();
+        let cells: Vec<_> = state[..self.actors]
+            .iter()
+            .map(|&cell| self.cells.get(cell))
+            .collect();
         let may_crash = self.may_crash(&cells);
         for actor in 0..self.actors {
             let row = self.row(state[actor]);
             for (index, step) in row.steps.iter().enumerate() {
                 let reaction = self.reaction(step.reaction());
                 let next_global = self.apply_effect(global, reaction.effect);
-                if next_global == crate::compile::machine::NOT_AFFORDABLE || reaction.is_crash && !may_crash {
+                if next_global == crate::compile::machine::NOT_AFFORDABLE
+                    || reaction.is_crash && !may_crash
+                {
                     continue;
                 }
                 let mut next = state.to_vec();
@@ -80,7 +93,10 @@ impl Machine<'_> {
             }
         }
         let mut next = state.to_vec();
-        steps.extend(self.begin_next_term(&mut next).map(|_| (StepId::NEXT_TERM, next)));
+        steps.extend(
+            self.begin_next_term(&mut next)
+                .map(|_| (StepId::NEXT_TERM, next)),
+        );
         if self.reductions.replies_at_once {
             for (_, next) in &mut steps {
                 self.send_replies(next, state, |cell, bundle| self.add(cell, bundle));

@@ -74,15 +74,23 @@ impl NetworkKind {
 
     /// Returns the content hash of an inbox, given the hashes of its messages. Where order does not matter, hashes
     /// are added.
-    pub fn key(self, inbox: &[u32], keys: impl Fn(u32) -> u128, flow: impl Fn(u32) -> Flow) -> u128 {
+    pub fn key(
+        self,
+        inbox: &[u32],
+        keys: impl Fn(u32) -> u128,
+        flow: impl Fn(u32) -> Flow,
+    ) -> u128 {
         match self {
-            NetworkKind::Set | NetworkKind::Bag => {
-                inbox.iter().fold(0, |sum: u128, &at| sum.wrapping_add(keys(at)))
-            }
+            NetworkKind::Set | NetworkKind::Bag => inbox
+                .iter()
+                .fold(0, |sum: u128, &at| sum.wrapping_add(keys(at))),
             NetworkKind::Queues => inbox
                 .chunk_by(|&a, &b| flow(a) == flow(b))
                 .map(|queue| {
-                    content_hash(Domain::Queue, &queue.iter().map(|&at| keys(at)).collect::<Vec<_>>())
+                    content_hash(
+                        Domain::Queue,
+                        &queue.iter().map(|&at| keys(at)).collect::<Vec<_>>(),
+                    )
                 })
                 .fold(0, u128::wrapping_add),
         }
@@ -91,20 +99,32 @@ impl NetworkKind {
 
 /// Returns an envelope that borrows the message, as conditions and recorders of stateright take it.
 pub(crate) fn borrowed<M>(envelope: &Envelope<M>) -> Envelope<&M> {
-    Envelope { src: envelope.src, dst: envelope.dst, msg: &envelope.msg }
+    Envelope {
+        src: envelope.src,
+        dst: envelope.dst,
+        msg: &envelope.msg,
+    }
 }
 
 /// Returns all messages in a network. Queues keep their order.
 pub(crate) fn envelopes<M: Clone + Eq + Hash>(network: &Network<M>) -> Vec<Envelope<M>> {
     match network {
         Network::UnorderedDuplicating(set, _) => set.iter().cloned().collect(),
-        Network::UnorderedNonDuplicating(bag) => {
-            bag.iter().flat_map(|(envelope, &copies)| vec![envelope.clone(); copies]).collect()
-        }
+        Network::UnorderedNonDuplicating(bag) => bag
+            .iter()
+            .flat_map(|(envelope, &copies)| vec![envelope.clone(); copies])
+            .collect(),
         // stateright's own iterator repeats the first message of a queue endlessly.
         Network::Ordered(queues) => {
             let queue = |(&(src, dst), queue): (&(Id, Id), &std::collections::VecDeque<M>)| {
-                queue.iter().map(|msg| Envelope { src, dst, msg: msg.clone() }).collect::<Vec<_>>()
+                queue
+                    .iter()
+                    .map(|msg| Envelope {
+                        src,
+                        dst,
+                        msg: msg.clone(),
+                    })
+                    .collect::<Vec<_>>()
             };
             queues.iter().flat_map(queue).collect()
         }

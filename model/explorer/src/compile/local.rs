@@ -8,7 +8,8 @@ use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
 use stateright::actor::{
-    Actor, ActorModelAction, Command, Envelope, Id, Out, RandomChoices, Timers, is_no_op, is_no_op_with_timer,
+    Actor, ActorModelAction, Command, Envelope, Id, Out, RandomChoices, Timers, is_no_op,
+    is_no_op_with_timer,
 };
 
 use crate::api::system::{Action, Msg, Random, State, Storage, System, Timer};
@@ -108,16 +109,38 @@ impl Event {
 
 impl<S: System + ?Sized> Clone for Local<S> {
     fn clone(&self) -> Self {
-        let (timers, choices, storage) = (self.timers.clone(), self.choices.clone(), self.storage.clone());
-        Local { state: Arc::clone(&self.state), timers, choices, storage, ..*self }
+        let (timers, choices, storage) = (
+            self.timers.clone(),
+            self.choices.clone(),
+            self.storage.clone(),
+        );
+        Local {
+            state: Arc::clone(&self.state),
+            timers,
+            choices,
+            storage,
+            ..*self
+        }
     }
 }
 
 impl<S: System + ?Sized> PartialEq for Local<S> {
     fn eq(&self, other: &Self) -> bool {
-        (self.actor, &self.state, &self.timers, &self.choices, &self.storage, self.crashed)
-            == (other.actor, &other.state, &other.timers, &other.choices, &other.storage, other.crashed)
-            && self.current_term == other.current_term
+        (
+            self.actor,
+            &self.state,
+            &self.timers,
+            &self.choices,
+            &self.storage,
+            self.crashed,
+        ) == (
+            other.actor,
+            &other.state,
+            &other.timers,
+            &other.choices,
+            &other.storage,
+            other.crashed,
+        ) && self.current_term == other.current_term
     }
 }
 
@@ -125,8 +148,9 @@ impl<S: System + ?Sized> Local<S> {
     /// Runs [`Actor::on_start`]. Returns the actor's initial state, and the messages that it sends.
     pub fn start(system: &S, actor: usize) -> Transition<S> {
         let mut out = Out::new();
-        let state =
-            during(Call::Start, || system.model().actors[actor].on_start(Id::from(actor), &None, &mut out));
+        let state = during(Call::Start, || {
+            system.model().actors[actor].on_start(Id::from(actor), &None, &mut out)
+        });
         let mut local = Local {
             actor,
             state: Arc::new(state),
@@ -148,9 +172,17 @@ impl<S: System + ?Sized> Local<S> {
     pub fn key(&self) -> u128 {
         let key = content_hash(
             Domain::Local,
-            &(self.actor, &self.state, &self.timers, &self.choices, &self.storage, self.crashed),
+            &(
+                self.actor,
+                &self.state,
+                &self.timers,
+                &self.choices,
+                &self.storage,
+                self.crashed,
+            ),
         );
-        self.current_term.map_or(key, |term| content_hash(Domain::Local, &(key, term)))
+        self.current_term
+            .map_or(key, |term| content_hash(Domain::Local, &(key, term)))
     }
 
     /// Runs the actor's code for `event`, and returns the result. stateright's `next_state` does the same for a whole
@@ -169,16 +201,22 @@ impl<S: System + ?Sized> Local<S> {
             Event::Drop(_) => {}
             Event::Deliver(_) => {
                 let Envelope { src, msg, .. } = envelope.filter(|_| !self.crashed)?;
-                during(Call::Message, || actor.on_msg(id, &mut state, *src, msg.clone(), &mut out));
-                let is_ordered =
-                    matches!(system.model().init_network, stateright::actor::Network::Ordered(_));
+                during(Call::Message, || {
+                    actor.on_msg(id, &mut state, *src, msg.clone(), &mut out)
+                });
+                let is_ordered = matches!(
+                    system.model().init_network,
+                    stateright::actor::Network::Ordered(_)
+                );
                 if is_no_op(&state, &out) && !is_ordered {
                     return None;
                 }
             }
             Event::Timeout(at) => {
                 let timer = &self.timers[at as usize];
-                during(Call::Timer, || actor.on_timeout(id, &mut state, timer, &mut out));
+                during(Call::Timer, || {
+                    actor.on_timeout(id, &mut state, timer, &mut out)
+                });
                 if is_no_op_with_timer(&state, &out, timer) {
                     return None;
                 }
@@ -190,12 +228,16 @@ impl<S: System + ?Sized> Local<S> {
                 after.crashed = true;
             }
             Event::Recover => {
-                state = Cow::Owned(during(Call::Start, || actor.on_start(id, &self.storage, &mut out)));
+                state = Cow::Owned(during(Call::Start, || {
+                    actor.on_start(id, &self.storage, &mut out)
+                }));
                 after.crashed = false;
             }
             Event::Choose(key, at) => {
                 let (key, choice) = self.choice(key, at);
-                during(Call::Random, || actor.on_random(id, &mut state, choice, &mut out));
+                during(Call::Random, || {
+                    actor.on_random(id, &mut state, choice, &mut out)
+                });
                 after.choices.remove(key);
             }
             Event::Enter(term) => {
@@ -211,7 +253,11 @@ impl<S: System + ?Sized> Local<S> {
     }
 
     fn choice(&self, key: u32, at: u32) -> (&str, &Random<S>) {
-        let (key, choices) = self.choices.iter().nth(key as usize).expect("a key of this actor");
+        let (key, choices) = self
+            .choices
+            .iter()
+            .nth(key as usize)
+            .expect("a key of this actor");
         (key, &choices[at as usize])
     }
 
@@ -220,7 +266,11 @@ impl<S: System + ?Sized> Local<S> {
         let mut sent = Vec::new();
         for command in out {
             match command {
-                Command::Send(dst, msg) => sent.push(Envelope { src: self.id(), dst, msg }),
+                Command::Send(dst, msg) => sent.push(Envelope {
+                    src: self.id(),
+                    dst,
+                    msg,
+                }),
                 Command::SetTimer(timer, _) => {
                     // `Ord` may not tell all timers apart: the inputs of a node are ordered by their texts.
                     if !self.timers.contains(&timer) {
@@ -253,7 +303,9 @@ impl<S: System + ?Sized> Local<S> {
     /// Returns the pending random choices in stateright's representation.
     pub fn random_choices(&self) -> RandomChoices<Random<S>> {
         let mut choices = RandomChoices::default();
-        self.choices.iter().for_each(|(key, all)| choices.insert(key.clone(), all.clone()));
+        self.choices
+            .iter()
+            .for_each(|(key, all)| choices.insert(key.clone(), all.clone()));
         choices
     }
 
@@ -275,21 +327,29 @@ impl<S: System + ?Sized> Local<S> {
     /// Returns the stateright action for `event`.
     pub fn action(&self, event: Event, envelope: Option<&Envelope<Msg<S>>>) -> Action<S> {
         match (event, envelope) {
-            (Event::Deliver(_), Some(Envelope { src, dst, msg })) => {
-                ActorModelAction::Deliver { src: *src, dst: *dst, msg: msg.clone() }
-            }
+            (Event::Deliver(_), Some(Envelope { src, dst, msg })) => ActorModelAction::Deliver {
+                src: *src,
+                dst: *dst,
+                msg: msg.clone(),
+            },
             (Event::Drop(_), Some(envelope)) => ActorModelAction::Drop(envelope.clone()),
             (Event::Deliver(_) | Event::Drop(_), None) => {
                 unreachable!("deliveries and losses have an envelope")
             }
-            (Event::Timeout(at), _) => ActorModelAction::Timeout(self.id(), self.timers[at as usize].clone()),
+            (Event::Timeout(at), _) => {
+                ActorModelAction::Timeout(self.id(), self.timers[at as usize].clone())
+            }
             (Event::Enter(_), _) => unreachable!("the beginning of a term is not an action"),
             (Event::Crash, _) => ActorModelAction::Crash(self.id()),
             (Event::Recover, _) => ActorModelAction::Recover(self.id()),
             (Event::Choose(key, at), _) => {
                 let (key, choice) = self.choice(key, at);
                 let (key, random) = (key.to_owned(), choice.clone());
-                ActorModelAction::SelectRandom { actor: self.id(), key, random }
+                ActorModelAction::SelectRandom {
+                    actor: self.id(),
+                    key,
+                    random,
+                }
             }
         }
     }

@@ -127,7 +127,10 @@ pub(crate) struct Cell {
 }
 
 /// All tables of a model.
-#[expect(clippy::struct_excessive_bools, reason = "independent facts about the model")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent facts about the model"
+)]
 pub(crate) struct Tables {
     pub properties: PropertyList,
     /// Names of the kinds of actions.
@@ -214,12 +217,17 @@ impl Tables {
             max_crashes: model.max_crashes,
             lossy: model.lossy_network == LossyNetwork::Yes,
             // A dead message at the head of a queue still blocks the messages behind it.
-            removes_dead: (system.removes_dead() || reductions.term_order) && network != NetworkKind::Queues,
+            removes_dead: (system.removes_dead() || reductions.term_order)
+                && network != NetworkKind::Queues,
             has_boundary: system.has_boundary(),
             records_history: system.records_history(),
             remembers_last_message: system.remembers_last_message(),
             records_arrivals: needs_graph && network == NetworkKind::Set,
-            ignored: if needs_graph { Ignored::Consumed } else { Ignored::Skipped },
+            ignored: if needs_graph {
+                Ignored::Consumed
+            } else {
+                Ignored::Skipped
+            },
             has_ignored: AtomicBool::new(false),
             locals: Interner::new(),
             envelopes: Interner::new(),
@@ -309,7 +317,11 @@ impl Tables {
     }
 
     pub fn inbox_key(&self, inbox: &[u32], by: usize) -> u128 {
-        self.network.key(inbox, |at| self.envelopes.get(at).keys[by], |at| self.flow(at))
+        self.network.key(
+            inbox,
+            |at| self.envelopes.get(at).keys[by],
+            |at| self.flow(at),
+        )
     }
 
     /// Returns whether one more actor may crash in a state with these cells.
@@ -319,15 +331,23 @@ impl Tables {
 
     /// Returns the id of an effect: a step's change to the global state. The empty effect has id 0.
     pub fn effect_number(&self, effect: Effect) -> u32 {
-        self.effects.intern(content_hash(Domain::Effect, &effect), || effect).0
+        self.effects
+            .intern(content_hash(Domain::Effect, &effect), || effect)
+            .0
     }
 }
 
 impl Machine<'_> {
     /// Returns the memory used by all tables, in bytes, without what actor states own on the heap.
-    #[expect(clippy::cast_possible_truncation, reason = "sizes in memory fit in a usize")]
+    #[expect(
+        clippy::cast_possible_truncation,
+        reason = "sizes in memory fit in a usize"
+    )]
     pub fn bytes(self) -> usize {
-        let known = self.locals.bytes() + self.envelopes.bytes() + self.bundles.bytes() + self.cells.bytes();
+        let known = self.locals.bytes()
+            + self.envelopes.bytes()
+            + self.bundles.bytes()
+            + self.cells.bytes();
         let steps = self.step_count.load(Ordering::Relaxed) as usize * size_of::<Step>();
         let inboxes = self.inbox_words.load(Ordering::Relaxed) as usize * size_of::<u32>();
         // Each cell has two allocations, with an overhead of about 16 bytes each.

@@ -48,11 +48,23 @@ impl PropertyList {
             return Err(Error::TooManyProperties(count));
         }
         let bits = |is: fn(Claim) -> bool| {
-            claims.iter().rfold(0, |bits, (_, claim)| bits << 1 | u64::from(is(*claim)))
+            claims
+                .iter()
+                .rfold(0, |bits, (_, claim)| bits << 1 | u64::from(is(*claim)))
         };
-        let (always, goals) = (bits(|claim| claim == Claim::Always), bits(Claim::needs_graph));
+        let (always, goals) = (
+            bits(|claim| claim == Claim::Always),
+            bits(Claim::needs_graph),
+        );
         let eventually = bits(|claim| claim == Claim::Eventually);
-        Ok(PropertyList { claims, count, always, goals, eventually, ..PropertyList::default() })
+        Ok(PropertyList {
+            claims,
+            count,
+            always,
+            goals,
+            eventually,
+            ..PropertyList::default()
+        })
     }
 }
 
@@ -62,17 +74,25 @@ impl<S: System + ?Sized> Properties<S> {
         list: Vec<Property<S>>,
         mut claims: Vec<(&'static str, Claim)>,
     ) -> Result<Properties<S>, Error> {
-        let mut goals = list.iter().filter(|property| property.expectation == Expectation::Eventually);
-        if let Some(goal) = goals.find(|goal| matches!(goal.reads, Reads::Step(_) | Reads::Message(_))) {
+        let mut goals = list
+            .iter()
+            .filter(|property| property.expectation == Expectation::Eventually);
+        if let Some(goal) =
+            goals.find(|goal| matches!(goal.reads, Reads::Step(_) | Reads::Message(_)))
+        {
             return Err(Error::Eventually(goal.name));
         }
         claims.extend(list[claims.len()..].iter().map(Property::claim));
         let facts = PropertyList {
-            reads_pairs: list.iter().any(|property| matches!(property.reads, Reads::Pair(_))),
-            reads_all: list.iter().any(|property| matches!(property.reads, Reads::All(_))),
-            of_states: list
+            reads_pairs: list
                 .iter()
-                .rfold(0, |bits, property| bits << 1 | u64::from(matches!(property.reads, Reads::State(_)))),
+                .any(|property| matches!(property.reads, Reads::Pair(_))),
+            reads_all: list
+                .iter()
+                .any(|property| matches!(property.reads, Reads::All(_))),
+            of_states: list.iter().rfold(0, |bits, property| {
+                bits << 1 | u64::from(matches!(property.reads, Reads::State(_)))
+            }),
             ..PropertyList::new(claims, PROPERTIES_MAX)?
         };
         Ok(Properties { list, facts })
@@ -88,15 +108,20 @@ impl<S: System + ?Sized> Properties<S> {
     pub fn findings_except(&self, skipped: u64, is_found: impl Fn(&Reads<S>, bool) -> bool) -> u32 {
         let mut bits = 0;
         for (at, property) in self.list.iter().enumerate() {
-            let evaluate = || is_found(&property.reads, property.expectation != Expectation::Always);
-            bits |= u32::from(skipped >> at & 1 == 0 && watchdog::during(Call::Property(at), evaluate)) << at;
+            let evaluate =
+                || is_found(&property.reads, property.expectation != Expectation::Always);
+            bits |=
+                u32::from(skipped >> at & 1 == 0 && watchdog::during(Call::Property(at), evaluate))
+                    << at;
         }
         bits
     }
 
     /// Returns the properties of single actors that this actor state violates or reaches, as a bit set.
     pub fn of_local(&self, id: Id, state: &State<S>) -> u32 {
-        self.findings(|reads, reported| matches!(reads, Reads::One(holds) if holds(id, state) == reported))
+        self.findings(
+            |reads, reported| matches!(reads, Reads::One(holds) if holds(id, state) == reported),
+        )
     }
 
     /// Returns the properties that this step of an actor violates or reaches, as a bit set.
@@ -109,12 +134,16 @@ impl<S: System + ?Sized> Properties<S> {
     /// Returns the properties that this message violates or reaches, as a bit set.
     pub fn of_message(&self, envelope: &Envelope<Msg<S>>) -> u32 {
         let envelope = borrowed(envelope);
-        self.findings(|reads, reported| matches!(reads, Reads::Message(holds) if holds(envelope) == reported))
+        self.findings(
+            |reads, reported| matches!(reads, Reads::Message(holds) if holds(envelope) == reported),
+        )
     }
 
     /// Returns the properties that this history violates or reaches, as a bit set.
     pub fn of_history(&self, history: &S::History) -> u32 {
-        self.findings(|reads, reported| matches!(reads, Reads::History(holds) if holds(history) == reported))
+        self.findings(
+            |reads, reported| matches!(reads, Reads::History(holds) if holds(history) == reported),
+        )
     }
 
     /// Returns the properties that this pair of actors violates or reaches, in either order, as a bit set.
@@ -126,6 +155,8 @@ impl<S: System + ?Sized> Properties<S> {
 
     /// Returns the properties that the states of all actors together violate or reach, as a bit set.
     pub fn of_tuple(&self, states: &[&State<S>]) -> u32 {
-        self.findings(|reads, reported| matches!(reads, Reads::All(holds) if holds(states) == reported))
+        self.findings(
+            |reads, reported| matches!(reads, Reads::All(holds) if holds(states) == reported),
+        )
     }
 }

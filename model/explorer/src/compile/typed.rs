@@ -26,7 +26,9 @@ use crate::api::system::{Action, Msg, System, Timer};
 use crate::compile::global::{Effect, Global, actor_index};
 use crate::compile::inbox::{NetworkKind, borrowed, envelopes};
 use crate::compile::local::{Event, KnownEnvelope, KnownLocal, Local, Origin, Transition};
-use crate::compile::machine::{Code, Machine, NOT_AFFORDABLE, Reaction, ReactionResult, Tables, WholeStates};
+use crate::compile::machine::{
+    Code, Machine, NOT_AFFORDABLE, Reaction, ReactionResult, Tables, WholeStates,
+};
 use crate::compile::property::Properties;
 use crate::compile::sort::sort_short;
 use crate::search::liveness::{Classes, UNFAIR};
@@ -86,7 +88,10 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     }
 
     pub fn machine(&self) -> Machine<'_> {
-        Machine { tables: &self.tables, code: self }
+        Machine {
+            tables: &self.tables,
+            code: self,
+        }
     }
 
     /// Returns the actor state with this number.
@@ -103,12 +108,18 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     /// Returns the message with this number.
     #[inline]
     pub fn envelope(&self, number: u32) -> &Envelope<Msg<S>> {
-        self.envelopes.get(number).get().expect("an assigned number")
+        self.envelopes
+            .get(number)
+            .get()
+            .expect("an assigned number")
     }
 
     /// Returns the history of the global state with this number.
     pub fn history(&self, number: u32) -> &S::History {
-        self.histories.get(number).get().expect("an assigned number")
+        self.histories
+            .get(number)
+            .get()
+            .expect("an assigned number")
     }
 
     /// Returns the number of an actor state. Stores the state if it is new.
@@ -118,8 +129,14 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         let mut renamed = Vec::new();
         let make = |number| {
             let local = unused.take().expect("made once");
-            renamed.extend(self.tables.group[1..].iter().map(|by| self.permuted(&local, by)));
-            let keys = std::iter::once(key).chain(renamed.iter().map(Local::key)).collect();
+            renamed.extend(
+                self.tables.group[1..]
+                    .iter()
+                    .map(|by| self.permuted(&local, by)),
+            );
+            let keys = std::iter::once(key)
+                .chain(renamed.iter().map(Local::key))
+                .collect();
             let known = KnownLocal {
                 actor: local.actor,
                 crashed: local.crashed,
@@ -127,7 +144,9 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
                 origin,
                 sequence: self.tables.next_sequence(),
                 keys,
-                findings: self.properties.of_local(Id::from(local.actor), &local.state),
+                findings: self
+                    .properties
+                    .of_local(Id::from(local.actor), &local.state),
                 on_arrival: Lanes::new(),
                 on_internal: OnceLock::new(),
                 dead: Lanes::new(),
@@ -140,7 +159,10 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         self.check_hash(number, unused.as_ref());
 
         // Symmetry merges states by the hashes of their renamed parts, so these must not collide either.
-        for (local, &key) in renamed.iter().zip(&self.tables.locals.get(number).keys[1..]) {
+        for (local, &key) in renamed
+            .iter()
+            .zip(&self.tables.locals.get(number).keys[1..])
+        {
             if let Some(known) = self.tables.locals.find(key) {
                 self.check_hash(known, Some(local));
             }
@@ -155,8 +177,14 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         let mut renamed = Vec::new();
         let make = |number| {
             let envelope = unused.take().expect("made once");
-            renamed.extend(self.tables.group[1..].iter().map(|by| self.permuted_envelope(&envelope, by)));
-            let renamed_keys = renamed.iter().map(|envelope| content_hash(Domain::Envelope, envelope));
+            renamed.extend(
+                self.tables.group[1..]
+                    .iter()
+                    .map(|by| self.permuted_envelope(&envelope, by)),
+            );
+            let renamed_keys = renamed
+                .iter()
+                .map(|envelope| content_hash(Domain::Envelope, envelope));
             let keys = std::iter::once(key).chain(renamed_keys).collect();
             let receiver = actor_index(envelope.dst, self.tables.actors);
             let known = KnownEnvelope {
@@ -174,7 +202,10 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         let number = self.tables.envelopes.intern_at(key, make).0;
         self.check_message_hash(number, unused.as_ref());
 
-        for (envelope, &key) in renamed.iter().zip(&self.tables.envelopes.get(number).keys[1..]) {
+        for (envelope, &key) in renamed
+            .iter()
+            .zip(&self.tables.envelopes.get(number).keys[1..])
+        {
             if let Some(known) = self.tables.envelopes.find(key) {
                 self.check_message_hash(known, Some(envelope));
             }
@@ -189,32 +220,60 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             Some(rewrites) => (rewrites.state)(&local.state, by),
             None => system.permute_state(Id::from(local.actor), &local.state, by),
         };
-        let mut timers: Vec<_> = local.timers.iter().map(|timer| self.permuted_timer(timer, by)).collect();
+        let mut timers: Vec<_> = local
+            .timers
+            .iter()
+            .map(|timer| self.permuted_timer(timer, by))
+            .collect();
         sort_short(&mut timers, Ord::cmp);
         let mut choices = local.choices.clone();
         for choice in choices.values_mut().flatten() {
-            *choice =
-                rewrites.map_or_else(|| system.permute_random(choice, by), |of| (of.random)(choice, by));
+            *choice = rewrites.map_or_else(
+                || system.permute_random(choice, by),
+                |of| (of.random)(choice, by),
+            );
         }
         let storage = local.storage.as_ref().map(|storage| {
-            rewrites.map_or_else(|| system.permute_storage(storage, by), |of| (of.storage)(storage, by))
+            rewrites.map_or_else(
+                || system.permute_storage(storage, by),
+                |of| (of.storage)(storage, by),
+            )
         });
-        Local { actor: by.place(local.actor), state: Arc::new(state), timers, choices, storage, ..*local }
+        Local {
+            actor: by.place(local.actor),
+            state: Arc::new(state),
+            timers,
+            choices,
+            storage,
+            ..*local
+        }
     }
 
     fn permuted_timer(&self, timer: &Timer<S>, by: &Permutation) -> Timer<S> {
-        self.rewrites.map_or_else(|| self.system.permute_timer(timer, by), |of| (of.timer)(timer, by))
+        self.rewrites.map_or_else(
+            || self.system.permute_timer(timer, by),
+            |of| (of.timer)(timer, by),
+        )
     }
 
     fn permuted_history(&self, history: &S::History, by: &Permutation) -> S::History {
-        self.rewrites.map_or_else(|| self.system.permute_history(history, by), |of| (of.history)(history, by))
+        self.rewrites.map_or_else(
+            || self.system.permute_history(history, by),
+            |of| (of.history)(history, by),
+        )
     }
 
     fn permuted_envelope(&self, envelope: &Envelope<Msg<S>>, by: &Permutation) -> Envelope<Msg<S>> {
         let Envelope { src, dst, msg } = envelope;
-        let msg =
-            self.rewrites.map_or_else(|| self.system.permute_message(msg, by), |of| (of.message)(msg, by));
-        Envelope { src: by.of(*src), dst: by.of(*dst), msg }
+        let msg = self.rewrites.map_or_else(
+            || self.system.permute_message(msg, by),
+            |of| (of.message)(msg, by),
+        );
+        Envelope {
+            src: by.of(*src),
+            dst: by.of(*dst),
+            msg,
+        }
     }
 
     /// Returns the number of a global state with this history. Stores both if they are new.
@@ -222,28 +281,48 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         let tables = &self.tables;
         let key = |by: usize| {
             let (of_history, of_spent) = match by {
-                0 => (content_hash(Domain::History, &history), content_hash(Domain::Spent, &global.spent)),
+                0 => (
+                    content_hash(Domain::History, &history),
+                    content_hash(Domain::Spent, &global.spent),
+                ),
                 _ => (
-                    content_hash(Domain::History, &self.permuted_history(&history, &tables.group[by])),
-                    content_hash(Domain::Spent, &self.system.permute_spent(&global.spent, &tables.group[by])),
+                    content_hash(
+                        Domain::History,
+                        &self.permuted_history(&history, &tables.group[by]),
+                    ),
+                    content_hash(
+                        Domain::Spent,
+                        &self.system.permute_spent(&global.spent, &tables.group[by]),
+                    ),
                 ),
             };
-            let last =
-                global.last.map_or(0, |at| content_hash(Domain::Last, &tables.envelopes.get(at).keys[by]));
-            let undeliverable = content_hash(Domain::Nobody, &tables.inbox_key(&global.undeliverable, by));
+            let last = global.last.map_or(0, |at| {
+                content_hash(Domain::Last, &tables.envelopes.get(at).keys[by])
+            });
+            let undeliverable =
+                content_hash(Domain::Nobody, &tables.inbox_key(&global.undeliverable, by));
             let arrived = match global.arrived[..] {
                 [] => 0,
                 _ => content_hash(Domain::Arrived, &tables.inbox_key(&global.arrived, by)),
             };
-            [of_history, last, arrived, undeliverable, of_spent].into_iter().fold(0, u128::wrapping_add)
+            [of_history, last, arrived, undeliverable, of_spent]
+                .into_iter()
+                .fold(0, u128::wrapping_add)
         };
         let keys: Vec<u128> = (0..tables.group.len()).map(key).collect();
         let findings = self.properties.of_history(&history);
         let mut unused = Some(history);
         let make = |number| {
             tables.set_fingerprints(tables.global_fingerprints.make_all(number), |by| keys[by]);
-            let _ = self.histories.make(number).set(unused.take().expect("made once"));
-            Global { findings, sequence: tables.next_sequence(), ..global }
+            let _ = self
+                .histories
+                .make(number)
+                .set(unused.take().expect("made once"));
+            Global {
+                findings,
+                sequence: tables.next_sequence(),
+                ..global
+            }
         };
         let number = tables.globals.intern_at(keys[0], make).0;
 
@@ -252,7 +331,10 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         } else if tables.records_history {
             for (by, &key) in tables.group.iter().zip(&keys).skip(1) {
                 if let Some(known) = tables.globals.find(key) {
-                    self.check_history_hash(known, &self.permuted_history(self.history(number), by));
+                    self.check_history_hash(
+                        known,
+                        &self.permuted_history(self.history(number), by),
+                    );
                 }
             }
         }
@@ -274,8 +356,11 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     /// Returns whether at least two actors ever have a timer or a pending random choice.
     pub fn has_several_timer_owners(&self) -> bool {
         let locals = (0..self.tables.locals.len()).map(|number| self.local(number));
-        let mut owners = locals.filter(|local| !local.timers.is_empty() || !local.choices.is_empty());
-        owners.next().is_some_and(|first| owners.any(|other| other.actor != first.actor))
+        let mut owners =
+            locals.filter(|local| !local.timers.is_empty() || !local.choices.is_empty());
+        owners
+            .next()
+            .is_some_and(|first| owners.any(|other| other.actor != first.actor))
     }
 
     /// Returns the history after `effect`. Like stateright, it records the received message first, then the sent
@@ -284,9 +369,11 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         let model = self.system.model();
         let received = effect.received.iter().map(|&at| (model.record_msg_in, at));
         let sent = effect.sent.iter().map(|&at| (model.record_msg_out, at));
-        received.chain(sent).fold(history.clone(), |history, (record, at)| {
-            record(&model.cfg, &history, borrowed(self.envelope(at))).unwrap_or(history)
-        })
+        received
+            .chain(sent)
+            .fold(history.clone(), |history, (record, at)| {
+                record(&model.cfg, &history, borrowed(self.envelope(at))).unwrap_or(history)
+            })
     }
 
     /// Returns the stateright action for an event at an actor in this state.
@@ -303,7 +390,9 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             }
             _ => false,
         };
-        self.guide.as_ref().is_none_or(|guide| guide.contains(action) || raises_term())
+        self.guide
+            .as_ref()
+            .is_none_or(|guide| guide.contains(action) || raises_term())
     }
 
     /// Returns the fairness class of an action.
@@ -312,9 +401,9 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             _ if self.tables.properties.goals == 0 => UNFAIR,
             (Some(class), _) => class(action),
             _ if self.system.is_fault(action) => UNFAIR,
-            (_, ActorModelAction::SelectRandom { actor, key, .. }) => {
-                self.classes.number(DefaultClass::Choice(*actor, key.clone()))
-            }
+            (_, ActorModelAction::SelectRandom { actor, key, .. }) => self
+                .classes
+                .number(DefaultClass::Choice(*actor, key.clone())),
             _ => self.classes.number(DefaultClass::Action(action.clone())),
         }
     }
@@ -322,14 +411,21 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     /// Calls `each` with the name and the value of each part of a state.
     pub fn visit_parts(&self, state: &[u32], each: &mut dyn FnMut(&str, &dyn Debug)) {
         let tables = &self.tables;
-        for cell in state[..tables.actors].iter().map(|&cell| tables.cells.get(cell)) {
+        for cell in state[..tables.actors]
+            .iter()
+            .map(|&cell| tables.cells.get(cell))
+        {
             let local = self.local(cell.local);
             each("state", &local.state);
             each("timers", &local.timers);
             each("storage", &local.storage);
             each(
                 "messages",
-                &tables.messages(cell).iter().map(|&at| &self.envelope(at).msg).collect::<Vec<_>>(),
+                &tables
+                    .messages(cell)
+                    .iter()
+                    .map(|&at| &self.envelope(at).msg)
+                    .collect::<Vec<_>>(),
             );
         }
         each("history", self.history(state[tables.actors]));
@@ -342,7 +438,8 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     /// Runs an actor's code again, for an event that it handled before a checkpoint. Returns `None` if the actor state
     /// does not exist, or nothing changes.
     fn repeat(&self, local: u32, event: Event) -> Option<Transition<S>> {
-        self.try_local(local)?.react(self.system, event, self.envelope_of(event))
+        self.try_local(local)?
+            .react(self.system, event, self.envelope_of(event))
     }
 }
 
@@ -380,7 +477,9 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
             machine.send_replies(&mut state, &[], |cell, bundle| machine.add(cell, bundle));
         }
         let last = match &model.init_network {
-            Network::UnorderedDuplicating(_, last) if self.system.remembers_last_message() => last.clone(),
+            Network::UnorderedDuplicating(_, last) if self.system.remembers_last_message() => {
+                last.clone()
+            }
             _ => None,
         };
         let global = Global {
@@ -389,7 +488,10 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
             undeliverable: undeliverable.into(),
             ..Global::default()
         };
-        let first_sends = Effect { sent, ..Effect::default() };
+        let first_sends = Effect {
+            sent,
+            ..Effect::default()
+        };
         let history = self.history_after(&model.init_history, &first_sends);
         state.push(self.global_number(global, history));
         self.audit_start(&state);
@@ -398,15 +500,35 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
 
     fn identity(&self) -> u128 {
         let (system, tables, initial) = (self.system, &self.tables, self.initial());
-        let keys: Vec<u128> = initial[..tables.actors].iter().map(|&cell| tables.cells.key(cell)).collect();
-        let names = (&tables.properties.claims, tables.kinds, self.fairness.is_some());
+        let keys: Vec<u128> = initial[..tables.actors]
+            .iter()
+            .map(|&cell| tables.cells.key(cell))
+            .collect();
+        let names = (
+            &tables.properties.claims,
+            tables.kinds,
+            self.fairness.is_some(),
+        );
         // This fingerprint depends on the seed. Fingerprints with different seeds cannot be compared.
         let fingerprint = tables.global_fingerprint(initial[tables.actors]);
-        let network = (tables.network as u8, tables.lossy, tables.remembers_last_message, tables.ignored);
-        let extent = (tables.has_boundary, system.removes_dead(), tables.records_history, tables.reductions);
+        let network = (
+            tables.network as u8,
+            tables.lossy,
+            tables.remembers_last_message,
+            tables.ignored,
+        );
+        let extent = (
+            tables.has_boundary,
+            system.removes_dead(),
+            tables.records_history,
+            tables.reductions,
+        );
         let group: Vec<_> = tables.group.iter().map(Permutation::places).collect();
         let faults = (tables.max_crashes, &self.budgets);
-        content_hash(Domain::Summary, &(keys, names, fingerprint, network, extent, group, faults))
+        content_hash(
+            Domain::Summary,
+            &(keys, names, fingerprint, network, extent, group, faults),
+        )
     }
 
     fn events(&self, local: u32) -> Vec<Event> {
@@ -451,11 +573,14 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
                     reaction.findings = self.properties.of_step(id, before, &after.state);
                 }
                 let (actor, origin) = (after.actor, Origin::Reaction(number, event));
-                let sent: Vec<u32> =
-                    sent.into_iter().map(|sent| self.envelope_number(sent, origin)).collect();
+                let sent: Vec<u32> = sent
+                    .into_iter()
+                    .map(|sent| self.envelope_number(sent, origin))
+                    .collect();
                 let local = self.local_number(after, origin);
                 let findings = sent.iter().map(|&at| tables.envelopes.get(at).findings);
-                reaction.findings |= findings.fold(tables.locals.get(local).findings, |all, one| all | one);
+                reaction.findings |=
+                    findings.fold(tables.locals.get(local).findings, |all, one| all | one);
                 reaction.changes_actor = local != number;
                 tables.record_step(number, local);
                 let (sends, to_self, undeliverable) = tables.sorted(actor, &sent);
@@ -493,12 +618,20 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         {
             return NOT_AFFORDABLE;
         }
-        effect.news.iter().for_each(|&news| self.system.record_observation(news, &mut spent));
+        effect
+            .news
+            .iter()
+            .for_each(|&news| self.system.record_observation(news, &mut spent));
         let mut undeliverable = old.undeliverable.to_vec();
         for &at in &effect.undeliverable {
-            tables.network.put(&mut undeliverable, at, |at| tables.flow(at));
+            tables
+                .network
+                .put(&mut undeliverable, at, |at| tables.flow(at));
         }
-        effect.lost.iter().for_each(|&at| NetworkKind::take(&mut undeliverable, at));
+        effect
+            .lost
+            .iter()
+            .for_each(|&at| NetworkKind::take(&mut undeliverable, at));
         let history = self.history(global);
         self.audit_history(history, effect);
         let next = Global {
@@ -515,17 +648,22 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
     fn affords(&self, global: u32, cause: Option<u8>) -> bool {
         cause.is_none_or(|cause| {
             let mut spent = self.tables.globals.get(global).spent.clone();
-            self.system.spend(&self.budgets, usize::from(cause), &mut spent)
+            self.system
+                .spend(&self.budgets, usize::from(cause), &mut spent)
         })
     }
 
     fn findings_of_pair(&self, a: u32, b: u32) -> u32 {
         let [a, b] = [a, b].map(|number| self.local(number));
-        self.properties.of_pair((Id::from(a.actor), &a.state), (Id::from(b.actor), &b.state))
+        self.properties
+            .of_pair((Id::from(a.actor), &a.state), (Id::from(b.actor), &b.state))
     }
 
     fn findings_of_all(&self, locals: &[u32]) -> u32 {
-        let states: Vec<_> = locals.iter().map(|&local| &*self.local(local).state).collect();
+        let states: Vec<_> = locals
+            .iter()
+            .map(|&local| &*self.local(local).state)
+            .collect();
         self.properties.of_tuple(&states)
     }
 
@@ -539,7 +677,9 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
 
     fn recreate_envelope(&self, local: u32, event: Event, key: u128) -> Option<u32> {
         let (_, sent) = self.repeat(local, event)?;
-        let same = sent.into_iter().find(|sent| content_hash(Domain::Envelope, sent) == key)?;
+        let same = sent
+            .into_iter()
+            .find(|sent| content_hash(Domain::Envelope, sent) == key)?;
         Some(self.envelope_number(same, Origin::Reaction(local, event)))
     }
 

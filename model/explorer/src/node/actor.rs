@@ -93,11 +93,17 @@ pub(super) type EventOf<N> = Event<MessageOf<N>, InputOf<N>>;
 pub(super) type Sent<N> = Vec<(u64, MessageOf<N>)>;
 
 pub(super) fn message<N: Node>(value: N::Message) -> MessageOf<N> {
-    WithText { text: N::show(&value).into(), value }
+    WithText {
+        text: N::show(&value).into(),
+        value,
+    }
 }
 
 fn input<N: Node>(value: N::Input) -> InputOf<N> {
-    WithText { text: format!("{value:?}").into(), value }
+    WithText {
+        text: format!("{value:?}").into(),
+        value,
+    }
 }
 
 /// Returns the hash that stands for a view.
@@ -107,8 +113,12 @@ pub(super) fn view_key(view: &impl Debug) -> u128 {
 
 /// Returns the new id of a node. Numbers that are not ids remain.
 fn new_id(id: u64, by: &Permutation) -> u64 {
-    let place = id.checked_sub(1).and_then(|place| usize::try_from(place).ok());
-    place.and_then(|place| by.places().get(place)).map_or(id, |new| *new as u64 + 1)
+    let place = id
+        .checked_sub(1)
+        .and_then(|place| usize::try_from(place).ok());
+    place
+        .and_then(|place| by.places().get(place))
+        .map_or(id, |new| *new as u64 + 1)
 }
 
 /// Returns a message with all nodes renamed.
@@ -119,10 +129,13 @@ pub(super) fn renamed_message<N: Node>(of: &MessageOf<N>, by: &Permutation) -> M
 /// Returns an event with all nodes renamed.
 pub(super) fn renamed_event<N: Node>(event: &EventOf<N>, by: &Permutation) -> EventOf<N> {
     match event {
-        Event::Deliver { from, message } => {
-            Event::Deliver { from: new_id(*from, by), message: renamed_message::<N>(message, by) }
+        Event::Deliver { from, message } => Event::Deliver {
+            from: new_id(*from, by),
+            message: renamed_message::<N>(message, by),
+        },
+        Event::Input(of) => {
+            Event::Input(input::<N>(N::rename_input(&of.value, &|id| new_id(id, by))))
         }
-        Event::Input(of) => Event::Input(input::<N>(N::rename_input(&of.value, &|id| new_id(id, by)))),
         Event::Restart => Event::Restart,
     }
 }
@@ -230,7 +243,12 @@ pub struct Replay<N: Node> {
 impl<N: Node> Clone for Replay<N> {
     fn clone(&self) -> Self {
         let (start, lifetimes) = (Arc::clone(&self.start), Arc::clone(&self.lifetimes));
-        Replay { start, lifetimes, limits: self.limits.clone(), ..*self }
+        Replay {
+            start,
+            lifetimes,
+            limits: self.limits.clone(),
+            ..*self
+        }
     }
 }
 
@@ -241,13 +259,20 @@ pub(super) fn number(id: Id) -> u64 {
 
 /// Returns stateright's id of a node.
 fn actor_id(number: u64) -> Id {
-    let place = number.checked_sub(1).and_then(|place| usize::try_from(place).ok());
-    Id::from(place.unwrap_or_else(|| panic!("a message was sent to node {number}; the first node is 1")))
+    let place = number
+        .checked_sub(1)
+        .and_then(|place| usize::try_from(place).ok());
+    Id::from(
+        place.unwrap_or_else(|| panic!("a message was sent to node {number}; the first node is 1")),
+    )
 }
 
 /// Returns the messages that a node has sent since the last call.
 fn take_messages<N: Node>(node: &mut N) -> Sent<N> {
-    node.take_messages().into_iter().map(|(to, value)| (to, message::<N>(value))).collect()
+    node.take_messages()
+        .into_iter()
+        .map(|(to, value)| (to, message::<N>(value)))
+        .collect()
 }
 
 /// Executes an event at a node. Returns the node, and the messages that it sends.
@@ -294,7 +319,9 @@ impl<N: Node> Replay<N> {
 
     /// Returns the index in `limits` of the first limit that applies to `input`, if any.
     pub(super) fn limit_of(&self, input: &InputOf<N>) -> Option<usize> {
-        self.limits.iter().position(|(_, applies)| applies(&input.value))
+        self.limits
+            .iter()
+            .position(|(_, applies)| applies(&input.value))
     }
 
     /// Returns the inputs that are possible, sorted and without duplicates.
@@ -311,15 +338,27 @@ impl<N: Node> Replay<N> {
         let view = node.view();
         let raft = self.raft.map(|raft| raft(&view));
         let new = (&Record::default(), &RaftState::default());
-        let (record, was) =
-            before.and_then(|before| Some((&before.record, before.raft.as_ref()?))).unwrap_or(new);
-        let record = raft.as_ref().map_or_else(Record::default, |raft| record.after(was, raft));
-        NodeState { inputs: self.inputs(node), key: view_key(&view), view, raft, record, past }
+        let (record, was) = before
+            .and_then(|before| Some((&before.record, before.raft.as_ref()?)))
+            .unwrap_or(new);
+        let record = raft
+            .as_ref()
+            .map_or_else(Record::default, |raft| record.after(was, raft));
+        NodeState {
+            inputs: self.inputs(node),
+            key: view_key(&view),
+            view,
+            raft,
+            record,
+            past,
+        }
     }
 
     /// Returns the record of node `id` after `past`.
     fn record(&self, id: u64, past: &Past<N>) -> Record {
-        let Some(raft) = self.raft else { return Record::default() };
+        let Some(raft) = self.raft else {
+            return Record::default();
+        };
         let mut node = self.start(id).0;
         let mut now = raft(&node.view());
         let mut record = Record::default().after(&RaftState::default(), &now);
@@ -342,7 +381,12 @@ impl<N: Node> Replay<N> {
     }
 
     /// Returns the state of node `id` with all nodes renamed.
-    pub(super) fn renamed_state(&self, id: Id, state: &NodeState<N>, by: &Permutation) -> NodeState<N> {
+    pub(super) fn renamed_state(
+        &self,
+        id: Id,
+        state: &NodeState<N>,
+        by: &Permutation,
+    ) -> NodeState<N> {
         let view = N::rename_view(&state.view, &|id| new_id(id, by));
         let raft = self.raft.map(|raft| raft(&view));
         let rename = |of: &InputOf<N>| input::<N>(N::rename_input(&of.value, &|id| new_id(id, by)));
@@ -350,21 +394,45 @@ impl<N: Node> Replay<N> {
         sort_short(&mut inputs, Ord::cmp);
         let past = state.past.then(Step::Renaming(by.clone()));
         // Entries can name nodes. Those that have left the view can only be renamed by repeating the past.
-        let record = Record { led: state.record.led.clone(), ..self.record(new_id(number(id), by), &past) };
-        NodeState { inputs, key: view_key(&view), view, raft, record, past }
+        let record = Record {
+            led: state.record.led.clone(),
+            ..self.record(new_id(number(id), by), &past)
+        };
+        NodeState {
+            inputs,
+            key: view_key(&view),
+            view,
+            raft,
+            record,
+            past,
+        }
     }
 
-    pub(super) fn step(&self, id: Id, state: &mut Cow<NodeState<N>>, event: EventOf<N>, out: &mut Out<Self>) {
+    pub(super) fn step(
+        &self,
+        id: Id,
+        state: &mut Cow<NodeState<N>>,
+        event: EventOf<N>,
+        out: &mut Out<Self>,
+    ) {
         let _printing = Print::Once.set();
         let before = self.restore(id, state);
         let (node, sent) = happen(before, &event);
-        let next = self.state(&node, Some(state), state.past.then(Step::Event(event.clone())));
+        let next = self.state(
+            &node,
+            Some(state),
+            state.past.then(Step::Event(event.clone())),
+        );
         if let Some((before, after)) = state.raft.as_ref().zip(next.raft.as_ref()) {
             self.lifetimes.record_step(before, after);
         }
         send(sent, out);
         // Each possible input is modelled as a stateright timer. The timer that just fired is no longer set.
-        for gone in state.inputs.iter().filter(|input| !next.inputs.contains(input)) {
+        for gone in state
+            .inputs
+            .iter()
+            .filter(|input| !next.inputs.contains(input))
+        {
             let gone = Event::Input(gone.clone());
             if gone != event {
                 out.cancel_timer(gone);
@@ -417,10 +485,24 @@ impl<N: Node> Actor for Replay<N> {
         message: MessageOf<N>,
         out: &mut Out<Self>,
     ) {
-        self.step(id, state, Event::Deliver { from: number(src), message }, out);
+        self.step(
+            id,
+            state,
+            Event::Deliver {
+                from: number(src),
+                message,
+            },
+            out,
+        );
     }
 
-    fn on_timeout(&self, id: Id, state: &mut Cow<NodeState<N>>, event: &EventOf<N>, out: &mut Out<Self>) {
+    fn on_timeout(
+        &self,
+        id: Id,
+        state: &mut Cow<NodeState<N>>,
+        event: &EventOf<N>,
+        out: &mut Out<Self>,
+    ) {
         self.step(id, state, event.clone(), out);
     }
 }

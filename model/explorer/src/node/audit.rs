@@ -65,7 +65,11 @@ impl<N: Node> Nodes<N> {
                 break;
             }
             if !histories.is_empty() {
-                self.repeat_idle_input(&histories[random.below(histories.len())], &idle, &mut random)?;
+                self.repeat_idle_input(
+                    &histories[random.below(histories.len())],
+                    &idle,
+                    &mut random,
+                )?;
             }
             for history in histories {
                 audit.events += history.events.len() as u64;
@@ -73,7 +77,9 @@ impl<N: Node> Nodes<N> {
                     let (past, future) = history.events.split_at(at);
                     match known.entry((history.id, *view)) {
                         Vacant(place) => drop(place.insert(past.to_vec())),
-                        Occupied(other) if *other.get() != past && random.below(SAMPLE_EVERY) == 0 => {
+                        Occupied(other)
+                            if *other.get() != past && random.below(SAMPLE_EVERY) == 0 =>
+                        {
                             audit.compared += 1;
                             self.compare(history.id, [past, other.get()], future)?;
                         }
@@ -95,18 +101,29 @@ impl<N: Node> Nodes<N> {
     ) -> Result<(), Error> {
         let at = random.below(history.views.len());
         let inputs = idle.get(&(history.id, history.views[at]));
-        let Some(input) = inputs.and_then(|inputs| inputs.iter().nth(random.below(inputs.len()))) else {
+        let Some(input) = inputs.and_then(|inputs| inputs.iter().nth(random.below(inputs.len())))
+        else {
             return Ok(());
         };
-        let repeated = vec![Event::Input(input.clone()); REPETITIONS[random.below(REPETITIONS.len())]];
+        let repeated =
+            vec![Event::Input(input.clone()); REPETITIONS[random.below(REPETITIONS.len())]];
         let (past, future) = history.events.split_at(at);
-        self.compare(history.id, [past, &[past, &repeated[..1]].concat()], &repeated)?;
+        self.compare(
+            history.id,
+            [past, &[past, &repeated[..1]].concat()],
+            &repeated,
+        )?;
         self.compare(history.id, [past, &[past, &repeated].concat()], future)
     }
 
     /// Returns an error if the two event lists in `pasts` give node `id` equal views, but different reactions to the
     /// events in `future`.
-    fn compare(&self, id: u64, pasts: [&[EventOf<N>]; 2], future: &[EventOf<N>]) -> Result<(), Error> {
+    fn compare(
+        &self,
+        id: u64,
+        pasts: [&[EventOf<N>]; 2],
+        future: &[EventOf<N>],
+    ) -> Result<(), Error> {
         if self.differ(id, pasts, future) {
             Err(self.explain(id, pasts.map(<[_]>::to_vec), future))
         } else {
@@ -147,19 +164,32 @@ impl<N: Node> Nodes<N> {
     fn explain(&self, id: u64, pasts: [Vec<EventOf<N>>; 2], future: &[EventOf<N>]) -> Error {
         let [mut one, mut other] = pasts;
         let mut future = future.to_vec();
-        shorten(&mut future, |future| self.differ(id, [&one, &other], future));
+        shorten(&mut future, |future| {
+            self.differ(id, [&one, &other], future)
+        });
         shorten(&mut one, |one| self.differ(id, [one, &other], &future));
         shorten(&mut other, |other| self.differ(id, [&one, other], &future));
         let [was, is] = [&one, &other].map(|past| self.outcomes(id, past, &future));
-        let pairs = was.iter().map(Some).chain([None]).zip(is.iter().map(Some).chain([None]));
-        let (a, b) = pairs.into_iter().find(|(a, b)| a != b).expect("a difference");
+        let pairs = was
+            .iter()
+            .map(Some)
+            .chain([None])
+            .zip(is.iter().map(Some).chain([None]));
+        let (a, b) = pairs
+            .into_iter()
+            .find(|(a, b)| a != b)
+            .expect("a difference");
         let list = |events: &[EventOf<N>]| {
             let line = |same: &[EventOf<N>]| match same.len() {
                 1 => format!("\n    {}", describe(&same[0])),
                 count => format!("\n    {} ({count} times)", describe(&same[0])),
             };
             let lines: Vec<_> = events.chunk_by(PartialEq::eq).map(line).collect();
-            if lines.is_empty() { "\n    nothing".to_string() } else { lines.concat() }
+            if lines.is_empty() {
+                "\n    nothing".to_string()
+            } else {
+                lines.concat()
+            }
         };
         Error::View(format!(
             "n{id} had the view\n    {:?}\n  after these events:{}\n  and also after these:{}\n  \
@@ -190,7 +220,9 @@ fn shorten<E: Clone>(events: &mut Vec<E>, holds: impl Fn(&[E]) -> bool) {
 
 /// Names the first difference between two outcomes of the same event.
 fn difference<N: Node>(a: Option<&Observation<N>>, b: Option<&Observation<N>>) -> String {
-    let (Some(a), Some(b)) = (a, b) else { return "One of the two panics.".to_string() };
+    let (Some(a), Some(b)) = (a, b) else {
+        return "One of the two panics.".to_string();
+    };
     let [of_a, of_b] = [a, b].map(|(view, ..)| show::fields(view).fields);
     let fields = of_a.iter().zip(&of_b).find(|(a, b)| a != b);
     match fields {

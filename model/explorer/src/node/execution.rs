@@ -68,7 +68,12 @@ pub(super) fn execute<N: Node>(
     for (id, actor) in (1..).zip(&cluster.model.actors) {
         let (node, sent) = actor.start(id);
         let outcome = (node.view(), actor.inputs(&node), sent);
-        execution.histories.push(History { id, events: Vec::new(), outcomes: Vec::new(), views: Vec::new() });
+        execution.histories.push(History {
+            id,
+            events: Vec::new(),
+            outcomes: Vec::new(),
+            views: Vec::new(),
+        });
         execution.nodes.push(None);
         execution.record(execution.nodes.len() - 1, node, outcome);
     }
@@ -86,7 +91,9 @@ pub(super) fn execute<N: Node>(
             return Ok((execution.histories, true));
         }
         // If every message stayed in a duplicating network, most events would be duplicates.
-        if let Some(at) = flight.filter(|_| execution.network != NetworkKind::Set || random.below(4) > 0) {
+        if let Some(at) =
+            flight.filter(|_| execution.network != NetworkKind::Set || random.below(4) > 0)
+        {
             execution.flights.remove(at);
         }
     }
@@ -98,17 +105,26 @@ impl<N: Node> Execution<'_, N> {
     /// message in `flights`.
     fn events(&self) -> Vec<(usize, EventOf<N>, Option<usize>)> {
         let budgets = self.cluster.budgets();
-        let may =
-            |event: &EventOf<N>| self.cluster.budget_of(event).is_none_or(|at| self.spent[at] < budgets[at]);
+        let may = |event: &EventOf<N>| {
+            self.cluster
+                .budget_of(event)
+                .is_none_or(|at| self.spent[at] < budgets[at])
+        };
         let mut events = Vec::new();
         for (place, history) in self.histories.iter().enumerate() {
             let (_, inputs, _) = &history.outcomes[history.events.len()];
-            let local = inputs.iter().cloned().map(Event::Input).chain([Event::Restart]);
+            let local = inputs
+                .iter()
+                .cloned()
+                .map(Event::Input)
+                .chain([Event::Restart]);
             events.extend(local.filter(may).map(|event| (place, event, None)));
             let is_first = |at: usize| {
                 let (first, flight) = (&self.flights[..at], &self.flights[at]);
                 self.network != NetworkKind::Queues
-                    || !first.iter().any(|other| (other.from, other.to) == (flight.from, flight.to))
+                    || !first
+                        .iter()
+                        .any(|other| (other.from, other.to) == (flight.from, flight.to))
             };
             let arrivals = self
                 .flights
@@ -116,41 +132,68 @@ impl<N: Node> Execution<'_, N> {
                 .enumerate()
                 .filter(|(at, flight)| flight.to == history.id && is_first(*at));
             events.extend(arrivals.map(|(at, Flight { from, message, .. })| {
-                (place, Event::Deliver { from: *from, message: message.clone() }, Some(at))
+                (
+                    place,
+                    Event::Deliver {
+                        from: *from,
+                        message: message.clone(),
+                    },
+                    Some(at),
+                )
             }));
         }
         events
     }
 
     /// Executes an event. Returns false if the node panics.
-    fn step(&mut self, place: usize, event: EventOf<N>, flight: Option<usize>) -> Result<bool, Error> {
+    fn step(
+        &mut self,
+        place: usize,
+        event: EventOf<N>,
+        flight: Option<usize>,
+    ) -> Result<bool, Error> {
         let history = &self.histories[place];
         let (id, at) = (history.id, history.events.len());
         let (before, key) = (history.outcomes[at].0.clone(), history.views[at]);
         let is_dead = flight.is_some_and(|at| {
-            let Flight { from, message, is_dead, .. } = &self.flights[at];
+            let Flight {
+                from,
+                message,
+                is_dead,
+                ..
+            } = &self.flights[at];
             *is_dead || N::is_dead(&before, *from, &message.value)
         });
         let node = self.nodes[place].take().expect("a running node");
         let run = || {
             let _printing = Print::Once.set();
             let (node, sent) = happen(node, &event);
-            let outcome = (node.view(), self.cluster.model.actors[place].inputs(&node), sent);
+            let outcome = (
+                node.view(),
+                self.cluster.model.actors[place].inputs(&node),
+                sent,
+            );
             (node, outcome)
         };
         let result = catch(run);
-        let is_ignored = matches!(&result, Ok((_, (view, _, sent))) if *view == before && sent.is_empty());
+        let is_ignored =
+            matches!(&result, Ok((_, (view, _, sent))) if *view == before && sent.is_empty());
         if is_dead && !is_ignored {
             return Err(Error::NotDead(format!("n{id} {}", describe(&event))));
         }
         if let (Event::Deliver { message, .. }, false) = (&event, is_ignored) {
             self.cluster.record_effect(&before, message);
         }
-        let Ok((node, outcome)) = result else { return Ok(false) };
+        let Ok((node, outcome)) = result else {
+            return Ok(false);
+        };
         match (&event, self.cluster.budget_of(&event)) {
             // As in the exploration, an input without an effect does not count towards its limit.
             (Event::Input(input), _) if is_ignored => {
-                self.idle.entry((id, key)).or_default().insert(input.clone());
+                self.idle
+                    .entry((id, key))
+                    .or_default()
+                    .insert(input.clone());
             }
             (_, Some(budget)) => self.spent[budget] += 1,
             _ => {}
@@ -168,7 +211,12 @@ impl<N: Node> Execution<'_, N> {
         }
         let (view, _, sent) = &outcome;
         let new = sent.iter().map(|(to, message)| (id, *to, message.clone()));
-        self.flights.extend(new.map(|(from, to, message)| Flight { from, to, message, is_dead: false }));
+        self.flights.extend(new.map(|(from, to, message)| Flight {
+            from,
+            to,
+            message,
+            is_dead: false,
+        }));
         for flight in self.flights.iter_mut().filter(|flight| flight.to == id) {
             flight.is_dead |= N::is_dead(view, flight.from, &flight.message.value);
         }

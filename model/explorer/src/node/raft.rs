@@ -132,12 +132,14 @@ impl RaftState {
     }
 
     fn placed(&self) -> impl Iterator<Item = Placed<&str>> {
-        (self.snapshot + 1..).zip(&self.log).map(|(index, entry)| Placed {
-            index,
-            previous_term: self.entry(index - 1).map(|previous| previous.term),
-            term: entry.term,
-            value: entry.value.as_str(),
-        })
+        (self.snapshot + 1..)
+            .zip(&self.log)
+            .map(|(index, entry)| Placed {
+                index,
+                previous_term: self.entry(index - 1).map(|previous| previous.term),
+                term: entry.term,
+                value: entry.value.as_str(),
+            })
     }
 
     /// Returns the state as the viewer shows it.
@@ -162,7 +164,10 @@ impl RaftState {
 impl Entry {
     /// Creates a log entry.
     pub fn new(term: u64, value: impl Into<String>) -> Entry {
-        Entry { term, value: value.into() }
+        Entry {
+            term,
+            value: value.into(),
+        }
     }
 
     fn show(&self, index: u64) -> LogEntry {
@@ -170,7 +175,13 @@ impl Entry {
             "" => (EntryKind::NoOp, "no-op"),
             value => (EntryKind::Command, value),
         };
-        LogEntry { index, term: self.term, kind, value: value.to_string(), durable: true }
+        LogEntry {
+            index,
+            term: self.term,
+            kind,
+            value: value.to_string(),
+            durable: true,
+        }
     }
 }
 
@@ -182,13 +193,21 @@ impl Placed<String> {
 
 impl<V: PartialEq> Placed<V> {
     fn with<W>(&self, value: W) -> Placed<W> {
-        Placed { index: self.index, previous_term: self.previous_term, term: self.term, value }
+        Placed {
+            index: self.index,
+            previous_term: self.previous_term,
+            term: self.term,
+            value,
+        }
     }
 
     /// Returns whether both have the same index, term and content, and no different predecessors.
     pub(super) fn is_same(&self, other: &Placed<V>) -> bool {
         (self.index, self.term, &self.value) == (other.index, other.term, &other.value)
-            && self.previous_term.zip(other.previous_term).is_none_or(|(a, b)| a == b)
+            && self
+                .previous_term
+                .zip(other.previous_term)
+                .is_none_or(|(a, b)| a == b)
     }
 }
 
@@ -207,23 +226,32 @@ impl Record {
             record.committed.resize(commit, None);
             record.committed_in = now.term;
         }
-        for (index, entry) in (1..=now.commit).zip(&mut record.committed).filter(|(_, entry)| entry.is_none())
+        for (index, entry) in (1..=now.commit)
+            .zip(&mut record.committed)
+            .filter(|(_, entry)| entry.is_none())
         {
             *entry = now.entry(index).cloned();
         }
         let not_compacted = before.placed().filter(|placed| placed.index > now.snapshot);
-        record.discarded.extend(not_compacted.map(|placed| placed.with(placed.value.to_string())));
-        record.discarded.retain(|old| !now.placed().any(|held| held.is_same(&old.borrowed())));
+        record
+            .discarded
+            .extend(not_compacted.map(|placed| placed.with(placed.value.to_string())));
+        record
+            .discarded
+            .retain(|old| !now.placed().any(|held| held.is_same(&old.borrowed())));
         record
     }
 
     /// Returns the entries that a node with this record has in the state `now`, and those that it has discarded.
     pub fn ever_held<'a>(&'a self, now: &'a RaftState) -> impl Iterator<Item = Placed<&'a str>> {
-        now.placed().chain(self.discarded.iter().map(Placed::borrowed))
+        now.placed()
+            .chain(self.discarded.iter().map(Placed::borrowed))
     }
 
     /// Returns the entries that the node considered committed, with their indexes.
     pub fn committed(&self) -> impl Iterator<Item = (u64, &Entry)> {
-        (1..).zip(&self.committed).filter_map(|(index, entry)| Some((index, entry.as_ref()?)))
+        (1..)
+            .zip(&self.committed)
+            .filter_map(|(index, entry)| Some((index, entry.as_ref()?)))
     }
 }

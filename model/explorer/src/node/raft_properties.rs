@@ -25,7 +25,10 @@ fn election_safety((_, a): Seen, (_, b): Seen) -> bool {
 }
 
 fn wins_each_term_once((_, past): Seen) -> bool {
-    past.led.iter().enumerate().all(|(at, term)| !past.led[..at].contains(term))
+    past.led
+        .iter()
+        .enumerate()
+        .all(|(at, term)| !past.led[..at].contains(term))
 }
 
 /// Checks Log Matching on the entries that servers ever had, each with its server. This is the induction step of §5.3:
@@ -39,7 +42,9 @@ pub fn log_matching<S: Copy, V: Copy + PartialEq>(
 ) -> Result<(), ([S; 2], Placed<V>)> {
     let mut known = BTreeMap::new();
     for (server, entry) in held {
-        let (first, other) = known.entry((entry.index, entry.term)).or_insert((server, entry));
+        let (first, other) = known
+            .entry((entry.index, entry.term))
+            .or_insert((server, entry));
         if !other.is_same(&entry) {
             return Err(([*first, server], entry));
         }
@@ -58,14 +63,26 @@ pub fn state_machine_safety<S: Copy, E: Copy + PartialEq>(
     committed: impl IntoIterator<Item = (S, u64, E)>,
 ) -> Result<(), ([S; 2], u64)> {
     let mut known = BTreeMap::new();
-    committed.into_iter().try_for_each(|(server, index, entry)| {
-        let (first, other) = *known.entry(index).or_insert((server, entry));
-        if other == entry { Ok(()) } else { Err(([first, server], index)) }
-    })
+    committed
+        .into_iter()
+        .try_for_each(|(server, index, entry)| {
+            let (first, other) = *known.entry(index).or_insert((server, entry));
+            if other == entry {
+                Ok(())
+            } else {
+                Err(([first, server], index))
+            }
+        })
 }
 
 fn logs_match((a, a_past): Seen, (b, b_past): Seen) -> bool {
-    log_matching(a_past.ever_held(a).chain(b_past.ever_held(b)).map(|entry| ((), entry))).is_ok()
+    log_matching(
+        a_past
+            .ever_held(a)
+            .chain(b_past.ever_held(b))
+            .map(|entry| ((), entry)),
+    )
+    .is_ok()
 }
 
 fn leader_completeness((leader, _): Seen, (_, other): Seen) -> bool {
@@ -85,7 +102,11 @@ fn commits_match((_, a): Seen, (state, b): Seen) -> bool {
 }
 
 fn next_above_match(raft: &RaftState) -> bool {
-    raft.role != Role::Leader || raft.progress.values().all(|progress| progress.next > progress.matched)
+    raft.role != Role::Leader
+        || raft
+            .progress
+            .values()
+            .all(|progress| progress.next > progress.matched)
 }
 
 /// Returns the properties that [`Raft`](super::raft::Raft) lists, for a cluster of `count` nodes.
@@ -98,16 +119,32 @@ pub(super) fn all<N: Node>(count: usize) -> Vec<Property<Nodes<N>>> {
         let holds = move |(_, a): (Id, &NodeState<N>), (_, b): (Id, &NodeState<N>)| {
             with_itself(seen(a)) && with_other(seen(a), seen(b))
         };
-        Property { expectation: Expectation::Always, name, reads: Reads::Pair(Box::new(holds)) }
+        Property {
+            expectation: Expectation::Always,
+            name,
+            reads: Reads::Pair(Box::new(holds)),
+        }
     };
     vec![
         compared(ELECTION_SAFETY, election_safety, wins_each_term_once),
         compared(LOG_MATCHING, logs_match, |node| logs_match(node, node)),
         compared(LEADER_COMPLETENESS, leader_completeness, has_committed),
-        compared(STATE_MACHINE_SAFETY, commits_match, |node| commits_match(node, node)),
-        of_one(Expectation::Always, NEXT_ABOVE_MATCH, |(raft, _)| next_above_match(raft)),
-        of_one(Expectation::Sometimes, "a leader is elected", |(raft, _)| raft.role == Role::Leader),
-        of_one(Expectation::Sometimes, "an entry is committed", |(raft, _)| raft.commit > 0),
+        compared(STATE_MACHINE_SAFETY, commits_match, |node| {
+            commits_match(node, node)
+        }),
+        of_one(Expectation::Always, NEXT_ABOVE_MATCH, |(raft, _)| {
+            next_above_match(raft)
+        }),
+        of_one(
+            Expectation::Sometimes,
+            "a leader is elected",
+            |(raft, _)| raft.role == Role::Leader,
+        ),
+        of_one(
+            Expectation::Sometimes,
+            "an entry is committed",
+            |(raft, _)| raft.commit > 0,
+        ),
     ]
 }
 
@@ -120,8 +157,12 @@ pub(super) fn preconditions<N: Node>() -> Vec<Property<Nodes<N>>> {
         needs(LEADER_COMPLETENESS, |(raft, past)| {
             raft.role == Role::Leader && past.committed().next().is_some()
         }),
-        needs(STATE_MACHINE_SAFETY, |(_, past)| past.committed().next().is_some()),
-        needs(NEXT_ABOVE_MATCH, |(raft, _)| raft.role == Role::Leader && !raft.progress.is_empty()),
+        needs(STATE_MACHINE_SAFETY, |(_, past)| {
+            past.committed().next().is_some()
+        }),
+        needs(NEXT_ABOVE_MATCH, |(raft, _)| {
+            raft.role == Role::Leader && !raft.progress.is_empty()
+        }),
     ]
 }
 
@@ -130,9 +171,19 @@ fn of_one<N: Node>(
     name: &'static str,
     holds: fn(Seen) -> bool,
 ) -> Property<Nodes<N>> {
-    Property { expectation, name, reads: Reads::One(Box::new(move |_, state| holds(seen(state)))) }
+    Property {
+        expectation,
+        name,
+        reads: Reads::One(Box::new(move |_, state| holds(seen(state)))),
+    }
 }
 
 fn seen<N: Node>(state: &NodeState<N>) -> Seen<'_> {
-    (state.raft.as_ref().expect("`Nodes::raft` sets how to read a view"), &state.record)
+    (
+        state
+            .raft
+            .as_ref()
+            .expect("`Nodes::raft` sets how to read a view"),
+        &state.record,
+    )
 }

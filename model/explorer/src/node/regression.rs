@@ -58,20 +58,34 @@ pub(super) fn write<N: Node>(
     imports: &str,
     start: &str,
 ) -> String {
-    let duplicates = matches!(cluster.model.init_network, Network::UnorderedDuplicating(..));
-    let mut test = Test { flights: Vec::new(), steps: Vec::new(), duplicates };
+    let duplicates = matches!(
+        cluster.model.init_network,
+        Network::UnorderedDuplicating(..)
+    );
+    let mut test = Test {
+        flights: Vec::new(),
+        steps: Vec::new(),
+        duplicates,
+    };
     let mut nodes: Vec<N> = Vec::new();
     for (id, actor) in (1..).zip(&cluster.model.actors) {
         let (node, sent) = actor.start(id);
         test.add(id, String::new(), &sent);
         nodes.push(node);
     }
-    let first: Vec<_> = nodes.iter().map(|node| format!("{:?}", node.view())).collect();
+    let first: Vec<_> = nodes
+        .iter()
+        .map(|node| format!("{:?}", node.view()))
+        .collect();
     for (left, action) in (0..violation.path.len()).rev().zip(&violation.path) {
         let (id, event) = match action {
-            ActorModelAction::Deliver { src, dst, msg } => {
-                (*dst, Event::Deliver { from: number(*src), message: msg.clone() })
-            }
+            ActorModelAction::Deliver { src, dst, msg } => (
+                *dst,
+                Event::Deliver {
+                    from: number(*src),
+                    message: msg.clone(),
+                },
+            ),
             ActorModelAction::Timeout(id, event) => (*id, event.clone()),
             // A lost message is one that is never delivered.
             _ => continue,
@@ -111,7 +125,12 @@ pub(super) fn write<N: Node>(
         );
         (before, after, [MESSAGE, VALUES].concat())
     };
-    let lines: Vec<_> = test.steps.iter().enumerate().map(|(at, step)| step.write(at)).collect();
+    let lines: Vec<_> = test
+        .steps
+        .iter()
+        .enumerate()
+        .map(|(at, step)| step.write(at))
+        .collect();
     let name = violation.property.replace('\'', "").to_lowercase();
     format!(
         "//! {property}: violated after {steps} steps. Found by `raftlab-explorer`.\n\n{imports}\n\n\
@@ -136,9 +155,19 @@ impl<M: Clone + PartialEq + Debug> Test<M> {
         let step = self.steps.len();
         for (at, (to, message)) in sent.iter().enumerate() {
             let position = sent[..at].iter().filter(|(other, _)| other == to).count();
-            self.flights.push(Flight { from: id, to: *to, message: message.clone(), step, position });
+            self.flights.push(Flight {
+                from: id,
+                to: *to,
+                message: message.clone(),
+                step,
+                position,
+            });
         }
-        self.steps.push(Step { id, statement, is_used: false });
+        self.steps.push(Step {
+            id,
+            statement,
+            is_used: false,
+        });
     }
 
     /// Returns the statement for an event at node `id`.
@@ -147,9 +176,14 @@ impl<M: Clone + PartialEq + Debug> Test<M> {
             Event::Restart => format!("    n{id} = n{id}.restart();\n"),
             Event::Input(input) => format!("    n{id}.input(&{input:?});\n"),
             Event::Deliver { from, message } => {
-                let is_it =
-                    |other: &Flight<M>| (other.from, other.to) == (*from, id) && other.message == *message;
-                let at = self.flights.iter().position(is_it).expect("only sent messages are delivered");
+                let is_it = |other: &Flight<M>| {
+                    (other.from, other.to) == (*from, id) && other.message == *message
+                };
+                let at = self
+                    .flights
+                    .iter()
+                    .position(is_it)
+                    .expect("only sent messages are delivered");
                 let Flight { step, position, .. } = self.flights[at];
                 if !self.duplicates {
                     self.flights.remove(at);
@@ -166,8 +200,16 @@ impl<M: Clone + PartialEq + Debug> Test<M> {
 impl Step {
     /// Returns the code of step `at`.
     fn write(&self, at: usize) -> String {
-        let Step { id, statement, is_used } = self;
-        let binding = if *is_used { format!("let sent_{at} = ") } else { String::new() };
+        let Step {
+            id,
+            statement,
+            is_used,
+        } = self;
+        let binding = if *is_used {
+            format!("let sent_{at} = ")
+        } else {
+            String::new()
+        };
         format!("{statement}    {binding}n{id}.take_messages();\n")
     }
 }

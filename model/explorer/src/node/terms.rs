@@ -73,18 +73,31 @@ impl<N: Node> Nodes<N> {
 
     /// Notes that a message had an effect on a node with this view.
     pub(super) fn record_effect(&self, view: &N::View, message: &MessageOf<N>) {
-        let Some((raft, term)) = self.model.actors[0].raft.zip((self.term)(&message.value)) else { return };
+        let Some((raft, term)) = self.model.actors[0].raft.zip((self.term)(&message.value)) else {
+            return;
+        };
         let (age, mut by_type) = (Age::of(term, &raft(view)), self.lifetimes().by_type.write());
-        let highest = by_type.entry(message.first_word().to_string()).or_insert(age);
+        let highest = by_type
+            .entry(message.first_word().to_string())
+            .or_insert(age);
         *highest = age.max(*highest);
     }
 
     /// Returns whether a message is older than any of its type that had an effect.
     pub(super) fn is_too_old(&self, state: &NodeState<N>, message: &MessageOf<N>) -> bool {
-        let Some((raft, term)) = state.raft.as_ref().zip((self.term)(&message.value)) else { return false };
-        let Lifetimes { by_type, are_endless, .. } = self.lifetimes();
+        let Some((raft, term)) = state.raft.as_ref().zip((self.term)(&message.value)) else {
+            return false;
+        };
+        let Lifetimes {
+            by_type,
+            are_endless,
+            ..
+        } = self.lifetimes();
         !are_endless.load(Relaxed)
-            && by_type.read().get(message.first_word()).is_some_and(|highest| Age::of(term, raft) > *highest)
+            && by_type
+                .read()
+                .get(message.first_word())
+                .is_some_and(|highest| Age::of(term, raft) > *highest)
     }
 
     /// Returns whether a node ignores the messages that were dropped because of [`Node::is_dead`]. Messages that are too
@@ -96,14 +109,19 @@ impl<N: Node> Nodes<N> {
         dropped: &[&Envelope<MessageOf<N>>],
     ) -> bool {
         // In this case a dropped message may be young again, and the search is repeated without lifetimes anyway.
-        let Lifetimes { by_type, went_back, are_endless } = self.lifetimes();
+        let Lifetimes {
+            by_type,
+            went_back,
+            are_endless,
+        } = self.lifetimes();
         if went_back.load(Relaxed) && !are_endless.load(Relaxed) && !by_type.read().is_empty() {
             return true;
         }
 
         let mut unchanged = None;
-        for Envelope { src, msg, .. } in
-            dropped.iter().filter(|dropped| !self.is_too_old(state, &dropped.msg))
+        for Envelope { src, msg, .. } in dropped
+            .iter()
+            .filter(|dropped| !self.is_too_old(state, &dropped.msg))
         {
             unchanged = self.deliver_without_effect(id, state, unchanged, number(*src), msg);
             if unchanged.is_none() {
@@ -125,7 +143,13 @@ impl<N: Node> Nodes<N> {
     ) -> Option<N> {
         let deliver = || {
             let node = unchanged.unwrap_or_else(|| self.model.actors[0].restore(id, state));
-            let (node, sent) = happen(node, &Event::Deliver { from, message: message.clone() });
+            let (node, sent) = happen(
+                node,
+                &Event::Deliver {
+                    from,
+                    message: message.clone(),
+                },
+            );
             (sent.is_empty() && node.view() == state.view).then_some(node)
         };
         catch_panic(deliver).ok().flatten()
@@ -152,7 +176,10 @@ impl<N: Node> Nodes<N> {
             }
         }
         let (mut tested, mut was_wrong) = (BTreeSet::new(), false);
-        for (id, state) in states.iter().filter(|(id, state)| tested.insert((*id, state.key))) {
+        for (id, state) in states
+            .iter()
+            .filter(|(id, state)| tested.insert((*id, state.key)))
+        {
             let mut unchanged = None;
             let inbox = inboxes.get(id).into_iter().flatten();
             for (from, message) in inbox.filter(|(_, message)| self.is_too_old(state, message)) {
@@ -178,7 +205,10 @@ impl<N: Node> Terms<Replay<N>> for Nodes<N> {
 
     fn enter(&self, id: Id, state: &mut Cow<NodeState<N>>, term: u64, out: &mut Out<Replay<N>>) {
         if let Some(message) = (self.newer_term)(term).filter(|_| self.of_state(state) < term) {
-            let event = Event::Deliver { from: 0, message: super::actor::message::<N>(message) };
+            let event = Event::Deliver {
+                from: 0,
+                message: super::actor::message::<N>(message),
+            };
             self.model.actors[0].step(id, state, event, out);
         }
         // The elections of earlier terms are over.

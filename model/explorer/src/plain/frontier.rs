@@ -50,7 +50,11 @@ pub(super) fn heap_bytes<T: Hash>(value: &T) -> usize {
 
 impl<T: Hash> Frontier<T> {
     pub fn new() -> Frontier<T> {
-        Frontier { blocks: Chunks::new(), last_block: AtomicU32::new(0), bytes: AtomicUsize::new(0) }
+        Frontier {
+            blocks: Chunks::new(),
+            last_block: AtomicU32::new(0),
+            bytes: AtomicUsize::new(0),
+        }
     }
 
     pub fn put(&self, at: u32, state: T) {
@@ -59,7 +63,11 @@ impl<T: Hash> Frontier<T> {
             let bytes = BLOCK as usize * (size_of::<Option<T>>() + heap_bytes(&state));
             self.bytes.fetch_add(bytes, Ordering::Relaxed);
             self.last_block.fetch_max(at / BLOCK, Ordering::Relaxed);
-            Block { states: (0..BLOCK).map(|_| None).collect(), count: 0, bytes }
+            Block {
+                states: (0..BLOCK).map(|_| None).collect(),
+                count: 0,
+                bytes,
+            }
         });
         block.states[(at % BLOCK) as usize] = Some(state);
         block.count += 1;
@@ -79,7 +87,8 @@ impl<T: Hash> Frontier<T> {
     }
 
     pub fn clear(&self) {
-        (0..=self.last_block.swap(0, Ordering::Relaxed)).for_each(|at| *self.blocks.make(at).lock() = None);
+        (0..=self.last_block.swap(0, Ordering::Relaxed))
+            .for_each(|at| *self.blocks.make(at).lock() = None);
         self.bytes.store(0, Ordering::Relaxed);
     }
 

@@ -38,7 +38,11 @@ impl<T: Clone + Debug + Hash + PartialEq> Kept<T> {
         Kept {
             states: DashMap::default(),
             bytes: AtomicUsize::new(0),
-            bytes_max: if settings.mode == Mode::Exact { share } else { share.min(FINGERPRINTS_BYTES) },
+            bytes_max: if settings.mode == Mode::Exact {
+                share
+            } else {
+                share.min(FINGERPRINTS_BYTES)
+            },
             state_bytes: AtomicUsize::new(0),
         }
     }
@@ -53,7 +57,10 @@ impl<T: Clone + Debug + Hash + PartialEq> Kept<T> {
 
         match self.states.entry(fingerprint) {
             Entry::Occupied(first) if first.get() != state => {
-                return Err(Error::StateHashLoses(format!("{:?}", first.get()), format!("{state:?}")));
+                return Err(Error::StateHashLoses(
+                    format!("{:?}", first.get()),
+                    format!("{state:?}"),
+                ));
             }
             Entry::Vacant(place) if self.bytes() < 2 * self.bytes_max => {
                 place.insert(state.clone());

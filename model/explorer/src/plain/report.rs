@@ -53,7 +53,11 @@ impl<M: PlainModel> Explorable for Plain<M> {
     type Symmetry = Representative<M>;
 
     fn claims(model: &M) -> Vec<(&'static str, Claim)> {
-        model.properties().iter().map(|property| (property.name, Claim::of(&property.expectation))).collect()
+        model
+            .properties()
+            .iter()
+            .map(|property| (property.name, Claim::of(&property.expectation)))
+            .collect()
     }
 
     fn search(explorer: &Explorer<Self>) -> Result<Report<Self>, Error> {
@@ -61,8 +65,9 @@ impl<M: PlainModel> Explorable for Plain<M> {
         let goal = |&(name, _, condition)| Property::eventually(name, condition);
         let mut properties = model.properties();
         properties.extend(explorer.goals.iter().map(goal));
-        properties
-            .retain(|property| !settings.is_safety_only || property.expectation != Expectation::Eventually);
+        properties.retain(|property| {
+            !settings.is_safety_only || property.expectation != Expectation::Eventually
+        });
         let list = PropertyList::new(explorer.claims(), PROPERTIES_MAX)?;
         let needs_graph = list.claims.iter().find(|(_, claim)| claim.needs_graph());
         if let Some((name, _)) = needs_graph.filter(|_| has_actors::<M>()) {
@@ -74,7 +79,9 @@ impl<M: PlainModel> Explorable for Plain<M> {
             initial: model.init_states(),
             properties,
             fairness: explorer.fairness.as_deref(),
-            representative: explorer.symmetry.filter(|_| settings.symmetry && list.goals == 0),
+            representative: explorer
+                .symmetry
+                .filter(|_| settings.symmetry && list.goals == 0),
             list,
             hasher: FixedState::with_seed(settings.seed()),
             frontier: Frontier::new(),
@@ -90,16 +97,21 @@ impl<M: PlainModel> Explorable for Plain<M> {
             let mut is_confirmed = false;
             let (initial, path) = space.follow(&found.hops, |at, state| {
                 let is_last = at + 1 == found.hops.len();
-                is_confirmed =
-                    !is_last || found.is_confirmed(&space.list, |only| space.findings(state, !only));
+                is_confirmed = !is_last
+                    || found.is_confirmed(&space.list, |only| space.findings(state, !only));
             })?;
             if !is_confirmed {
                 return Err(Error::Unconfirmed("the property has another result".into()));
             }
-            discoveries.push(Discovery { initial, ..found.with_path(&space.list, path) });
+            discoveries.push(Discovery {
+                initial,
+                ..found.with_path(&space.list, path)
+            });
         }
         numbered.growing = growth::find(&numbered.deepest, |hops, each| {
-            space.follow(hops, |at, state| each(at, "state", state)).map(drop)
+            space
+                .follow(hops, |at, state| each(at, "state", state))
+                .map(drop)
         })?;
         Ok(space.with_notes(numbered.report(&space.list, discoveries)))
     }
@@ -112,14 +124,28 @@ impl<M: PlainModel> Explorable for Plain<M> {
         let name = "state".to_string();
         let show = |state: &M::State| [(name.clone(), show::fields(state))].into();
         let mut state = model.init_states().swap_remove(discovery.initial);
-        let mut stream = Stream { servers: vec![name.clone()], initial: show(&state), ..Stream::default() };
+        let mut stream = Stream {
+            servers: vec![name.clone()],
+            initial: show(&state),
+            ..Stream::default()
+        };
         for (at, action) in (1..).zip(&discovery.path) {
             // The last step can panic.
-            state = catch(|| model.next_state(&state, action.clone())).ok().flatten().unwrap_or(state);
+            state = catch(|| model.next_state(&state, action.clone()))
+                .ok()
+                .flatten()
+                .unwrap_or(state);
             let label = model.format_action(action);
             let output = vec![format!("> {label}"), format!("  {state:?}")];
             let server = Some(name.clone());
-            stream.events.push(Event { at, server, label, output, after: show(&state), ..Event::default() });
+            stream.events.push(Event {
+                at,
+                server,
+                label,
+                output,
+                after: show(&state),
+                ..Event::default()
+            });
         }
         stream
     }
@@ -142,7 +168,11 @@ impl<M: PlainModel> PlainSpace<'_, M> {
         ]));
 
         let has_fairness = self.fairness.is_some();
-        report.add_common_notes(if has_fairness { Assumption::DeclaredFairness } else { Assumption::NoStop });
+        report.add_common_notes(if has_fairness {
+            Assumption::DeclaredFairness
+        } else {
+            Assumption::NoStop
+        });
         report
     }
 
@@ -162,8 +192,8 @@ impl<M: PlainModel> PlainSpace<'_, M> {
                 Hop::Via(via) => self.step(&state, *via),
                 Hop::To(to, class) => self.actions(&state).into_iter().find_map(|action| {
                     let next = catch(|| self.next(&state, action.clone())).ok()??;
-                    let is_it =
-                        words(self.fingerprint(&next)) == to[..] && Some(self.class(&action)) == *class;
+                    let is_it = words(self.fingerprint(&next)) == to[..]
+                        && Some(self.class(&action)) == *class;
                     is_it.then_some((action, Some(next)))
                 }),
             };
@@ -181,7 +211,12 @@ impl<M: PlainModel> Walkable for PlainSpace<'_, M> {
     type Action = M::Action;
 
     fn starts(&self) -> Vec<(usize, M::State)> {
-        self.initial.iter().cloned().enumerate().filter(|(_, state)| self.is_within(state)).collect()
+        self.initial
+            .iter()
+            .cloned()
+            .enumerate()
+            .filter(|(_, state)| self.is_within(state))
+            .collect()
     }
 
     fn choices(&self, state: &M::State) -> Vec<M::Action> {
@@ -189,7 +224,8 @@ impl<M: PlainModel> Walkable for PlainSpace<'_, M> {
     }
 
     fn take(&self, state: &M::State, action: &M::Action) -> Option<M::State> {
-        self.next(state, action.clone()).filter(|next| self.is_within(next))
+        self.next(state, action.clone())
+            .filter(|next| self.is_within(next))
     }
 
     fn judge(&self, _: &M::State, state: &M::State, skipped: u64) -> u64 {

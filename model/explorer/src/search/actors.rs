@@ -129,7 +129,13 @@ impl<'m, const W: usize> Space<W> for Machine<'m> {
             worker.add_new_state(
                 level,
                 at,
-                &Candidate { fingerprint, check: 0, state, parent, via: StepId(via) },
+                &Candidate {
+                    fingerprint,
+                    check: 0,
+                    state,
+                    parent,
+                    via: StepId(via),
+                },
             );
         }
     }
@@ -171,7 +177,9 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
     /// Inserts and checks the initial state.
     fn insert_initial(&mut self, level: &Level<W>, state: &State<W>) {
         let machine = self.own.machine;
-        let Some(at) = level.reserve(&mut self.cursor) else { return };
+        let Some(at) = level.reserve(&mut self.cursor) else {
+            return;
+        };
         let (fingerprint, mut check) = (self.own.orbit.fingerprint(machine, state), 0);
         if level.known.symmetric {
             self.tally.full += self.own.orbit.orbit_size();
@@ -183,13 +191,24 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         self.tally.fresh += 1;
         level.count_words(1, 0);
         level.totals.generated.store(1, Ordering::Relaxed);
-        let findings =
-            self.own.evaluator.of_parts(state) | self.own.evaluator.of_state(&state[..=machine.actors], 0);
-        let messages =
-            state[..machine.actors].iter().flat_map(|&cell| machine.messages(machine.cells.get(cell)));
-        let findings = messages.fold(findings, |all, at| all | machine.envelopes.get(at).findings).into();
+        let findings = self.own.evaluator.of_parts(state)
+            | self.own.evaluator.of_state(&state[..=machine.actors], 0);
+        let messages = state[..machine.actors]
+            .iter()
+            .flat_map(|&cell| machine.messages(machine.cells.get(cell)));
+        let findings = messages
+            .fold(findings, |all, at| all | machine.envelopes.get(at).findings)
+            .into();
         level.set_goals(at, findings);
-        self.record(findings, &LastStep { fingerprint, parent: NONE, via: StepId(0), panic: None });
+        self.record(
+            findings,
+            &LastStep {
+                fingerprint,
+                parent: NONE,
+                via: StepId(0),
+                panic: None,
+            },
+        );
     }
 
     /// Expands ranges of states until none are left, or a pause is requested.
@@ -223,13 +242,22 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
     }
 
     /// Expands a few states. Looks up all their cells first, so that cache misses overlap.
-    fn expand_block(&mut self, level: &Level<W>, block: Range<u32>, cells: &mut Vec<CachedCell<'m>>) {
+    fn expand_block(
+        &mut self,
+        level: &Level<W>,
+        block: Range<u32>,
+        cells: &mut Vec<CachedCell<'m>>,
+    ) {
         let (actors, end) = (self.own.machine.actors, block.end);
         let mut states = [[0; W]; BLOCK as usize];
         cells.clear();
         for (state, at) in states.iter_mut().zip(block.clone()) {
             *state = level.known.records.read(at);
-            cells.extend(state[..actors].iter().map(|&cell| self.own.cache.cell(cell)));
+            cells.extend(
+                state[..actors]
+                    .iter()
+                    .map(|&cell| self.own.cache.cell(cell)),
+            );
         }
         for cell in cells.iter() {
             self.own.touched ^= cell.steps.first().map_or(0, |step| step.delta);
@@ -255,9 +283,16 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
     fn expand(&mut self, level: &Level<W>, at: u32, state: &State<W>, cells: &[CachedCell]) {
         let machine = self.own.machine;
         let global_fingerprint = machine.global_fingerprint(state[machine.actors]);
-        let fingerprint =
-            cells.iter().fold(global_fingerprint, |sum, cell| sum.wrapping_add(cell.fingerprint));
-        let from = Source { state, cells, global_fingerprint, fingerprint, at };
+        let fingerprint = cells.iter().fold(global_fingerprint, |sum, cell| {
+            sum.wrapping_add(cell.fingerprint)
+        });
+        let from = Source {
+            state,
+            cells,
+            global_fingerprint,
+            fingerprint,
+            at,
+        };
         let may_crash = machine.max_crashes > 0
             && cells.iter().filter(|cell| cell.is_crashed()).count() < machine.max_crashes;
         for (actor, cell) in cells.iter().enumerate() {
@@ -267,7 +302,8 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
                 self.visit(cell.summary());
             }
             let mut steps = cell.steps;
-            if cell.has_send_only() && self.own.cache.is_send_only_redundant(state, cell.send_only) {
+            if cell.has_send_only() && self.own.cache.is_send_only_redundant(state, cell.send_only)
+            {
                 self.tally.generated += (steps.len() - cell.send_only_from as usize) as u64;
                 steps = &steps[..cell.send_only_from as usize];
             }
@@ -279,7 +315,13 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
                     let mut next = *state;
                     next[actor] = step.cell;
                     let fingerprint = fingerprint.wrapping_add(step.delta);
-                    let candidate = Candidate { fingerprint, check: 0, state: next, parent: at, via };
+                    let candidate = Candidate {
+                        fingerprint,
+                        check: 0,
+                        state: next,
+                        parent: at,
+                        via,
+                    };
                     self.queue_candidate(level, candidate, 0, state);
                 }
             }
@@ -306,30 +348,57 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         for (number, visits) in (0..).zip(&mut self.own.visits) {
             let visits = std::mem::take(visits);
             if visits > 0 {
-                self.tally.count(self.own.machine.summaries.get(number), visits, |_| true);
+                self.tally
+                    .count(self.own.machine.summaries.get(number), visits, |_| true);
             }
         }
-        for (_, SpecialVisits { summary, global, count, .. }) in self.own.special_visits.drain() {
+        for (
+            _,
+            SpecialVisits {
+                summary,
+                global,
+                count,
+                ..
+            },
+        ) in self.own.special_visits.drain()
+        {
             let affords = |cause| self.own.machine.code.affords(global, cause);
-            self.tally.count(self.own.machine.summaries.get(summary), count, affords);
+            self.tally
+                .count(self.own.machine.summaries.get(summary), count, affords);
         }
-        level.totals.generated.fetch_add(std::mem::take(&mut self.tally.generated), Ordering::Relaxed);
+        level
+            .totals
+            .generated
+            .fetch_add(std::mem::take(&mut self.tally.generated), Ordering::Relaxed);
     }
 
     /// Counts a visit of a summary that depends on the budgets left in state `from`. Records a panic if one of the
     /// actor's actions panics.
     fn visit_special(&mut self, machine: Machine, from: &Source<W>, actor: usize, summary: u32) {
         let global = from.state[machine.actors];
-        let first = || SpecialVisits { summary, global, count: 0, panic: machine.panic(summary, global) };
-        let visits =
-            self.own.special_visits.entry(u64::from(summary) << 32 | u64::from(global)).or_insert_with(first);
+        let first = || SpecialVisits {
+            summary,
+            global,
+            count: 0,
+            panic: machine.panic(summary, global),
+        };
+        let visits = self
+            .own
+            .special_visits
+            .entry(u64::from(summary) << 32 | u64::from(global))
+            .or_insert_with(first);
         visits.count += 1;
         let Some(panic) = visits.panic else { return };
         self.cut_off(machine.reaction(panic).class);
         if let ReactionResult::Panic(message) = &machine.reaction(panic).result {
             let via = StepId::panic(actor);
             self.record_panic(
-                LastStep { fingerprint: from.fingerprint, parent: from.at, via, panic: None },
+                LastStep {
+                    fingerprint: from.fingerprint,
+                    parent: from.at,
+                    via,
+                    panic: None,
+                },
                 message,
             );
         }
@@ -337,7 +406,14 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
 
     /// Takes a step that affects more than its actor's state and inbox. Computes the next state and its fingerprint.
     #[inline]
-    fn take_step(&mut self, level: &Level<W>, from: &Source<W>, via: StepId, step: Step, may_crash: bool) {
+    fn take_step(
+        &mut self,
+        level: &Level<W>,
+        from: &Source<W>,
+        via: StepId,
+        step: Step,
+        may_crash: bool,
+    ) {
         let machine = self.own.machine;
         let reaction = machine.reaction(step.reaction());
         if reaction.is_crash && !may_crash {
@@ -357,16 +433,26 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
             };
             self.tally.count_step(reaction.kind);
             findings |= after.findings;
-            fingerprint = fingerprint.wrapping_add(after.fingerprint).wrapping_sub(from.global_fingerprint);
+            fingerprint = fingerprint
+                .wrapping_add(after.fingerprint)
+                .wrapping_sub(from.global_fingerprint);
             next[machine.actors] = after.global;
         }
         for &(to, bundle) in &reaction.sends {
             let to = to as usize;
             let (cell, added) = self.own.cache.add(from.state[to], bundle);
-            fingerprint = fingerprint.wrapping_add(added).wrapping_sub(from.cells[to].fingerprint);
+            fingerprint = fingerprint
+                .wrapping_add(added)
+                .wrapping_sub(from.cells[to].fingerprint);
             next[to] = cell;
         }
-        let candidate = Candidate { fingerprint, check: 0, state: next, parent: from.at, via };
+        let candidate = Candidate {
+            fingerprint,
+            check: 0,
+            state: next,
+            parent: from.at,
+            via,
+        };
         self.queue_candidate(level, candidate, findings, from.state);
     }
 
@@ -392,7 +478,9 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         if self.own.machine.reductions.replies_at_once {
             self.own
                 .machine
-                .send_replies(&mut candidate.state, from, |cell, bundle| self.own.cache.add(cell, bundle).0);
+                .send_replies(&mut candidate.state, from, |cell, bundle| {
+                    self.own.cache.add(cell, bundle).0
+                });
             candidate.fingerprint = fingerprint(self.own.machine, &candidate.state);
         }
         if u64::from(findings) & !(level.reported | level.facts.properties.goals) != 0 {
@@ -405,8 +493,13 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
                 candidate.check = self.own.orbit.check(self.own.machine, &candidate.state);
             }
             if level.facts.properties.goals != 0 {
-                self.own.edges.push(self.own.has_edges.then_some(self.log.edges.len()));
-                let edge = || Edge { to: NONE, class: self.own.machine.class(from, candidate.via) };
+                self.own
+                    .edges
+                    .push(self.own.has_edges.then_some(self.log.edges.len()));
+                let edge = || Edge {
+                    to: NONE,
+                    class: self.own.machine.class(from, candidate.via),
+                };
                 self.log.edges.extend(self.own.has_edges.then(edge));
             }
             self.own.batch.push(candidate);
@@ -416,11 +509,19 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
     /// Takes the step in which all actors enter the next term.
     fn begin_next_term(&mut self, level: &Level<W>, state: &State<W>, parent: u32) {
         let mut next = *state;
-        let Some(findings) = self.own.machine.begin_next_term(&mut next) else { return };
+        let Some(findings) = self.own.machine.begin_next_term(&mut next) else {
+            return;
+        };
         let (fingerprint, via) = (fingerprint(self.own.machine, &next), StepId::NEXT_TERM);
         self.queue_candidate(
             level,
-            Candidate { fingerprint, check: 0, state: next, parent, via },
+            Candidate {
+                fingerprint,
+                check: 0,
+                state: next,
+                parent,
+                via,
+            },
             findings,
             state,
         );
@@ -428,18 +529,32 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
 
     /// Takes the steps in which the network loses a message to an actor that does not exist.
     #[cold]
-    fn lose_undeliverable(&mut self, level: &Level<W>, state: &State<W>, fingerprint: u64, parent: u32) {
+    fn lose_undeliverable(
+        &mut self,
+        level: &Level<W>,
+        state: &State<W>,
+        fingerprint: u64,
+        parent: u32,
+    ) {
         let machine = self.own.machine;
         let global = state[machine.actors];
         for (index, (_, effect, kind)) in machine.losses(global).into_iter().enumerate() {
-            let Some(after) = self.own.cache.apply_effect(global, effect) else { continue };
+            let Some(after) = self.own.cache.apply_effect(global, effect) else {
+                continue;
+            };
             self.tally.count_step(kind);
             let mut next = *state;
             next[machine.actors] = after.global;
             let moved = fingerprint.wrapping_add(after.fingerprint);
             let fingerprint = moved.wrapping_sub(machine.global_fingerprint(global));
             let via = StepId::new(machine.actors, index, false);
-            let candidate = Candidate { fingerprint, check: 0, state: next, parent, via };
+            let candidate = Candidate {
+                fingerprint,
+                check: 0,
+                state: next,
+                parent,
+                via,
+            };
             self.queue_candidate(level, candidate, after.findings, state);
         }
     }
@@ -452,7 +567,12 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         }
         let (before, mut others) = (self.tally.fresh, 0);
         for (index, candidate) in batch.iter().enumerate() {
-            let Candidate { fingerprint, check, ref state, .. } = *candidate;
+            let Candidate {
+                fingerprint,
+                check,
+                ref state,
+                ..
+            } = *candidate;
             let mut known = None;
             if self.own.machine.has_boundary {
                 // Known states were within the boundary.
@@ -461,7 +581,9 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
                     continue;
                 }
             }
-            let Some(at) = level.reserve(&mut self.cursor) else { break };
+            let Some(at) = level.reserve(&mut self.cursor) else {
+                break;
+            };
             let known = known.or_else(|| level.known.insert(fingerprint, check, state, at));
             if let Some(&Some(edge)) = self.own.edges.get(index) {
                 self.log.edges[edge].to = known.unwrap_or(at);
@@ -473,7 +595,10 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
                     continue;
                 }
                 self.cursor.advance();
-                level.known.records.link(at, candidate.parent, candidate.via.0);
+                level
+                    .known
+                    .records
+                    .link(at, candidate.parent, candidate.via.0);
                 if level.defers {
                     others += 1;
                 } else {
@@ -485,7 +610,10 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         batch.clear();
         self.own.batch = batch;
         level.count_words(self.tally.fresh - before, others);
-        level.totals.generated.fetch_add(std::mem::take(&mut self.tally.generated), Ordering::Relaxed);
+        level
+            .totals
+            .generated
+            .fetch_add(std::mem::take(&mut self.tally.generated), Ordering::Relaxed);
     }
 
     /// Adds the states that were confirmed to be new. If too many candidates wait for an answer, waits until there are
@@ -506,9 +634,17 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         while let Some(fresh) = partition.take_fresh() {
             let start = self.tally.fresh;
             for candidate in &fresh {
-                let Some(at) = level.reserve(&mut self.cursor) else { break };
-                level.known.records.write(at, &candidate.state, candidate.check);
-                level.known.records.link(at, candidate.parent, candidate.via.0);
+                let Some(at) = level.reserve(&mut self.cursor) else {
+                    break;
+                };
+                level
+                    .known
+                    .records
+                    .write(at, &candidate.state, candidate.check);
+                level
+                    .known
+                    .records
+                    .link(at, candidate.parent, candidate.via.0);
                 self.cursor.advance();
                 self.add_new_state(level, at, candidate);
             }
@@ -531,14 +667,26 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         } else if candidate.via == StepId::NEXT_TERM {
             self.own.evaluator.of_actors(cells, None)
         } else if candidate.via.changes_actor() {
-            self.own.evaluator.of_actors(cells, Some(candidate.via.actor()))
+            self.own
+                .evaluator
+                .of_actors(cells, Some(candidate.via.actor()))
         } else {
             0
         };
-        let findings =
-            findings | self.own.evaluator.of_state(&candidate.state[..=machine.actors], level.reported);
+        let findings = findings
+            | self
+                .own
+                .evaluator
+                .of_state(&candidate.state[..=machine.actors], level.reported);
         // A goal that panics must not look like one that is missed.
-        level.set_goals(at, if self.own.evaluator.panic.is_some() { u64::MAX } else { findings.into() });
+        level.set_goals(
+            at,
+            if self.own.evaluator.panic.is_some() {
+                u64::MAX
+            } else {
+                findings.into()
+            },
+        );
         self.record_property_panic(candidate);
         if u64::from(findings) & !(level.reported | level.facts.properties.goals) != 0 {
             self.record_discovery(findings, candidate);
@@ -557,7 +705,10 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
     fn record_discovery(&mut self, findings: u32, candidate: &Candidate<W>) {
         // stateright takes no step that leaves the model's boundary, so such a step must not be reported.
         if self.own.machine.has_boundary {
-            let within = self.own.evaluator.is_within(&candidate.state[..=self.own.machine.actors]);
+            let within = self
+                .own
+                .evaluator
+                .is_within(&candidate.state[..=self.own.machine.actors]);
             self.record_property_panic(candidate);
             if !within {
                 return;
@@ -569,7 +720,10 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
     /// Returns whether the candidate is within the model's boundary. If not, the step is removed from the counts.
     fn is_within(&mut self, level: &Level<W>, candidate: &Candidate<W>) -> bool {
         let machine = self.own.machine;
-        let within = self.own.evaluator.is_within(&candidate.state[..=machine.actors]);
+        let within = self
+            .own
+            .evaluator
+            .is_within(&candidate.state[..=machine.actors]);
         self.record_property_panic(candidate);
         if !within {
             self.tally.generated -= 1;

@@ -99,10 +99,24 @@ impl CachedCell<'_> {
 
 impl<'m> ThreadCache<'m> {
     pub fn new(machine: Machine<'m>) -> Self {
-        let (cells, added) = (vec![CachedCell::NONE; CELLS.0].into(), vec![(u64::MAX, 0, 0); ADDED.0].into());
-        let none = CachedGlobal { key: u64::MAX, global: NOT_AFFORDABLE, findings: 0, fingerprint: 0 };
+        let (cells, added) = (
+            vec![CachedCell::NONE; CELLS.0].into(),
+            vec![(u64::MAX, 0, 0); ADDED.0].into(),
+        );
+        let none = CachedGlobal {
+            key: u64::MAX,
+            global: NOT_AFFORDABLE,
+            findings: 0,
+            fingerprint: 0,
+        };
         let redundant = vec![u64::MAX; ADDED.0].into();
-        ThreadCache { machine, cells, added, redundant, after_effect: vec![none; EFFECTS].into() }
+        ThreadCache {
+            machine,
+            cells,
+            added,
+            redundant,
+            after_effect: vec![none; EFFECTS].into(),
+        }
     }
 
     /// Grows the cache with the number of cells in the model's tables, up to its maximum. Growing empties it.
@@ -142,7 +156,10 @@ impl<'m> ThreadCache<'m> {
         let flag = |is_set: bool, flag: u32| if is_set { flag } else { 0 };
         let flags = flag(row.is_special, CachedCell::SPECIAL)
             | flag(cell.crashed, CachedCell::CRASHED)
-            | flag(self.machine.locals.get(cell.local).waits_for.is_some(), CachedCell::WAITS);
+            | flag(
+                self.machine.locals.get(cell.local).waits_for.is_some(),
+                CachedCell::WAITS,
+            );
         assert!(row.summary < CachedCell::WAITS, "too many summaries");
         CachedCell {
             fingerprint: cell.fingerprint,
@@ -184,8 +201,11 @@ impl<'m> ThreadCache<'m> {
             let slot = slot_hash(key) & (self.redundant.len() - 1);
             let known = &mut self.redundant[slot];
             if *known & !YES != key {
-                *known =
-                    if machine.is_redundant(machine.cells.get(cell), &send.mask) { key | YES } else { key };
+                *known = if machine.is_redundant(machine.cells.get(cell), &send.mask) {
+                    key | YES
+                } else {
+                    key
+                };
             }
             *known & YES != 0
         })
@@ -206,10 +226,20 @@ impl<'m> ThreadCache<'m> {
     fn fetch_after_effect(&self, key: u64, global: u32, effect: u32) -> CachedGlobal {
         let global = self.machine.apply_effect(global, effect);
         if global == NOT_AFFORDABLE {
-            return CachedGlobal { key, global, findings: 0, fingerprint: 0 };
+            return CachedGlobal {
+                key,
+                global,
+                findings: 0,
+                fingerprint: 0,
+            };
         }
         let findings = self.machine.globals.get(global).findings;
-        CachedGlobal { key, global, findings, fingerprint: self.machine.global_fingerprint(global) }
+        CachedGlobal {
+            key,
+            global,
+            findings,
+            fingerprint: self.machine.global_fingerprint(global),
+        }
     }
 }
 

@@ -72,6 +72,11 @@ impl StepId {
 impl<const W: usize> Candidate<W> {
     /// Returns the step that led to this candidate state, to report a property that is violated or reached there.
     pub fn last_step(&self) -> LastStep {
-        LastStep { fingerprint: self.fingerprint, parent: self.parent, via: self.via, panic: None }
+        LastStep {
+            fingerprint: self.fingerprint,
+            parent: self.parent,
+            via: self.via,
+            panic: None,
+        }
     }
 }

@@ -27,7 +27,11 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
 
     /// Returns how many words the table may hold before it grows: 4/5 of its slots, minus a margin for each thread.
     pub fn max_words(&self) -> u64 {
-        let slots = self.settings.spill.as_ref().map_or(usize::MAX, |spill| spill.slots_max);
+        let slots = self
+            .settings
+            .spill
+            .as_ref()
+            .map_or(usize::MAX, |spill| spill.slots_max);
         let slots = slots.min(self.visited.slots());
         (slots / 5 * 4).saturating_sub(self.settings.threads * THREAD_MARGIN) as u64
     }
@@ -40,16 +44,28 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
     /// Makes room for more states if the table is nearly full. Grows the table or moves it to disk. If neither is
     /// possible, stops the search with [`Limit::Memory`].
     pub fn make_room(&mut self) -> Result<(), Error> {
-        self.bytes_of_threads =
-            self.workers.iter().map(|worker| worker.cache_bytes + worker.log.bytes()).sum();
+        self.bytes_of_threads = self
+            .workers
+            .iter()
+            .map(|worker| worker.cache_bytes + worker.log.bytes())
+            .sum();
         self.peak_bytes = self.peak_bytes.max(self.bytes());
         if self.has_room() {
             return Ok(());
         }
         let (old, slots) = (self.visited.slots(), self.next_slots());
         let extra = Visited::bytes(slots) - if self.exact { Visited::bytes(old) } else { 0 };
-        let is_capped = self.settings.spill.as_ref().is_some_and(|spill| slots > spill.slots_max);
-        if is_capped || self.settings.max_memory.is_some_and(|max| self.bytes() + extra > max) {
+        let is_capped = self
+            .settings
+            .spill
+            .as_ref()
+            .is_some_and(|spill| slots > spill.slots_max);
+        if is_capped
+            || self
+                .settings
+                .max_memory
+                .is_some_and(|max| self.bytes() + extra > max)
+        {
             if self.can_spill() {
                 return self.spill_table();
             }
@@ -89,14 +105,22 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
             self.refill();
         } else {
             let old = std::mem::replace(&mut self.visited, Visited::new(slots));
-            self.peak_bytes = self.peak_bytes.max(self.bytes() + Visited::bytes(old.slots()));
-            old.words().for_each(|word| self.visited.put(crate::search::fingerprint::table_key(word), word));
+            self.peak_bytes = self
+                .peak_bytes
+                .max(self.bytes() + Visited::bytes(old.slots()));
+            old.words().for_each(|word| {
+                self.visited
+                    .put(crate::search::fingerprint::table_key(word), word)
+            });
         }
     }
 
     /// Returns the numbers of all states, level by level. Only for exact mode.
     pub fn all_states(&self) -> Vec<Range<u32>> {
-        let now = self.workers.iter().flat_map(|worker| worker.cursor.assigned());
+        let now = self
+            .workers
+            .iter()
+            .flat_map(|worker| worker.cursor.assigned());
         self.all.iter().cloned().chain(now).collect()
     }
 

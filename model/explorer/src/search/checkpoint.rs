@@ -27,12 +27,17 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
     ///
     /// That is not enough for liveness: if the hashes of two fairness classes collide, their numbers depend on the run.
     pub fn trusts_checkpoint(&self) -> bool {
-        self.settings.resume.is_some() && self.settings.model_id.is_some() && self.facts.properties.goals == 0
+        self.settings.resume.is_some()
+            && self.settings.model_id.is_some()
+            && self.facts.properties.goals == 0
     }
 
     /// Returns the hashes of the model's id and of the running program, if the model has an id.
     fn author(&self) -> io::Result<Option<(u128, u128)>> {
-        self.settings.model_id.map(|id| Ok((id, program_hash()?))).transpose()
+        self.settings
+            .model_id
+            .map(|id| Ok((id, program_hash()?)))
+            .transpose()
     }
 
     /// Writes a checkpoint. `left` contains the states of the current level that are not yet expanded.
@@ -61,22 +66,48 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
     fn write(&self, mut to: Writer, left: &[Range<u32>]) -> io::Result<()> {
         let worker = &self.workers[0];
         to.put(&FORMAT)?;
-        to.put(&(self.space.identity(), self.exact, self.distribution.processes))?;
+        to.put(&(
+            self.space.identity(),
+            self.exact,
+            self.distribution.processes,
+        ))?;
         to.put(&self.author()?)?;
         self.space.save(&mut to)?;
         to.put(&(left, &self.frontier, worker.cursor.assigned(), &self.all))?;
-        to.put(&(self.depth, self.level_before, &self.levels, &self.first_depths, &self.distribution))?;
+        to.put(&(
+            self.depth,
+            self.level_before,
+            &self.levels,
+            &self.first_depths,
+            &self.distribution,
+        ))?;
         to.put(&(self.reported, &self.found, &worker.found, &worker.tally))?;
-        to.put(&(self.totals.counts(), self.totals.words(), self.records.numbers()))?;
+        to.put(&(
+            self.totals.counts(),
+            self.totals.words(),
+            self.records.numbers(),
+        ))?;
         // Exact mode needs all states. Otherwise, those that are not yet expanded are enough.
-        let old = if self.exact { self.all.clone() } else { [left, &self.frontier].concat() };
+        let old = if self.exact {
+            self.all.clone()
+        } else {
+            [left, &self.frontier].concat()
+        };
         let kept = old.into_iter().chain(worker.cursor.assigned()).flatten();
         to.put_all(kept.map(|at| (at, self.records.read(at).to_vec(), self.records.check(at))))?;
         to.put_all((0..self.records.numbers()).map(|at| self.records.link_of(at)))?;
         // In exact mode, the table is rebuilt from the states.
-        to.put_all(self.visited.words().take_while(|_| !self.exact).map(u64::to_le_bytes))?;
-        let with_goals =
-            self.all_states().into_iter().flatten().take_while(|_| self.facts.properties.goals != 0);
+        to.put_all(
+            self.visited
+                .words()
+                .take_while(|_| !self.exact)
+                .map(u64::to_le_bytes),
+        )?;
+        let with_goals = self
+            .all_states()
+            .into_iter()
+            .flatten()
+            .take_while(|_| self.facts.properties.goals != 0);
         to.put_all(with_goals.map(|at| (at, self.goals.get(at).load(Ordering::Relaxed))))?;
         to.put_all(self.workers.iter().flat_map(|worker| &worker.log.states))?;
         to.put_all(self.workers.iter().flat_map(|worker| &worker.log.edges))?;
@@ -84,22 +115,44 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
     }
 
     fn read(&mut self, mut from: Reader) -> io::Result<Vec<Range<u32>>> {
-        let ensure = |holds: bool, why: &str| if holds { Ok(()) } else { Err(io::Error::other(why)) };
-        ensure(from.get::<String>()? == FORMAT, "not a checkpoint, or written by another version")?;
+        let ensure = |holds: bool, why: &str| {
+            if holds {
+                Ok(())
+            } else {
+                Err(io::Error::other(why))
+            }
+        };
+        ensure(
+            from.get::<String>()? == FORMAT,
+            "not a checkpoint, or written by another version",
+        )?;
         let (identity, exact, processes): (u128, bool, usize) = from.get()?;
         let is_same_model = identity == self.space.identity();
-        ensure(is_same_model, "made from another model, or with other budgets, symmetries or another seed")?;
+        ensure(
+            is_same_model,
+            "made from another model, or with other budgets, symmetries or another seed",
+        )?;
         ensure(exact == self.exact, "made with another `Mode`")?;
-        ensure(processes == self.distribution.processes, "made by another number of processes")?;
+        ensure(
+            processes == self.distribution.processes,
+            "made by another number of processes",
+        )?;
         let is_same_author = from.get::<Option<(u128, u128)>>()? == self.author()?;
-        let advice = "made from another model, or by another build of the program: search from the start";
+        let advice =
+            "made from another model, or by another build of the program: search from the start";
         ensure(is_same_author, advice)?;
         self.space.restore(&mut from)?;
         let worker = &mut self.workers[0];
         let (left, assigned);
         (left, self.frontier, assigned, self.all) = from.get()?;
         worker.cursor.add_assigned(assigned);
-        (self.depth, self.level_before, self.levels, self.first_depths, self.distribution) = from.get()?;
+        (
+            self.depth,
+            self.level_before,
+            self.levels,
+            self.first_depths,
+            self.distribution,
+        ) = from.get()?;
         (self.reported, self.found, worker.found, worker.tally) = from.get()?;
         let (counts, words, numbers) = from.get()?;
         self.totals.set(counts, words);

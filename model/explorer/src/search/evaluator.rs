@@ -66,10 +66,11 @@ impl<'m> Evaluator<'m> {
     /// Returns the findings of a state in all properties that read actors or the history.
     pub fn of_parts(&mut self, state: &[u32]) -> u32 {
         let (machine, cells) = (self.machine, &state[..self.machine.actors]);
-        let findings = machine.globals.get(state[machine.actors]).findings | self.of_actors(cells, None);
-        cells
-            .iter()
-            .fold(findings, |all, &cell| all | machine.locals.get(machine.cells.get(cell).local).findings)
+        let findings =
+            machine.globals.get(state[machine.actors]).findings | self.of_actors(cells, None);
+        cells.iter().fold(findings, |all, &cell| {
+            all | machine.locals.get(machine.cells.get(cell).local).findings
+        })
     }
 
     /// Evaluates the properties that read whole states, except the `skipped`. Returns the violated or reached ones.
@@ -77,7 +78,9 @@ impl<'m> Evaluator<'m> {
         if self.machine.properties.of_states & !skipped == 0 {
             return 0;
         }
-        catch(&mut self.panic, "a property", || self.whole_states.findings(state, skipped))
+        catch(&mut self.panic, "a property", || {
+            self.whole_states.findings(state, skipped)
+        })
     }
 
     /// Returns whether the state is within the model's boundary.
@@ -99,15 +102,19 @@ impl<'m> Evaluator<'m> {
 
     fn tuple(&mut self) -> u32 {
         let actors = self.locals.len();
-        let hash =
-            self.locals.iter().fold(0, |hash, &local| crate::store::hash::mix(hash ^ u64::from(local)));
+        let hash = self.locals.iter().fold(0, |hash, &local| {
+            crate::store::hash::mix(hash ^ u64::from(local))
+        });
         let at = slot(hash);
         let keys = at * actors..(at + 1) * actors;
         let inverted = || self.locals.iter().map(|local| !local);
         if !self.keys[keys.clone()].iter().copied().eq(inverted()) {
             let evaluate = || self.machine.code.findings_of_all(&self.locals);
             self.tuples[at] = catch(&mut self.panic, "a property", evaluate);
-            self.keys[keys].iter_mut().zip(inverted()).for_each(|(key, local)| *key = local);
+            self.keys[keys]
+                .iter_mut()
+                .zip(inverted())
+                .for_each(|(key, local)| *key = local);
         }
         self.tuples[at]
     }

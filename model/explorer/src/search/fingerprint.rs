@@ -18,7 +18,9 @@ pub(crate) struct OrbitFingerprints {
 
 impl OrbitFingerprints {
     pub fn new(machine: Machine) -> OrbitFingerprints {
-        OrbitFingerprints { sums: vec![0; machine.group.len()] }
+        OrbitFingerprints {
+            sums: vec![0; machine.group.len()],
+        }
     }
 
     /// Computes the fingerprint of `state` under each permutation. Call this before `canonical`, `orbit_size` or
@@ -68,14 +70,18 @@ impl OrbitFingerprints {
     pub fn check(&self, machine: Machine, state: &[u32]) -> u64 {
         let (order, canonical) = (self.sums.len(), self.canonical());
         let second = |by: usize| {
-            let global =
-                machine.global_fingerprints(state[machine.actors])[order + by].load(Ordering::Relaxed);
+            let global = machine.global_fingerprints(state[machine.actors])[order + by]
+                .load(Ordering::Relaxed);
             let cells = state[..machine.actors].iter();
             cells.fold(global, |sum, &cell| {
                 sum.wrapping_add(machine.fingerprints(cell)[order + by].load(Ordering::Relaxed))
             })
         };
-        (0..order).filter(|&by| self.sums[by] == canonical).map(second).min().unwrap_or(0)
+        (0..order)
+            .filter(|&by| self.sums[by] == canonical)
+            .map(second)
+            .min()
+            .unwrap_or(0)
     }
 }
 
@@ -83,9 +89,9 @@ impl OrbitFingerprints {
 #[inline]
 pub(crate) fn fingerprint(machine: Machine, state: &[u32]) -> u64 {
     let global = machine.global_fingerprint(state[machine.actors]);
-    state[..machine.actors]
-        .iter()
-        .fold(global, |sum, &cell| sum.wrapping_add(machine.cells.get(cell).fingerprint))
+    state[..machine.actors].iter().fold(global, |sum, &cell| {
+        sum.wrapping_add(machine.cells.get(cell).fingerprint)
+    })
 }
 
 /// Converts a fingerprint to a key for the table. A minimum of several fingerprints is not uniformly distributed;

@@ -31,7 +31,10 @@ fn tag(fingerprint: u64) -> u64 {
 
 /// Returns the number of the state in a word of exact mode.
 #[inline]
-#[expect(clippy::cast_possible_truncation, reason = "the low half is the number")]
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "the low half is the number"
+)]
 fn number(word: u64) -> u32 {
     (word as u32).wrapping_sub(1)
 }
@@ -47,19 +50,23 @@ impl<const W: usize> Known<'_, W> {
         let known = if self.exact {
             // `at` is never NONE, so the word is never 0.
             let word = tag(fingerprint) | u64::from(at + 1);
-            self.visited.insert(table_key(fingerprint), word, write, |stored| {
-                self.is_same(stored, fingerprint, check, state)
-            })
+            self.visited
+                .insert(table_key(fingerprint), word, write, |stored| {
+                    self.is_same(stored, fingerprint, check, state)
+                })
         } else {
             let word = fingerprint.max(1);
-            self.visited.insert(table_key(fingerprint), word, write, |stored| stored == word)
+            self.visited
+                .insert(table_key(fingerprint), word, write, |stored| stored == word)
         };
         known.map(number)
     }
 
     /// Returns the parent of a state, and the step from there if it is stored.
     pub fn predecessor(&self, at: u32) -> Result<Predecessor, Error> {
-        self.records.predecessor(at).map_err(|(path, error)| Error::spill(path, &error))
+        self.records
+            .predecessor(at)
+            .map_err(|(path, error)| Error::spill(path, &error))
     }
 
     /// Returns the same as `insert`, without inserting.
@@ -72,7 +79,9 @@ impl<const W: usize> Known<'_, W> {
                 stored == fingerprint.max(1)
             }
         };
-        self.visited.find(table_key(fingerprint), is_same).map(number)
+        self.visited
+            .find(table_key(fingerprint), is_same)
+            .map(number)
     }
 
     #[inline]
@@ -94,8 +103,9 @@ impl<const W: usize> Known<'_, W> {
             let fingerprint = fingerprint_of(&self.records.read(at));
             words.push((table_key(fingerprint), tag(fingerprint) | u64::from(at + 1)));
         }
-        let touched =
-            words.iter().fold(0, |touched, &(fingerprint, _)| touched ^ self.visited.touch(fingerprint));
+        let touched = words.iter().fold(0, |touched, &(fingerprint, _)| {
+            touched ^ self.visited.touch(fingerprint)
+        });
         std::hint::black_box(touched);
         for (fingerprint, word) in words {
             self.visited.put(fingerprint, word);

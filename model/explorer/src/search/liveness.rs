@@ -82,7 +82,10 @@ impl<C: Hash + PartialEq> Classes<C> {
     }
 
     /// Returns the number of a class: its hash, so that it is the same after a checkpoint, or the next free number.
-    #[expect(clippy::cast_possible_truncation, reason = "any 32 bits of a hash are a hash")]
+    #[expect(
+        clippy::cast_possible_truncation,
+        reason = "any 32 bits of a hash are a hash"
+    )]
     pub fn number(&self, class: C) -> u32 {
         let mut number = self.0.hasher().hash_one(&class) as u32;
         loop {
@@ -119,7 +122,10 @@ impl Edge {
 impl EdgeLog {
     /// Assigns the edges from index `first` on to the state `at`.
     pub fn close(&mut self, at: u32, first: usize) {
-        self.states.push((at, u32::try_from(self.edges.len() - first).expect("fewer steps than states")));
+        self.states.push((
+            at,
+            u32::try_from(self.edges.len() - first).expect("fewer steps than states"),
+        ));
     }
 
     pub fn bytes(&self) -> usize {
@@ -130,14 +136,19 @@ impl EdgeLog {
 impl<'a> Graph<'a> {
     /// Creates the graph of `states`. The first of them are the `initial_states`.
     pub fn new(logs: &[&'a EdgeLog], states: &'a [Range<u32>], initial_states: usize) -> Graph<'a> {
-        let mut edges = vec![UNEXPANDED; states.iter().map(|range| range.end).max().unwrap_or(0) as usize];
+        let mut edges =
+            vec![UNEXPANDED; states.iter().map(|range| range.end).max().unwrap_or(0) as usize];
         for log in logs {
             let mut rest = &log.edges[..];
             for &(at, count) in &log.states {
                 (edges[at as usize], rest) = rest.split_at(count as usize);
             }
         }
-        Graph { edges, states, initial_states }
+        Graph {
+            edges,
+            states,
+            initial_states,
+        }
     }
 
     /// Decides a property. `misses` returns whether a state does not meet its goal. `differ` returns whether two
@@ -154,16 +165,32 @@ impl<'a> Graph<'a> {
         };
         let (found, ending) = match claim {
             Claim::Eventually => return self.eventually(misses),
-            Claim::AlwaysReachable => (self.trap(misses, |edge| !edge.is_duplicate()), Ending::Trap),
-            _ => (self.trap(&|at| misses(at) && !can_move(at), Edge::is_fair), Ending::Stop),
+            Claim::AlwaysReachable => {
+                (self.trap(misses, |edge| !edge.is_duplicate()), Ending::Trap)
+            }
+            _ => (
+                self.trap(&|at| misses(at) && !can_move(at), Edge::is_fair),
+                Ending::Stop,
+            ),
         };
         // These two are about every state, also about those behind a bound.
         let cut_off = self.all().filter(|&at| self.is_cut_off(at)).count();
-        (found.map(|from| Counterexample { from, steps: Vec::new(), ending }), cut_off)
+        (
+            found.map(|from| Counterexample {
+                from,
+                steps: Vec::new(),
+                ending,
+            }),
+            cut_off,
+        )
     }
 
     fn eventually(&self, misses: &impl Fn(u32) -> bool) -> Decision {
-        let initial: Vec<u32> = self.all().take(self.initial_states).filter(|&at| misses(at)).collect();
+        let initial: Vec<u32> = self
+            .all()
+            .take(self.initial_states)
+            .filter(|&at| misses(at))
+            .collect();
         let (mut is_fair, mut cut_off) = (vec![false; self.edges.len()], 0);
         let component = self.components(
             initial.iter().copied(),
@@ -192,16 +219,30 @@ impl<'a> Graph<'a> {
             None => self.shortest(&initial, misses, &|edge| is_fair[edge.to as usize]),
         };
         let entry = steps.last().map_or(from, |edge| edge.to);
-        let cycle = self.fair_cycle(entry, &|at| component[at as usize] == component[entry as usize]);
-        let ending = if cycle.is_empty() { Ending::Stop } else { Ending::Loop { start: steps.len() } };
+        let cycle = self.fair_cycle(entry, &|at| {
+            component[at as usize] == component[entry as usize]
+        });
+        let ending = if cycle.is_empty() {
+            Ending::Stop
+        } else {
+            Ending::Loop { start: steps.len() }
+        };
         steps.extend(cycle);
-        (Some(Counterexample { from, steps, ending }), cut_off)
+        (
+            Some(Counterexample {
+                from,
+                steps,
+                ending,
+            }),
+            cut_off,
+        )
     }
 
     /// Returns a fair cycle through `entry` in a fair component. It is empty if an execution may end there.
     fn fair_cycle(&self, entry: u32, is_inside: &dyn Fn(u32) -> bool) -> Vec<Edge> {
         let serves = |edge: &Edge, class| edge.takes(class) || !self.is_enabled(edge.to, class);
-        let (mut waiting, mut cycle, mut at) = (self.enabled(entry).collect::<Vec<_>>(), Vec::new(), entry);
+        let (mut waiting, mut cycle, mut at) =
+            (self.enabled(entry).collect::<Vec<_>>(), Vec::new(), entry);
         while !waiting.is_empty() || at != entry {
             let is_wanted = |edge: &Edge| match &waiting[..] {
                 [] => edge.to == entry,
@@ -218,14 +259,22 @@ impl<'a> Graph<'a> {
     /// Returns the first state from which the steps that `count` lead neither to the goal nor to a bound.
     fn trap(&self, misses: &impl Fn(u32) -> bool, counts: fn(Edge) -> bool) -> Option<u32> {
         let mut is_trap = vec![false; self.edges.len()];
-        self.components(self.all().filter(|&at| misses(at)), misses, counts, |members, is_inside| {
-            let mut steps = members.iter().flat_map(|&at| self.of(at)).filter(|edge| counts(**edge));
-            let has_no_exit =
-                steps.all(|edge| is_inside(edge.to) || is_trap.get(edge.to as usize) == Some(&true));
-            for &at in members {
-                is_trap[at as usize] = has_no_exit;
-            }
-        });
+        self.components(
+            self.all().filter(|&at| misses(at)),
+            misses,
+            counts,
+            |members, is_inside| {
+                let mut steps = members
+                    .iter()
+                    .flat_map(|&at| self.of(at))
+                    .filter(|edge| counts(**edge));
+                let has_no_exit = steps
+                    .all(|edge| is_inside(edge.to) || is_trap.get(edge.to as usize) == Some(&true));
+                for &at in members {
+                    is_trap[at as usize] = has_no_exit;
+                }
+            },
+        );
         self.all().find(|&at| is_trap[at as usize])
     }
 
@@ -250,12 +299,15 @@ impl<'a> Graph<'a> {
                 let at = *at;
                 if marks[at as usize] == 0 {
                     open.push(at);
-                    marks[at as usize] = u32::try_from(open.len()).expect("states have 32-bit numbers");
+                    marks[at as usize] =
+                        u32::try_from(open.len()).expect("states have 32-bit numbers");
                     starts.push(marks[at as usize]);
                 }
                 if let Some(edge) = edges.find(|edge| counts(**edge)) {
                     match marks.get(edge.to as usize) {
-                        Some(0) if allowed(edge.to) => path.push((edge.to, self.of(edge.to).iter())),
+                        Some(0) if allowed(edge.to) => {
+                            path.push((edge.to, self.of(edge.to).iter()))
+                        }
                         None | Some(0) => {}
                         Some(&mark) => while starts.pop_if(|start| *start > mark).is_some() {},
                     }
@@ -265,8 +317,13 @@ impl<'a> Graph<'a> {
                 if let Some(start) = starts.pop_if(|start| *start == marks[at as usize]) {
                     let members = open.drain(start as usize - 1..);
                     component -= 1;
-                    members.as_slice().iter().for_each(|&member| marks[member as usize] = component);
-                    each(members.as_slice(), &|other| marks.get(other as usize) == Some(&component));
+                    members
+                        .as_slice()
+                        .iter()
+                        .for_each(|&member| marks[member as usize] = component);
+                    each(members.as_slice(), &|other| {
+                        marks.get(other as usize) == Some(&component)
+                    });
                 }
             }
         }
@@ -281,15 +338,23 @@ impl<'a> Graph<'a> {
         allowed: &dyn Fn(u32) -> bool,
         is_wanted: &dyn Fn(&Edge) -> bool,
     ) -> (u32, Vec<Edge>) {
-        let mut parents: HashMap<u32, Option<(u32, Edge)>> = starts.iter().map(|&at| (at, None)).collect();
+        let mut parents: HashMap<u32, Option<(u32, Edge)>> =
+            starts.iter().map(|&at| (at, None)).collect();
         let mut queue: VecDeque<u32> = starts.iter().copied().collect();
         loop {
             let at = queue.pop_front().expect("a path to a wanted step");
-            for &edge in self.of(at).iter().filter(|edge| edge.to != NONE && allowed(edge.to)) {
+            for &edge in self
+                .of(at)
+                .iter()
+                .filter(|edge| edge.to != NONE && allowed(edge.to))
+            {
                 if is_wanted(&edge) {
                     let back: Vec<_> =
                         std::iter::successors(Some((at, edge)), |(at, _)| parents[at]).collect();
-                    return (back[back.len() - 1].0, back.iter().rev().map(|(_, edge)| *edge).collect());
+                    return (
+                        back[back.len() - 1].0,
+                        back.iter().rev().map(|(_, edge)| *edge).collect(),
+                    );
                 }
                 parents.entry(edge.to).or_insert_with(|| {
                     queue.push_back(edge.to);
@@ -309,7 +374,10 @@ impl<'a> Graph<'a> {
 
     /// Returns the classes that are enabled in a state, some of them several times.
     fn enabled(&self, at: u32) -> impl Iterator<Item = u32> {
-        self.of(at).iter().filter(|edge| edge.is_fair()).map(|edge| edge.class)
+        self.of(at)
+            .iter()
+            .filter(|edge| edge.is_fair())
+            .map(|edge| edge.class)
     }
 
     fn is_enabled(&self, at: u32, class: u32) -> bool {

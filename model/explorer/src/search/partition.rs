@@ -37,7 +37,14 @@ impl<const W: usize> Partition<W> {
     pub fn new(process: usize, processes: usize) -> Partition<W> {
         let (outgoing, fresh) = (Mutex::default(), Mutex::default());
         let waiting = AtomicUsize::new(0);
-        Partition { process, processes, outgoing, fresh, waiting, pump: std::thread::current() }
+        Partition {
+            process,
+            processes,
+            outgoing,
+            fresh,
+            waiting,
+            pump: std::thread::current(),
+        }
     }
 
     /// Returns the process that owns a fingerprint. It is determined by other bits than the position in the table, so
@@ -64,7 +71,10 @@ impl<const W: usize> Partition<W> {
         let of_owner = &mut queries[owner];
         of_owner.push(*candidate);
         if of_owner.len() == QUERY_BATCH {
-            self.send(owner, std::mem::replace(of_owner, Vec::with_capacity(QUERY_BATCH)));
+            self.send(
+                owner,
+                std::mem::replace(of_owner, Vec::with_capacity(QUERY_BATCH)),
+            );
         }
     }
 

@@ -43,7 +43,9 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
             }
             at = parent;
         }
-        Err(Error::Unconfirmed("its stored path is longer than the search was deep".into()))
+        Err(Error::Unconfirmed(
+            "its stored path is longer than the search was deep".into(),
+        ))
     }
 }
 
@@ -71,12 +73,19 @@ impl Machine<'_> {
         length: usize,
         is_next: &impl Fn(usize, &[u32], StepId, &[u32]) -> bool,
     ) -> Result<NumberedPath, Error> {
-        let mut path = NumberedPath { states: vec![self.code.initial()], steps: Vec::new() };
+        let mut path = NumberedPath {
+            states: vec![self.code.initial()],
+            steps: Vec::new(),
+        };
         for at in 0..length {
             let from = &path.states[at];
-            let step = self.steps(from).into_iter().find(|(step, next)| is_next(at, from, *step, next));
-            let (step, next) =
-                step.ok_or(Error::Unconfirmed("a step on its path was not found again".into()))?;
+            let step = self
+                .steps(from)
+                .into_iter()
+                .find(|(step, next)| is_next(at, from, *step, next));
+            let (step, next) = step.ok_or(Error::Unconfirmed(
+                "a step on its path was not found again".into(),
+            ))?;
             path.steps.push(step);
             path.states.push(next);
         }
@@ -87,17 +96,29 @@ impl Machine<'_> {
 impl<S: System + ?Sized> TypedModel<'_, S> {
     /// Returns the actions on a path. The beginning of a term is none.
     pub fn actions(&self, path: &NumberedPath) -> Vec<Action<S>> {
-        let steps = path.states.iter().zip(&path.steps).filter(|(_, via)| **via != StepId::NEXT_TERM);
-        steps.map(|(state, via)| self.action_of(state, *via)).collect()
+        let steps = path
+            .states
+            .iter()
+            .zip(&path.steps)
+            .filter(|(_, via)| **via != StepId::NEXT_TERM);
+        steps
+            .map(|(state, via)| self.action_of(state, *via))
+            .collect()
     }
 
     /// Returns the actions on a path of a reduced search, and the deliveries that happen at once in its states.
     pub fn guide_along(&self, path: &NumberedPath) -> Vec<Action<S>> {
         let (machine, mut guide) = (self.machine(), self.actions(path));
-        for cell in path.states.iter().flat_map(|state| &state[..machine.actors]) {
+        for cell in path
+            .states
+            .iter()
+            .flat_map(|state| &state[..machine.actors])
+        {
             let cell = machine.cells.get(*cell);
             guide.extend(
-                machine.reactions_at_once(cell).map(|reaction| self.action(cell.local, reaction.event)),
+                machine
+                    .reactions_at_once(cell)
+                    .map(|reaction| self.action(cell.local, reaction.event)),
             );
         }
         guide

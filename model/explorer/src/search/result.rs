@@ -9,7 +9,8 @@ use crate::api::growth::Growth;
 use crate::api::notes::Assumption;
 use crate::api::reductions::Reductions;
 use crate::api::report::{
-    Claim, Coverage, Discovery, Distribution, Ending, Level, Limit, PANIC, Progress, Report, Spilled,
+    Claim, Coverage, Discovery, Distribution, Ending, Level, Limit, PANIC, Progress, Report,
+    Spilled,
 };
 use crate::compile::property::PropertyList;
 use crate::compile::sort::sort_short;
@@ -57,8 +58,15 @@ pub(crate) struct NumberedDiscovery {
 
 impl NumberedDiscovery {
     /// Returns the discovery with the actions of its path.
-    pub fn with_path<S: Explorable>(&self, properties: &PropertyList, path: Vec<S::Action>) -> Discovery<S> {
-        let (property, claim) = *properties.claims.get(self.property).unwrap_or(&(PANIC, Claim::Always));
+    pub fn with_path<S: Explorable>(
+        &self,
+        properties: &PropertyList,
+        path: Vec<S::Action>,
+    ) -> Discovery<S> {
+        let (property, claim) = *properties
+            .claims
+            .get(self.property)
+            .unwrap_or(&(PANIC, Claim::Always));
         Discovery {
             property,
             is_violation: claim != Claim::Sometimes,
@@ -71,7 +79,11 @@ impl NumberedDiscovery {
     }
 
     /// Returns whether the last state agrees with the discovery. `findings` evaluates a bit set of properties there.
-    pub fn is_confirmed(&self, properties: &PropertyList, findings: impl FnOnce(u64) -> u64) -> bool {
+    pub fn is_confirmed(
+        &self,
+        properties: &PropertyList,
+        findings: impl FnOnce(u64) -> u64,
+    ) -> bool {
         let bit = 1 << self.property;
         self.message.is_some() || findings(bit) == bit & !properties.goals
     }
@@ -139,25 +151,46 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
     /// Decides the properties of the state graph, as far as it is known. Returns only discoveries and cut-off paths.
     pub fn decide(&self) -> Result<Numbered, Error> {
         let (properties, mut decided) = (self.facts.properties, Numbered::default());
-        let Some(first) = self.levels.first().filter(|_| properties.goals != 0) else { return Ok(decided) };
-        let (logs, states): (Vec<_>, _) =
-            (self.workers.iter().map(|worker| &worker.log).collect(), self.all_states());
-        let graph = Graph::new(&logs, &states, usize::try_from(first.states).unwrap_or(usize::MAX));
+        let Some(first) = self.levels.first().filter(|_| properties.goals != 0) else {
+            return Ok(decided);
+        };
+        let (logs, states): (Vec<_>, _) = (
+            self.workers.iter().map(|worker| &worker.log).collect(),
+            self.all_states(),
+        );
+        let graph = Graph::new(
+            &logs,
+            &states,
+            usize::try_from(first.states).unwrap_or(usize::MAX),
+        );
         let words = self.facts.system_words;
         let differ = |a, b| self.records.read(a)[..words] != self.records.read(b)[..words];
-        for (property, &(name, claim)) in
-            properties.claims.iter().enumerate().filter(|(_, of)| of.1.needs_graph())
+        for (property, &(name, claim)) in properties
+            .claims
+            .iter()
+            .enumerate()
+            .filter(|(_, of)| of.1.needs_graph())
         {
             let misses = |at| self.goals.get(at).load(Ordering::Relaxed) >> property & 1 == 0;
             match graph.decide(claim, &misses, &differ) {
-                (Some(Counterexample { from, steps, ending }), _) => {
+                (
+                    Some(Counterexample {
+                        from,
+                        steps,
+                        ending,
+                    }),
+                    _,
+                ) => {
                     let mut hops = self.path(from, 0)?;
-                    hops.extend(
-                        steps
-                            .iter()
-                            .map(|edge| Hop::To(self.records.read(edge.to).to_vec(), Some(edge.class))),
-                    );
-                    decided.discoveries.push(NumberedDiscovery { property, hops, ending, message: None });
+                    hops.extend(steps.iter().map(|edge| {
+                        Hop::To(self.records.read(edge.to).to_vec(), Some(edge.class))
+                    }));
+                    decided.discoveries.push(NumberedDiscovery {
+                        property,
+                        hops,
+                        ending,
+                        message: None,
+                    });
                 }
                 (None, paths) => decided.cut_off.extend((paths > 0).then_some((name, paths))),
             }
@@ -170,22 +203,49 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         if matches!(self.limit, None | Some(Limit::Violation | Limit::Depth)) {
             return Ok(Vec::new());
         }
-        let sample = self.last_level.iter().step_by(self.last_level.len().div_ceil(SAMPLED_PATHS).max(1));
-        sample.map(|range| self.path(range.start, self.depth.saturating_sub(SAMPLED_STEPS))).collect()
+        let sample = self
+            .last_level
+            .iter()
+            .step_by(self.last_level.len().div_ceil(SAMPLED_PATHS).max(1));
+        sample
+            .map(|range| self.path(range.start, self.depth.saturating_sub(SAMPLED_STEPS)))
+            .collect()
     }
 
     /// Adds the counts to what the search has `found`. The first worker must have the counts of all threads.
     pub fn report(self, found: Numbered) -> Numbered {
-        let (progress, group, tally) = (self.progress(), self.facts.symmetry, &self.workers[0].tally);
+        let (progress, group, tally) =
+            (self.progress(), self.facts.symmetry, &self.workers[0].tally);
         let coverage = self.facts.kinds.iter().enumerate().map(|(at, kind)| {
             let (taken, first_depth) = (tally.taken[at], self.first_depths[at]);
-            Coverage { kind, enabled: taken + tally.no_ops[at], taken, first_depth }
+            Coverage {
+                kind,
+                enabled: taken + tally.no_ops[at],
+                taken,
+                first_depth,
+            }
         });
         Numbered {
-            assumptions: self.trusts_checkpoint().then_some(Assumption::SameModel).into_iter().collect(),
-            missed_states_expected: missed(progress.states, group, self.exact && !self.facts.needs_steps),
-            depth: self.levels.iter().rfind(|level| level.states > 0).map_or(0, |level| level.depth),
-            full_states: if group > 1 { tally.full } else { progress.states },
+            assumptions: self
+                .trusts_checkpoint()
+                .then_some(Assumption::SameModel)
+                .into_iter()
+                .collect(),
+            missed_states_expected: missed(
+                progress.states,
+                group,
+                self.exact && !self.facts.needs_steps,
+            ),
+            depth: self
+                .levels
+                .iter()
+                .rfind(|level| level.states > 0)
+                .map_or(0, |level| level.depth),
+            full_states: if group > 1 {
+                tally.full
+            } else {
+                progress.states
+            },
             symmetry: group,
             limit: self.limit,
             coverage: coverage.collect(),

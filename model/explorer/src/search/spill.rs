@@ -43,13 +43,22 @@ impl Files {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         fs::create_dir_all(base)?;
         loop {
-            let name = format!("spill-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
+            let name = format!(
+                "spill-{}-{}",
+                std::process::id(),
+                NEXT.fetch_add(1, Ordering::Relaxed)
+            );
             let directory = base.join(name);
             match fs::create_dir(&directory) {
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
                 made => {
                     let (runs, confirmed) = (Vec::new(), Vec::new());
-                    return made.map(|()| Files { directory, runs, counts: Spilled::default(), confirmed });
+                    return made.map(|()| Files {
+                        directory,
+                        runs,
+                        counts: Spilled::default(),
+                        confirmed,
+                    });
                 }
             }
         }
@@ -72,17 +81,33 @@ impl Files {
         let written = write_words(&path, words.map(Ok))?;
         self.counts.fingerprints += written;
         self.counts.written += written * WORD as u64;
-        self.runs.push(Run { path, words: written });
-        if self.runs.len() == RUNS_MAX { self.merge() } else { Ok(()) }
+        self.runs.push(Run {
+            path,
+            words: written,
+        });
+        if self.runs.len() == RUNS_MAX {
+            self.merge()
+        } else {
+            Ok(())
+        }
     }
 
     /// Merges all sorted fingerprint files (runs) into one, to limit the number of files to read.
     fn merge(&mut self) -> io::Result<()> {
-        let mut runs = self.runs.iter().map(Run::open).collect::<io::Result<Vec<_>>>()?;
-        let path = self.directory.join(format!("merged-{:06}", self.counts.runs));
+        let mut runs = self
+            .runs
+            .iter()
+            .map(Run::open)
+            .collect::<io::Result<Vec<_>>>()?;
+        let path = self
+            .directory
+            .join(format!("merged-{:06}", self.counts.runs));
         // The next word is the lowest among the runs. Duplicates are read from all runs at once.
         let mut next = || -> io::Result<Option<u64>> {
-            let lowest = runs.iter().filter_map(|run| run.next).min_by_key(|&word| table_key(word));
+            let lowest = runs
+                .iter()
+                .filter_map(|run| run.next)
+                .min_by_key(|&word| table_key(word));
             for run in runs.iter_mut().filter(|run| run.next == lowest) {
                 run.advance()?;
             }
@@ -92,7 +117,13 @@ impl Files {
         self.counts.written += written * WORD as u64;
         self.counts.read += runs.iter().map(|run| run.read).sum::<u64>();
         drop(runs);
-        for run in std::mem::replace(&mut self.runs, vec![Run { path, words: written }]) {
+        for run in std::mem::replace(
+            &mut self.runs,
+            vec![Run {
+                path,
+                words: written,
+            }],
+        ) {
             fs::remove_file(run.path)?;
         }
         Ok(())
@@ -137,9 +168,16 @@ impl Run {
     fn open(&self) -> io::Result<RunReader> {
         let file = File::open(&self.path)?;
         if file.metadata()?.len() != self.words * WORD as u64 {
-            return Err(io::Error::other(format!("{} has an unexpected size", self.path.display())));
+            return Err(io::Error::other(format!(
+                "{} has an unexpected size",
+                self.path.display()
+            )));
         }
-        let mut run = RunReader { from: BufReader::with_capacity(BUFFER, file), next: None, read: 0 };
+        let mut run = RunReader {
+            from: BufReader::with_capacity(BUFFER, file),
+            next: None,
+            read: 0,
+        };
         run.advance()?;
         Ok(run)
     }
@@ -163,7 +201,11 @@ fn write_words(path: &Path, words: impl Iterator<Item = io::Result<u64>>) -> io:
     let (mut written, mut last) = (0, None);
     for word in words {
         let word = word?;
-        assert!(last.replace(table_key(word)).is_none_or(|last| last < table_key(word)), "runs are sorted");
+        assert!(
+            last.replace(table_key(word))
+                .is_none_or(|last| last < table_key(word)),
+            "runs are sorted"
+        );
         to.write_all(&word.to_le_bytes())?;
         written += 1;
     }
@@ -190,7 +232,9 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         // From now on, a state only counts as new after a comparison with the disk. Earlier ones need none.
         let assigned = self.assigned_in_level();
         self.resolved_to = self.records.numbers();
-        let Some(files) = &mut self.files else { return Ok(()) };
+        let Some(files) = &mut self.files else {
+            return Ok(());
+        };
         files.confirmed.extend(assigned);
         let written = files.write_run(self.visited.words_in_order(table_key));
         written.map_err(|error| Error::spill(&files.directory, &error))?;
@@ -198,7 +242,10 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         self.space.free_memory();
         self.visited.clear(self.slots_that_fit());
         self.totals.set(self.totals.counts(), 0);
-        let is_too_much = self.settings.max_memory.is_some_and(|max| self.bytes() >= max);
+        let is_too_much = self
+            .settings
+            .max_memory
+            .is_some_and(|max| self.bytes() >= max);
         self.limit = self.limit.or(is_too_much.then_some(Limit::Memory));
         Ok(())
     }
@@ -221,15 +268,24 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         self.peak_bytes = self.peak_bytes.max(self.bytes());
         self.resolved_to = self.records.numbers();
         let is_double = |pair: &[(u64, u32)]| pair[0].0 == pair[1].0;
-        assert!(!deferred.windows(2).any(is_double), "the table contains each fingerprint only once");
+        assert!(
+            !deferred.windows(2).any(is_double),
+            "the table contains each fingerprint only once"
+        );
         let files = self.files.as_mut().expect("runs exist");
         let kept = files.keep_unknown(&mut deferred);
         kept.map_err(|error| Error::spill(&files.directory, &error))?;
         let mut new: Vec<u32> = deferred.into_iter().map(|(_, at)| at).collect();
         new.sort_unstable();
         self.add_new_states(&new);
-        let ranges = new.chunk_by(|a, b| a + 1 == *b).map(|run| run[0]..run[run.len() - 1] + 1);
-        self.files.as_mut().expect("runs exist").confirmed.extend(ranges);
+        let ranges = new
+            .chunk_by(|a, b| a + 1 == *b)
+            .map(|run| run[0]..run[run.len() - 1] + 1);
+        self.files
+            .as_mut()
+            .expect("runs exist")
+            .confirmed
+            .extend(ranges);
         Ok(())
     }
 
@@ -239,8 +295,9 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
             let parts = new.chunks(new.len().div_ceil(workers.len()).max(1));
             std::thread::scope(|scope| {
                 for (worker, part) in workers.iter_mut().zip(parts) {
-                    scope
-                        .spawn(move || search.work(level, || search.space.add_deferred(worker, level, part)));
+                    scope.spawn(move || {
+                        search.work(level, || search.space.add_deferred(worker, level, part))
+                    });
                 }
             });
         });
@@ -251,24 +308,37 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
     pub fn bytes_to_resolve(&self) -> usize {
         let numbers = self.records.numbers().saturating_sub(self.resolved_to) as usize;
         let is_needed = self.files.as_ref().is_some_and(Files::defers);
-        if is_needed { numbers * size_of::<(u64, u32)>() } else { 0 }
+        if is_needed {
+            numbers * size_of::<(u64, u32)>()
+        } else {
+            0
+        }
     }
 
     /// Returns the states of the next level that are known to be new.
     pub fn take_confirmed(&mut self) -> Vec<Range<u32>> {
-        self.files.as_mut().map(|files| std::mem::take(&mut files.confirmed)).unwrap_or_default()
+        self.files
+            .as_mut()
+            .map(|files| std::mem::take(&mut files.confirmed))
+            .unwrap_or_default()
     }
 
     /// Moves the parents and steps of states below `at` to disk.
     pub fn spill_links(&mut self, at: u32) -> Result<(), Error> {
-        let Some(files) = self.files.as_mut().filter(|files| files.defers()) else { return Ok(()) };
+        let Some(files) = self.files.as_mut().filter(|files| files.defers()) else {
+            return Ok(());
+        };
         let written = self.records.spill_links(&files.links(), at);
         files.counts.written += written.map_err(|error| Error::spill(&files.directory, &error))?;
         Ok(())
     }
 
     fn assigned_in_level(&mut self) -> Vec<Range<u32>> {
-        let assigned = self.workers.iter_mut().flat_map(|worker| worker.cursor.take()).collect::<Vec<_>>();
+        let assigned = self
+            .workers
+            .iter_mut()
+            .flat_map(|worker| worker.cursor.take())
+            .collect::<Vec<_>>();
         split(&assigned)
     }
 }

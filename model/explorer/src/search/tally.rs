@@ -24,21 +24,30 @@ pub(crate) struct Totals {
 impl Totals {
     /// Returns the numbers of states and of steps.
     pub fn counts(&self) -> (u64, u64) {
-        (self.claimed.load(Ordering::Relaxed), self.generated.load(Ordering::Relaxed))
+        (
+            self.claimed.load(Ordering::Relaxed),
+            self.generated.load(Ordering::Relaxed),
+        )
     }
 
     /// Returns the number of used slots in the table of known states. While threads update the counters, their sum can
     /// be negative for a moment, which counts as 0.
     pub fn words(&self) -> u64 {
-        let words =
-            self.claimed.load(Ordering::Relaxed).wrapping_add(self.other_words.load(Ordering::Relaxed));
+        let words = self
+            .claimed
+            .load(Ordering::Relaxed)
+            .wrapping_add(self.other_words.load(Ordering::Relaxed));
         words.cast_signed().max(0).cast_unsigned()
     }
 
     /// Sets all counters: the numbers of states and of steps, and the number of used slots.
     pub fn set(&mut self, (claimed, generated): (u64, u64), words: u64) {
         let other_words = words.wrapping_sub(claimed).into();
-        *self = Totals { claimed: claimed.into(), generated: generated.into(), other_words };
+        *self = Totals {
+            claimed: claimed.into(),
+            generated: generated.into(),
+            other_words,
+        };
     }
 
     /// Counts states that were in the table already, and turned out to be new.
@@ -64,18 +73,34 @@ pub(crate) struct Tally {
 impl Tally {
     /// Creates counters for this many kinds, all 0.
     pub fn new(kinds: usize) -> Tally {
-        Tally { no_ops: vec![0; kinds], taken: vec![0; kinds], ..Tally::default() }
+        Tally {
+            no_ops: vec![0; kinds],
+            taken: vec![0; kinds],
+            ..Tally::default()
+        }
     }
 
     /// Adds the counts of `other`, and resets it.
     pub fn absorb(&mut self, other: &mut Tally) {
         let none = Tally::new(other.taken.len());
-        let Tally { generated, fresh, full, no_ops, taken } = std::mem::replace(other, none);
+        let Tally {
+            generated,
+            fresh,
+            full,
+            no_ops,
+            taken,
+        } = std::mem::replace(other, none);
         self.generated += generated;
         self.fresh += fresh;
         self.full += full;
-        self.no_ops.iter_mut().zip(no_ops).for_each(|(sum, count)| *sum += count);
-        self.taken.iter_mut().zip(taken).for_each(|(sum, count)| *sum = sum.wrapping_add(count));
+        self.no_ops
+            .iter_mut()
+            .zip(no_ops)
+            .for_each(|(sum, count)| *sum += count);
+        self.taken
+            .iter_mut()
+            .zip(taken)
+            .for_each(|(sum, count)| *sum = sum.wrapping_add(count));
     }
 
     /// Counts a step.
@@ -101,7 +126,11 @@ impl Tally {
             *taken = taken.wrapping_add(times * u64::from(count));
         }
         for &(kind, cause, count) in &summary.no_ops {
-            let count = if listed(cause) { times * u64::from(count) } else { 0 };
+            let count = if listed(cause) {
+                times * u64::from(count)
+            } else {
+                0
+            };
             self.no_ops[usize::from(kind)] += count;
         }
     }

@@ -75,13 +75,17 @@ impl<const W: usize> Level<'_, W> {
     /// Returns the process that owns this fingerprint, if it is another one.
     #[inline]
     pub fn remote_owner(&self, fingerprint: u64) -> Option<(&Partition<W>, usize)> {
-        self.partition.and_then(|partition| Some((partition, partition.remote_owner(fingerprint)?)))
+        self.partition
+            .and_then(|partition| Some((partition, partition.remote_owner(fingerprint)?)))
     }
 
     /// Returns the next range of states to expand, unless a pause is requested.
     pub fn take_unit(&self) -> Option<&Range<u32>> {
         let goes_on = !self.pause.load(Ordering::Relaxed);
-        goes_on.then(|| self.units.get(self.next_unit.fetch_add(1, Ordering::Relaxed)))?
+        goes_on.then(|| {
+            self.units
+                .get(self.next_unit.fetch_add(1, Ordering::Relaxed))
+        })?
     }
 
     /// Requests a pause if there is a reason. Each thread must call this after every few states.
@@ -111,7 +115,10 @@ impl<const W: usize> Level<'_, W> {
     /// Returns whether the steps of a state belong in the state graph. `eventually` needs none after its goal.
     #[inline]
     pub fn needs_edges(&self, at: u32) -> bool {
-        let (all, eventually) = (self.facts.properties.goals, self.facts.properties.eventually);
+        let (all, eventually) = (
+            self.facts.properties.goals,
+            self.facts.properties.eventually,
+        );
         all != 0 && all & !(eventually & self.goals.get(at).load(Ordering::Relaxed)) != 0
     }
 
@@ -124,8 +131,18 @@ impl<const W: usize> Level<'_, W> {
 
 impl<C> Worker<C> {
     pub fn new(facts: Facts, own: C) -> Self {
-        let (tally, found) = (Tally::new(facts.kinds.len()), vec![None; facts.properties.count + 1]);
-        Worker { cursor: Cursor::default(), tally, found, log: EdgeLog::default(), own, cache_bytes: 0 }
+        let (tally, found) = (
+            Tally::new(facts.kinds.len()),
+            vec![None; facts.properties.count + 1],
+        );
+        Worker {
+            cursor: Cursor::default(),
+            tally,
+            found,
+            log: EdgeLog::default(),
+            own,
+            cache_bytes: 0,
+        }
     }
 
     /// Adds the results of another thread.
@@ -149,7 +166,10 @@ impl<C> Worker<C> {
 
     #[cold]
     pub fn record_panic(&mut self, mut last: LastStep, message: &str) {
-        if let Some(best) = self.found.last_mut().filter(|best| best.as_ref().is_none_or(|best| last < *best))
+        if let Some(best) = self
+            .found
+            .last_mut()
+            .filter(|best| best.as_ref().is_none_or(|best| last < *best))
         {
             last.panic = Some(message.to_owned());
             *best = Some(last);

@@ -22,7 +22,11 @@ impl<T: Default> Chunks<T> {
     /// Creates an array with `stride` items in each slot.
     pub fn with_stride(stride: usize) -> Chunks<T> {
         let homes = (0..CHUNKS).map(|_| OnceLock::new()).collect();
-        Chunks { homes, stride, bytes: AtomicUsize::new(0) }
+        Chunks {
+            homes,
+            stride,
+            bytes: AtomicUsize::new(0),
+        }
     }
 
     /// Returns the first item of slot `at`. Allocates its chunk if necessary.
@@ -35,7 +39,8 @@ impl<T: Default> Chunks<T> {
         let (chunk, place, size) = locate(at);
         let chunk = self.homes[chunk].get_or_init(|| {
             let items = size * self.stride;
-            self.bytes.fetch_add(items * size_of::<T>(), Ordering::Relaxed);
+            self.bytes
+                .fetch_add(items * size_of::<T>(), Ordering::Relaxed);
             (0..items).map(|_| T::default()).collect()
         });
         &chunk[place * self.stride..][..self.stride]
@@ -72,7 +77,8 @@ impl<T: Default> Chunks<T> {
         let (keep, _, _) = locate(at);
         for chunk in &mut self.homes[..keep] {
             if let Some(dropped) = chunk.take() {
-                self.bytes.fetch_sub(dropped.len() * size_of::<T>(), Ordering::Relaxed);
+                self.bytes
+                    .fetch_sub(dropped.len() * size_of::<T>(), Ordering::Relaxed);
             }
         }
     }

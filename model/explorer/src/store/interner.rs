@@ -61,7 +61,9 @@ impl<T> Interner<T> {
         let shard = self.shards[(key >> 64) as usize % SHARDS].lock();
         let shard = shard.unwrap_or_else(std::sync::PoisonError::into_inner);
         let is_same = |&(other, number): &(u32, u32)| other == part && self.key(number) == key;
-        shard.find(mix(u64::from(part)), is_same).map(|&(_, number)| number)
+        shard
+            .find(mix(u64::from(part)), is_same)
+            .map(|&(_, number)| number)
     }
 
     #[expect(

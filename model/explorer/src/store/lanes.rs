@@ -32,7 +32,10 @@ impl Lanes {
     /// Sets the number in a slot, unless another thread was faster. Returns the number in the slot.
     pub fn set(&self, at: u32, number: u32) -> u32 {
         // Numbers are stored plus 1, because 0 means unset.
-        match self.place(at).compare_exchange(0, number + 1, Ordering::AcqRel, Ordering::Acquire) {
+        match self
+            .place(at)
+            .compare_exchange(0, number + 1, Ordering::AcqRel, Ordering::Acquire)
+        {
             Ok(_) => number,
             Err(other) => other - 1,
         }
@@ -47,7 +50,11 @@ impl Lanes {
     /// Returns the same as [`Lanes::bits`], but never allocates.
     pub fn peek(&self, at: u32) -> u32 {
         let lane = (at + (1 << FIRST)).ilog2() - FIRST;
-        if self.0[lane as usize].get().is_some() { self.bits(at) } else { 0 }
+        if self.0[lane as usize].get().is_some() {
+            self.bits(at)
+        } else {
+            0
+        }
     }
 
     /// Adds bits to the word in a slot.

@@ -87,9 +87,11 @@ impl<const W: usize> Records<W> {
     fn refill(&self, cursor: &mut Cursor) -> Option<()> {
         cursor.close();
         // The last block is never used, because it contains NONE.
-        let block = self.blocks.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |block| {
-            Some(block + 1).filter(|&next| next < u32::MAX / BLOCK)
-        });
+        let block = self
+            .blocks
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |block| {
+                Some(block + 1).filter(|&next| next < u32::MAX / BLOCK)
+            });
         cursor.start = block.ok()? * BLOCK;
         (cursor.next, cursor.end) = (cursor.start, cursor.start + BLOCK);
         self.states.make(cursor.start);
@@ -123,15 +125,17 @@ impl<const W: usize> Records<W> {
     pub fn equals(&self, at: u32, state: &State<W>) -> bool {
         let record = self.states.get(at);
         // Differences are rare, so comparing all words is faster than branching on each.
-        (0..W)
-            .fold(0, |difference, place| difference | record.0[place].load(Ordering::Relaxed) ^ state[place])
-            == 0
+        (0..W).fold(0, |difference, place| {
+            difference | record.0[place].load(Ordering::Relaxed) ^ state[place]
+        }) == 0
     }
 
     /// Returns the second fingerprint of state `at`, which resolves collisions of the first, or 0 if none is stored.
     #[inline]
     pub fn check(&self, at: u32) -> u64 {
-        self.checks.as_ref().map_or(0, |checks| checks.get(at).load(Ordering::Relaxed))
+        self.checks
+            .as_ref()
+            .map_or(0, |checks| checks.get(at).load(Ordering::Relaxed))
     }
 
     #[inline]
@@ -160,7 +164,10 @@ impl<const W: usize> Records<W> {
 
     /// Returns the parent of state `at` and the step from there. `at` may be a reserved number that no state has yet.
     pub fn link_of(&self, at: u32) -> (u32, u32) {
-        let via = self.vias.as_ref().map_or(0, |vias| vias.get(at).load(Ordering::Relaxed));
+        let via = self
+            .vias
+            .as_ref()
+            .map_or(0, |vias| vias.get(at).load(Ordering::Relaxed));
         (self.parents.get(at).load(Ordering::Relaxed), via)
     }
 
@@ -199,7 +206,12 @@ impl<const W: usize> Records<W> {
             Some(disk) => disk,
             None => OnDisk {
                 path: path.to_owned(),
-                file: OpenOptions::new().read(true).append(true).create(true).open(path)?.into(),
+                file: OpenOptions::new()
+                    .read(true)
+                    .append(true)
+                    .create(true)
+                    .open(path)?
+                    .into(),
                 below: 0,
             },
         };
@@ -222,7 +234,10 @@ impl<const W: usize> Records<W> {
 
     pub fn bytes(&self) -> usize {
         let checks = self.checks.as_ref().map_or(0, Chunks::bytes);
-        self.states.bytes() + checks + self.parents.bytes() + self.vias.as_ref().map_or(0, Chunks::bytes)
+        self.states.bytes()
+            + checks
+            + self.parents.bytes()
+            + self.vias.as_ref().map_or(0, Chunks::bytes)
     }
 }
 
@@ -234,7 +249,10 @@ fn read_link(mut file: &File, at: u32) -> io::Result<(u32, u32)> {
     file.seek(SeekFrom::Start(u64::from(at) * LINK as u64))?;
     file.read_exact(&mut bytes)?;
     let [p0, p1, p2, p3, v0, v1, v2, v3] = bytes;
-    Ok((u32::from_le_bytes([p0, p1, p2, p3]), u32::from_le_bytes([v0, v1, v2, v3])))
+    Ok((
+        u32::from_le_bytes([p0, p1, p2, p3]),
+        u32::from_le_bytes([v0, v1, v2, v3]),
+    ))
 }
 
 impl Cursor {
@@ -247,7 +265,11 @@ impl Cursor {
     /// Returns the lowest number that this thread may still assign from its current block, or [`NONE`] if there is
     /// none.
     pub fn floor(&self) -> u32 {
-        if self.next < self.end { self.next } else { NONE }
+        if self.next < self.end {
+            self.next
+        } else {
+            NONE
+        }
     }
 
     fn close(&mut self) {
@@ -271,6 +293,10 @@ impl Cursor {
     /// Returns the numbers assigned since the last [`Cursor::take`].
     pub fn assigned(&self) -> Vec<Range<u32>> {
         let now = self.start..self.next;
-        self.assigned.iter().cloned().chain(std::iter::once(now).filter(|now| !now.is_empty())).collect()
+        self.assigned
+            .iter()
+            .cloned()
+            .chain(std::iter::once(now).filter(|now| !now.is_empty()))
+            .collect()
     }
 }

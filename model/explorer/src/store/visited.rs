@@ -22,7 +22,9 @@ impl Visited {
     /// Creates an empty table with at least this many slots.
     pub fn new(slots: usize) -> Visited {
         let buckets = slots.div_ceil(WORDS).max(1);
-        Visited { buckets: (0..buckets).map(|_| Bucket::default()).collect() }
+        Visited {
+            buckets: (0..buckets).map(|_| Bucket::default()).collect(),
+        }
     }
 
     /// Returns the number of slots.
@@ -82,8 +84,15 @@ impl Visited {
                     return Some(stored);
                 }
             }
-            at = if at + 1 == self.buckets.len() { 0 } else { at + 1 };
-            assert!(at != home, "bug: the table of known states filled up before it was grown");
+            at = if at + 1 == self.buckets.len() {
+                0
+            } else {
+                at + 1
+            };
+            assert!(
+                at != home,
+                "bug: the table of known states filled up before it was grown"
+            );
         }
     }
 
@@ -99,7 +108,11 @@ impl Visited {
                     _ => {}
                 }
             }
-            at = if at + 1 == self.buckets.len() { 0 } else { at + 1 };
+            at = if at + 1 == self.buckets.len() {
+                0
+            } else {
+                at + 1
+            };
         }
         None
     }
@@ -131,8 +144,9 @@ impl Visited {
             (words, end)
         };
         let (first, mut at) = stretch(0);
-        let (mut start, mut overflown): (Vec<_>, Vec<_>) =
-            first.into_iter().partition(|&word| self.home(key(word)) < at);
+        let (mut start, mut overflown): (Vec<_>, Vec<_>) = first
+            .into_iter()
+            .partition(|&word| self.home(key(word)) < at);
         start.sort_unstable_by_key(|&word| key(word));
         let rest = std::iter::from_fn(move || {
             let (mut words, end) = stretch(at);
@@ -148,7 +162,11 @@ impl Visited {
     }
 
     fn words_of(&self, bucket: usize) -> impl Iterator<Item = u64> {
-        self.buckets[bucket].0.iter().map(|slot| slot.load(Ordering::Relaxed)).filter(|&word| word != 0)
+        self.buckets[bucket]
+            .0
+            .iter()
+            .map(|slot| slot.load(Ordering::Relaxed))
+            .filter(|&word| word != 0)
     }
 
     /// Removes all words, and changes the number of slots.
@@ -166,6 +184,8 @@ impl Visited {
     /// Returns all words.
     pub fn words(&self) -> impl Iterator<Item = u64> {
         let words = self.buckets.iter().flat_map(|bucket| &bucket.0);
-        words.map(|slot| slot.load(Ordering::Relaxed)).filter(|&word| word != 0)
+        words
+            .map(|slot| slot.load(Ordering::Relaxed))
+            .filter(|&word| word != 0)
     }
 }

@@ -95,7 +95,9 @@ pub type Message = register::Message<Step>;
 
 /// Creates a model with `servers` that decide on a value, and `clients` that each write once and read once.
 pub fn paxos(clients: usize, servers: usize, network: Network<Message>) -> RegisterModel<Server> {
-    let server = |at| Server { peers: model_peers(at, servers) };
+    let server = |at| Server {
+        peers: model_peers(at, servers),
+    };
     register_model((0..servers).map(server), clients, network)
 }
 
@@ -140,7 +142,14 @@ impl Actor for Server {
         }
     }
 
-    fn on_msg(&self, id: Id, state: &mut Cow<State>, src: Id, message: Message, out: &mut Out<Self>) {
+    fn on_msg(
+        &self,
+        id: Id,
+        state: &mut Cow<State>,
+        src: Id,
+        message: Message,
+        out: &mut Out<Self>,
+    ) {
         match message {
             // A server that knows the decision only answers reads.
             Get(request) if state.is_decided => {
@@ -149,7 +158,16 @@ impl Actor for Server {
             }
             _ if state.is_decided => {}
             Put(request, value) if state.proposal.is_none() => {
-                self.start_ballot(id, state.to_mut(), Proposal { request, client: src, value }, out);
+                self.start_ballot(
+                    id,
+                    state.to_mut(),
+                    Proposal {
+                        request,
+                        client: src,
+                        value,
+                    },
+                    out,
+                );
             }
             Internal(step) => self.on_step(id, state, src, step, out),
             _ => {}
@@ -201,7 +219,10 @@ impl Server {
     /// Starts phase 1, and adds the leader's own promise.
     fn start_ballot(&self, id: Id, state: &mut State, proposal: Proposal, out: &mut Out<Self>) {
         state.proposal = Some(proposal);
-        state.ballot = Ballot { round: state.ballot.round + 1, leader: id };
+        state.ballot = Ballot {
+            round: state.ballot.round + 1,
+            leader: id,
+        };
         state.promises = BTreeMap::from([(id, state.accepted)]);
         state.accepts = BTreeSet::new();
         out.broadcast(&self.peers, &Internal(Step::Prepare(state.ballot)));
@@ -215,7 +236,10 @@ impl Server {
         let newest = state.promises.values().max().copied().flatten();
         let proposal = newest.map(|vote| vote.proposal).or(state.proposal);
         let proposal = proposal.expect("a leader has a proposal of its own");
-        let vote = Vote { ballot: state.ballot, proposal };
+        let vote = Vote {
+            ballot: state.ballot,
+            proposal,
+        };
         state.proposal = Some(proposal);
         state.accepted = Some(vote);
         state.accepts.insert(id);
@@ -226,7 +250,13 @@ impl Server {
     fn decide(&self, state: &mut State, out: &mut Out<Self>) {
         let proposal = state.proposal.expect("what was accepted was proposed");
         state.is_decided = true;
-        out.broadcast(&self.peers, &Internal(Step::Decided(Vote { ballot: state.ballot, proposal })));
+        out.broadcast(
+            &self.peers,
+            &Internal(Step::Decided(Vote {
+                ballot: state.ballot,
+                proposal,
+            })),
+        );
         out.send(proposal.client, PutOk(proposal.request));
     }
 
@@ -239,19 +269,28 @@ impl Server {
 
 impl Rewrite<Id> for Ballot {
     fn rewrite<S>(&self, plan: &RewritePlan<Id, S>) -> Self {
-        Ballot { leader: self.leader.rewrite(plan), ..*self }
+        Ballot {
+            leader: self.leader.rewrite(plan),
+            ..*self
+        }
     }
 }
 
 impl Rewrite<Id> for Proposal {
     fn rewrite<S>(&self, plan: &RewritePlan<Id, S>) -> Self {
-        Proposal { client: self.client.rewrite(plan), ..*self }
+        Proposal {
+            client: self.client.rewrite(plan),
+            ..*self
+        }
     }
 }
 
 impl Rewrite<Id> for Vote {
     fn rewrite<S>(&self, plan: &RewritePlan<Id, S>) -> Self {
-        Vote { ballot: self.ballot.rewrite(plan), proposal: self.proposal.rewrite(plan) }
+        Vote {
+            ballot: self.ballot.rewrite(plan),
+            proposal: self.proposal.rewrite(plan),
+        }
     }
 }
 

@@ -177,20 +177,39 @@ pub enum Timer {
 /// Creates a model with this many servers. A minority of them may be down at any time.
 pub fn raft(servers: usize, network: Network<Message>) -> ActorModel<Server> {
     ActorModel::new((), ())
-        .actors((0..servers).map(|at| Server { peers: model_peers(at, servers) }))
+        .actors((0..servers).map(|at| Server {
+            peers: model_peers(at, servers),
+        }))
         .init_network(network)
         .max_crashes(servers.saturating_sub(1) / 2)
         .property(Expectation::Sometimes, "Election Liveness", |_, state| {
-            state.actor_states.iter().any(|server| server.role == Role::Leader)
+            state
+                .actor_states
+                .iter()
+                .any(|server| server.role == Role::Leader)
         })
         .property(Expectation::Sometimes, "Log Liveness", |_, state| {
-            state.actor_states.iter().any(|server| server.commit_length > 0)
+            state
+                .actor_states
+                .iter()
+                .any(|server| server.commit_length > 0)
         })
-        .property(Expectation::Always, "Election Safety", |_, state| has_one_leader_a_term(state))
-        .property(Expectation::Always, "State Machine Safety", |_, state| delivers_alike(state))
-        .property(Expectation::Always, "only committed entries are delivered", |_, state| {
-            state.actor_states.iter().all(|server| server.delivered.len() == server.commit_length)
+        .property(Expectation::Always, "Election Safety", |_, state| {
+            has_one_leader_a_term(state)
         })
+        .property(Expectation::Always, "State Machine Safety", |_, state| {
+            delivers_alike(state)
+        })
+        .property(
+            Expectation::Always,
+            "only committed entries are delivered",
+            |_, state| {
+                state
+                    .actor_states
+                    .iter()
+                    .all(|server| server.delivered.len() == server.commit_length)
+            },
+        )
 }
 
 /// The model of [`raft()`] with efficient properties and with symmetry. Each property declares what it reads, so no
@@ -209,14 +228,30 @@ impl System for Annotated {
     }
 
     fn properties(&self) -> Vec<Property<Annotated>> {
-        let property = |expectation, name, reads| Property { expectation, name, reads };
-        let one = |holds: fn(&State) -> bool| Reads::One(Box::new(move |_, server: &State| holds(server)));
+        let property = |expectation, name, reads| Property {
+            expectation,
+            name,
+            reads,
+        };
+        let one = |holds: fn(&State) -> bool| {
+            Reads::One(Box::new(move |_, server: &State| holds(server)))
+        };
         let pair = |holds: fn(&State, &State) -> bool| {
-            Reads::Pair(Box::new(move |(_, a): (Id, &State), (_, b): (Id, &State)| holds(a, b)))
+            Reads::Pair(Box::new(
+                move |(_, a): (Id, &State), (_, b): (Id, &State)| holds(a, b),
+            ))
         };
         vec![
-            property(Expectation::Sometimes, "Election Liveness", one(|server| server.role == Role::Leader)),
-            property(Expectation::Sometimes, "Log Liveness", one(|server| server.commit_length > 0)),
+            property(
+                Expectation::Sometimes,
+                "Election Liveness",
+                one(|server| server.role == Role::Leader),
+            ),
+            property(
+                Expectation::Sometimes,
+                "Log Liveness",
+                one(|server| server.commit_length > 0),
+            ),
             property(
                 Expectation::Always,
                 "Election Safety",
@@ -225,7 +260,9 @@ impl System for Annotated {
             property(
                 Expectation::Always,
                 "State Machine Safety",
-                pair(|a, b| a.delivered.starts_with(&b.delivered) || b.delivered.starts_with(&a.delivered)),
+                pair(|a, b| {
+                    a.delivered.starts_with(&b.delivered) || b.delivered.starts_with(&a.delivered)
+                }),
             ),
             property(
                 Expectation::Always,
@@ -260,7 +297,10 @@ fn plan(by: &Permutation) -> RewritePlan<Id, Permutation> {
 
 /// Returns whether every term has at most one leader.
 fn has_one_leader_a_term(state: &ActorModelState<Server>) -> bool {
-    let leaders = state.actor_states.iter().filter(|server| server.role == Role::Leader);
+    let leaders = state
+        .actor_states
+        .iter()
+        .filter(|server| server.role == Role::Leader);
     let mut terms = BTreeSet::new();
     leaders.into_iter().all(|leader| terms.insert(leader.term))
 }
@@ -350,7 +390,10 @@ impl Server {
 
     fn on_broadcast(&self, state: &mut State, payload: Payload, out: &mut Out<Self>) {
         if state.role == Role::Leader {
-            state.log.push(Entry { term: state.term, payload });
+            state.log.push(Entry {
+                term: state.term,
+                payload,
+            });
             *state.acked_length.of(state.id) = state.log.len();
             self.replicate(state, out);
         } else if let Some(leader) = state.leader {
@@ -362,14 +405,18 @@ impl Server {
 
     fn replicate(&self, state: &State, out: &mut Out<Self>) {
         if state.role == Role::Leader {
-            self.peers.iter().for_each(|&peer| replicate_to(state, peer, out));
+            self.peers
+                .iter()
+                .for_each(|&peer| replicate_to(state, peer, out));
         }
     }
 }
 
 /// Sends the entries that were not sent yet. Panics if more entries were sent than exist: see the caveats.
 fn replicate_to(state: &State, follower: Id, out: &mut Out<Server>) {
-    let (prefix, suffix) = state.log.split_at(state.sent_length.0[usize::from(follower)]);
+    let (prefix, suffix) = state
+        .log
+        .split_at(state.sent_length.0[usize::from(follower)]);
     let request = LogRequest {
         leader: state.id,
         term: state.term,
@@ -385,13 +432,20 @@ fn on_vote_request(state: &mut State, request: VoteRequest, out: &mut Out<Server
     if request.term > state.term {
         state.follow(request.term);
     }
-    let is_up_to_date = (request.last_term, request.log_length) >= (state.last_term(), state.log.len());
-    let is_free = state.voted_for.is_none_or(|voted| voted == request.candidate);
+    let is_up_to_date =
+        (request.last_term, request.log_length) >= (state.last_term(), state.log.len());
+    let is_free = state
+        .voted_for
+        .is_none_or(|voted| voted == request.candidate);
     let granted = request.term == state.term && is_up_to_date && is_free;
     if granted {
         state.voted_for = Some(request.candidate);
     }
-    let response = VoteResponse { voter: state.id, term: state.term, granted };
+    let response = VoteResponse {
+        voter: state.id,
+        term: state.term,
+        granted,
+    };
     out.send(request.candidate, Message::VoteResponse(response));
 }
 
@@ -404,12 +458,22 @@ fn on_log_request(state: &mut State, request: &LogRequest, out: &mut Out<Server>
         state.leader = Some(request.leader);
         out.set_timer(Timer::Election, model_timeout());
     }
-    let success = request.term == state.term && state.holds(request.prefix_length, request.prefix_term);
+    let success =
+        request.term == state.term && state.holds(request.prefix_length, request.prefix_term);
     if success {
         state.append(request);
     }
-    let acked = if success { request.prefix_length + request.suffix.len() } else { 0 };
-    let response = LogResponse { follower: state.id, term: state.term, acked, success };
+    let acked = if success {
+        request.prefix_length + request.suffix.len()
+    } else {
+        0
+    };
+    let response = LogResponse {
+        follower: state.id,
+        term: state.term,
+        acked,
+        success,
+    };
     out.send(request.leader, Message::LogResponse(response));
 }
 
@@ -492,8 +556,16 @@ impl State {
     /// Commits the entries that a majority has stored, if the last of them is from the current term.
     fn commit(&mut self) {
         let quorum = majority(self.servers());
-        let holders = |length| self.acked_length.0.iter().filter(|acked| **acked >= length).count();
-        let ready = (self.commit_length + 1..=self.log.len()).rev().find(|length| holders(*length) >= quorum);
+        let holders = |length| {
+            self.acked_length
+                .0
+                .iter()
+                .filter(|acked| **acked >= length)
+                .count()
+        };
+        let ready = (self.commit_length + 1..=self.log.len())
+            .rev()
+            .find(|length| holders(*length) >= quorum);
         if let Some(length) = ready.filter(|length| self.log[length - 1].term == self.term) {
             self.deliver(length);
         }
@@ -502,7 +574,8 @@ impl State {
     fn deliver(&mut self, commit_length: usize) {
         if commit_length > self.commit_length {
             let committed = &self.log[self.commit_length..commit_length];
-            self.delivered.extend(committed.iter().map(|entry| entry.payload));
+            self.delivered
+                .extend(committed.iter().map(|entry| entry.payload));
             self.commit_length = commit_length;
         }
     }
@@ -538,7 +611,10 @@ impl Rewrite<Id> for Timer {
 
 impl Rewrite<Id> for Entry {
     fn rewrite<S>(&self, plan: &RewritePlan<Id, S>) -> Self {
-        Entry { payload: self.payload.rewrite(plan), ..*self }
+        Entry {
+            payload: self.payload.rewrite(plan),
+            ..*self
+        }
     }
 }
 
@@ -564,20 +640,23 @@ impl Rewrite<Id> for State {
 impl Rewrite<Id> for Message {
     fn rewrite<S>(&self, plan: &RewritePlan<Id, S>) -> Self {
         match self {
-            Message::VoteRequest(request) => {
-                Message::VoteRequest(VoteRequest { candidate: request.candidate.rewrite(plan), ..*request })
-            }
-            Message::VoteResponse(response) => {
-                Message::VoteResponse(VoteResponse { voter: response.voter.rewrite(plan), ..*response })
-            }
+            Message::VoteRequest(request) => Message::VoteRequest(VoteRequest {
+                candidate: request.candidate.rewrite(plan),
+                ..*request
+            }),
+            Message::VoteResponse(response) => Message::VoteResponse(VoteResponse {
+                voter: response.voter.rewrite(plan),
+                ..*response
+            }),
             Message::LogRequest(request) => Message::LogRequest(LogRequest {
                 leader: request.leader.rewrite(plan),
                 suffix: request.suffix.rewrite(plan),
                 ..*request
             }),
-            Message::LogResponse(response) => {
-                Message::LogResponse(LogResponse { follower: response.follower.rewrite(plan), ..*response })
-            }
+            Message::LogResponse(response) => Message::LogResponse(LogResponse {
+                follower: response.follower.rewrite(plan),
+                ..*response
+            }),
             Message::Broadcast(payload) => Message::Broadcast(payload.rewrite(plan)),
         }
     }

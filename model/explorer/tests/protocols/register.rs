@@ -49,7 +49,10 @@ where
 {
     let servers: Vec<_> = servers.into_iter().map(RegisterActor::Server).collect();
     let server_count = servers.len();
-    let client = || RegisterActor::Client { put_count: 1, server_count };
+    let client = || RegisterActor::Client {
+        put_count: 1,
+        server_count,
+    };
     ActorModel::new((), LinearizabilityTester::new(Register(Value::default())))
         .actors(servers)
         .actors(repeat_with(client).take(clients))
@@ -62,10 +65,14 @@ where
         .property(Expectation::Sometimes, "value chosen", |_, state| {
             values_read(&state.network).any(|value| value != Value::default())
         })
-        .property(Expectation::Always, "reads return written values", |model, state| {
-            values_read(&state.network)
-                .all(|value| value == Value::default() || is_written(value, clients_of(model)))
-        })
+        .property(
+            Expectation::Always,
+            "reads return written values",
+            |model, state| {
+                values_read(&state.network)
+                    .all(|value| value == Value::default() || is_written(value, clients_of(model)))
+            },
+        )
 }
 
 /// Returns the properties of [`register_model`] in the form for `raftlab-explorer`. Each declares what it reads: the
@@ -82,7 +89,9 @@ where
         Property {
             expectation: Expectation::Always,
             name: "linearizable",
-            reads: Reads::History(Box::new(|history: &History| history.serialized_history().is_some())),
+            reads: Reads::History(Box::new(|history: &History| {
+                history.serialized_history().is_some()
+            })),
         },
         Property {
             expectation: Expectation::Sometimes,
@@ -106,10 +115,12 @@ fn is_written(value: Value, clients: usize) -> bool {
 
 /// Returns the values in flight to readers.
 fn values_read<I: Eq + Hash>(network: &Network<Message<I>>) -> impl Iterator<Item = Value> {
-    network.iter_deliverable().filter_map(|envelope| match envelope.msg {
-        RegisterMsg::GetOk(_, value) => Some(*value),
-        _ => None,
-    })
+    network
+        .iter_deliverable()
+        .filter_map(|envelope| match envelope.msg {
+            RegisterMsg::GetOk(_, value) => Some(*value),
+            _ => None,
+        })
 }
 
 pub(super) fn clients_of<S, I>(model: &RegisterModel<S>) -> usize
@@ -117,5 +128,9 @@ where
     S: Actor<Msg = Message<I>, Timer: Ord>,
     I: Clone + Debug + Ord + Hash,
 {
-    model.actors.iter().filter(|actor| matches!(actor, RegisterActor::Client { .. })).count()
+    model
+        .actors
+        .iter()
+        .filter(|actor| matches!(actor, RegisterActor::Client { .. }))
+        .count()
 }

@@ -41,6 +41,10 @@ impl Actor for Server {
 }
 
 /// Creates a model with `servers` that each store their own value, and `clients` that each write once and read once.
-pub fn single_copy(clients: usize, servers: usize, network: Network<Message>) -> RegisterModel<Server> {
+pub fn single_copy(
+    clients: usize,
+    servers: usize,
+    network: Network<Message>,
+) -> RegisterModel<Server> {
     register_model(std::iter::repeat_n(Server, servers), clients, network)
 }

@@ -67,7 +67,11 @@ where
     type Action = ActorModelAction<A::Msg, A::Timer, A::Random>;
 
     fn init_states(&self) -> Vec<Self::State> {
-        self.0.init_states().into_iter().map(CompleteState).collect()
+        self.0
+            .init_states()
+            .into_iter()
+            .map(CompleteState)
+            .collect()
     }
 
     fn actions(&self, state: &Self::State, actions: &mut Vec<Self::Action>) {
@@ -95,7 +99,10 @@ where
 
     fn properties(&self) -> Vec<Property<Self>> {
         let all = &self.0.properties;
-        assert!(all.len() <= PROPERTIES_MAX, "`Complete` supports at most {PROPERTIES_MAX} properties");
+        assert!(
+            all.len() <= PROPERTIES_MAX,
+            "`Complete` supports at most {PROPERTIES_MAX} properties"
+        );
         let judged = |(property, condition): (&Property<_>, _)| Property {
             expectation: property.expectation.clone(),
             name: property.name,

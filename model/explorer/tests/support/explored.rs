@@ -45,12 +45,18 @@ pub struct Case {
 
 /// Describes a whole state space.
 pub fn whole(count: Count) -> Case {
-    Case { within: None, count }
+    Case {
+        within: None,
+        count,
+    }
 }
 
 /// Describes the paths up to the depth in `count`.
 pub fn within(count: Count) -> Case {
-    Case { within: Some(count.2), count }
+    Case {
+        within: Some(count.2),
+        count,
+    }
 }
 
 /// A model without its properties and its boundary, so that no whole states are built.
@@ -89,14 +95,22 @@ fn fingerprints(seed: u64) -> Mode {
 fn settings(states: usize) -> Vec<Setting> {
     if states > EVERY_MAX {
         let few = [(Mode::Exact, 2), (fingerprints(1), 3), (fingerprints(2), 1)];
-        return few.into_iter().map(|(mode, threads)| Setting { mode, threads }).collect();
+        return few
+            .into_iter()
+            .map(|(mode, threads)| Setting { mode, threads })
+            .collect();
     }
     let modes = [Mode::Exact, fingerprints(1), fingerprints(2)].into_iter();
-    modes.flat_map(|mode| (1..=3).map(move |threads| Setting { mode, threads })).collect()
+    modes
+        .flat_map(|mode| (1..=3).map(move |threads| Setting { mode, threads }))
+        .collect()
 }
 
 fn configure<S: System>(system: &S, case: Case, setting: Setting) -> Explorer<'_, S> {
-    let explorer = explore(system).keep_going().mode(setting.mode).threads(setting.threads);
+    let explorer = explore(system)
+        .keep_going()
+        .mode(setting.mode)
+        .threads(setting.threads);
     match steps(case) {
         None => explorer,
         Some(steps) => explorer.max_depth(steps),
@@ -105,18 +119,36 @@ fn configure<S: System>(system: &S, case: Case, setting: Setting) -> Explorer<'_
 
 /// Returns the depth limit in steps.
 fn steps(case: Case) -> Option<u32> {
-    case.within.map(|states| u32::try_from(states - 1).expect("a small depth"))
+    case.within
+        .map(|states| u32::try_from(states - 1).expect("a small depth"))
 }
 
 fn assert_counts<S: System>(report: &Report<S>, case: Case, setting: Setting) {
-    let counts = (report.progress.states, report.progress.generated, report.depth + 1);
-    let expected = (case.count.0 as u64, case.count.1 as u64, u32::try_from(case.count.2).unwrap());
+    let counts = (
+        report.progress.states,
+        report.progress.generated,
+        report.depth + 1,
+    );
+    let expected = (
+        case.count.0 as u64,
+        case.count.1 as u64,
+        u32::try_from(case.count.2).unwrap(),
+    );
     assert_eq!(counts, expected, "{setting:?}");
     // All models with a limit here have more states beyond it.
-    assert_eq!(report.limit, case.within.map(|_| Limit::Depth), "{setting:?}");
-    let sums =
-        report.levels.iter().fold((0, 0), |sums, level| (sums.0 + level.states, sums.1 + level.generated));
-    assert_eq!(sums, (expected.0, expected.1), "{setting:?}: level by level");
+    assert_eq!(
+        report.limit,
+        case.within.map(|_| Limit::Depth),
+        "{setting:?}"
+    );
+    let sums = report.levels.iter().fold((0, 0), |sums, level| {
+        (sums.0 + level.states, sums.1 + level.generated)
+    });
+    assert_eq!(
+        sums,
+        (expected.0, expected.1),
+        "{setting:?}: level by level"
+    );
 }
 
 /// Returns stateright's discoveries, with the lengths of their paths.
@@ -133,24 +165,42 @@ where
         Some(depth) => builder.target_max_depth(depth),
     };
     let found = builder.spawn_bfs().join().discoveries();
-    found.into_iter().map(|(name, path)| (name, path.into_actions().len())).collect()
+    found
+        .into_iter()
+        .map(|(name, path)| (name, path.into_actions().len()))
+        .collect()
 }
 
 /// Explores in up to four parts, each resumed from a checkpoint with another number of threads.
 fn in_parts<S: System>(system: &S, case: Case, mode: Mode) -> Report<S> {
     static NEXT: AtomicUsize = AtomicUsize::new(0);
-    let name =
-        format!("raftlab-explorer-equal-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
+    let name = format!(
+        "raftlab-explorer-equal-{}-{}",
+        std::process::id(),
+        NEXT.fetch_add(1, Ordering::Relaxed)
+    );
     let directory: PathBuf = std::env::temp_dir().join(name);
     let part = (case.count.0 as u64 / 3).max(2);
     let mut report = None;
     for parts in 0..4 {
-        let setting = Setting { mode, threads: 1 + parts % 3 };
-        let explorer = configure(system, case, setting).checkpoint(&directory, Duration::from_secs(60));
+        let setting = Setting {
+            mode,
+            threads: 1 + parts % 3,
+        };
+        let explorer =
+            configure(system, case, setting).checkpoint(&directory, Duration::from_secs(60));
         let explorer = explorer.model_id(());
-        let explorer = if parts == 0 { explorer } else { explorer.resume(&directory) };
+        let explorer = if parts == 0 {
+            explorer
+        } else {
+            explorer.resume(&directory)
+        };
         // The last part has no limit.
-        let explorer = if parts == 3 { explorer } else { explorer.max_states(part * (parts as u64 + 1)) };
+        let explorer = if parts == 3 {
+            explorer
+        } else {
+            explorer.max_states(part * (parts as u64 + 1))
+        };
         let run = explorer.run().expect("a part");
         let is_complete = run.limit != Some(Limit::States);
         report = Some(run);
@@ -175,10 +225,19 @@ where
     let mut compare = |report: &Report<_>, setting: Setting| {
         assert_counts(report, case, setting);
         let survey = reported(report);
-        assert_eq!(first.get_or_insert_with(|| survey.clone()), &survey, "{case:?}: {setting:?}");
+        assert_eq!(
+            first.get_or_insert_with(|| survey.clone()),
+            &survey,
+            "{case:?}: {setting:?}"
+        );
     };
     for setting in settings(case.count.0) {
-        compare(&configure(&model, case, setting).run().expect("an exploration"), setting);
+        compare(
+            &configure(&model, case, setting)
+                .run()
+                .expect("an exploration"),
+            setting,
+        );
     }
     if case.count.0 <= EVERY_MAX {
         for mode in [Mode::Exact, fingerprints(3)] {
@@ -187,11 +246,16 @@ where
     }
     if let Some(mut naive) = naive {
         // stateright does not check the states at the limit.
-        naive.found.retain(|_, &mut setting| steps(case).is_none_or(|bound| setting < bound as usize));
+        naive
+            .found
+            .retain(|_, &mut setting| steps(case).is_none_or(|bound| setting < bound as usize));
         let found = found_by_stateright(Complete(model), case.within);
         assert!(found.keys().eq(naive.found.keys()), "{case:?}: {found:?}");
         // stateright reports the last path that it finds, which may be longer.
-        let longer = found.values().zip(naive.found.values()).all(|(last, shortest)| last >= shortest);
+        let longer = found
+            .values()
+            .zip(naive.found.values())
+            .all(|(last, shortest)| last >= shortest);
         assert!(longer, "{case:?}: {found:?}");
     }
 }
@@ -200,7 +264,9 @@ where
 /// have no boundary.
 pub fn compare_counts<S: System>(case: Case, model: S, mode: Mode) {
     let (model, setting) = (WithoutProperties(model), Setting { mode, threads: 2 });
-    let report = configure(&model, case, setting).run().expect("an exploration");
+    let report = configure(&model, case, setting)
+        .run()
+        .expect("an exploration");
     assert_counts(&report, case, setting);
     let progress = &report.progress;
     println!(

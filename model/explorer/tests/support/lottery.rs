@@ -7,7 +7,9 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use stateright::actor::{Actor, ActorModel, Id, LossyNetwork, Network, Out, model_peers, model_timeout};
+use stateright::actor::{
+    Actor, ActorModel, Id, LossyNetwork, Network, Out, model_peers, model_timeout,
+};
 use stateright::{Expectation, Rewrite, RewritePlan};
 
 /// A player.
@@ -50,7 +52,10 @@ pub fn lottery(
     network: Network<Message>,
 ) -> ActorModel<Player, (), History> {
     ActorModel::new((), History::new())
-        .actors((0..players).map(|at| Player { peers: model_peers(at, players), favours_low }))
+        .actors((0..players).map(|at| Player {
+            peers: model_peers(at, players),
+            favours_low,
+        }))
         .init_network(network)
         .lossy_network(LossyNetwork::Yes)
         .max_crashes(1)
@@ -60,10 +65,16 @@ pub fn lottery(
                 .then(|| history.iter().copied().chain([envelope.dst]).collect())
         })
         .property(Expectation::Always, "few votes", |_, state| {
-            state.actor_states.iter().all(|player| player.votes.len() < 3)
+            state
+                .actor_states
+                .iter()
+                .all(|player| player.votes.len() < 3)
         })
         .property(Expectation::Sometimes, "two votes", |_, state| {
-            state.actor_states.iter().any(|player| player.votes.len() == 2)
+            state
+                .actor_states
+                .iter()
+                .any(|player| player.votes.len() == 2)
         })
 }
 
@@ -78,10 +89,20 @@ impl Actor for Player {
         if stored.is_none() {
             out.broadcast(&self.peers, &Message::Greeting);
         }
-        State { favourite: *stored, votes: BTreeSet::new() }
+        State {
+            favourite: *stored,
+            votes: BTreeSet::new(),
+        }
     }
 
-    fn on_msg(&self, id: Id, state: &mut Cow<State>, src: Id, message: Message, out: &mut Out<Self>) {
+    fn on_msg(
+        &self,
+        id: Id,
+        state: &mut Cow<State>,
+        src: Id,
+        message: Message,
+        out: &mut Out<Self>,
+    ) {
         match message {
             Message::Greeting if self.favours_low && src > id => {}
             Message::Greeting if state.favourite.is_none() => {
@@ -108,7 +129,10 @@ impl Actor for Player {
 
 impl Rewrite<Id> for State {
     fn rewrite<S>(&self, plan: &RewritePlan<Id, S>) -> Self {
-        State { favourite: self.favourite.rewrite(plan), votes: self.votes.rewrite(plan) }
+        State {
+            favourite: self.favourite.rewrite(plan),
+            votes: self.votes.rewrite(plan),
+        }
     }
 }
 

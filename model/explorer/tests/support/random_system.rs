@@ -135,21 +135,32 @@ impl System {
         let actors = self.tables.len();
         let boundary = self.cfg.boundary.is_some();
         let mut model = ActorModel::new(self.cfg.clone(), History::default())
-            .actors(self.tables.iter().map(|table| TableActor { table: table.clone(), actors }))
+            .actors(self.tables.iter().map(|table| TableActor {
+                table: table.clone(),
+                actors,
+            }))
             .init_network(self.first_network())
-            .lossy_network(if self.lossy { LossyNetwork::Yes } else { LossyNetwork::No })
+            .lossy_network(if self.lossy {
+                LossyNetwork::Yes
+            } else {
+                LossyNetwork::No
+            })
             .max_crashes(self.max_crashes);
         if boundary {
             model = model.within_boundary(properties::within_boundary);
         }
         if self.cfg.record_in.is_some() {
             model = model.record_msg_in(|cfg, history, envelope| {
-                cfg.record_in.as_ref().and_then(|recorder| recorder.record(history, envelope, 0))
+                cfg.record_in
+                    .as_ref()
+                    .and_then(|recorder| recorder.record(history, envelope, 0))
             });
         }
         if self.cfg.record_out.is_some() {
             model = model.record_msg_out(|cfg, history, envelope| {
-                cfg.record_out.as_ref().and_then(|recorder| recorder.record(history, envelope, 100))
+                cfg.record_out
+                    .as_ref()
+                    .and_then(|recorder| recorder.record(history, envelope, 100))
             });
         }
         let chosen = |name| name == PROPERTIES[0].1 || self.properties.contains(&name);
@@ -191,7 +202,11 @@ impl System {
 impl Sent {
     fn resolve(self, actors: usize) -> Envelope<u8> {
         let id = |peer: Peer| peer.id(Id::from(0), actors);
-        Envelope { src: id(self.src), dst: id(self.dst), msg: self.msg }
+        Envelope {
+            src: id(self.src),
+            dst: id(self.dst),
+            msg: self.msg,
+        }
     }
 }
 

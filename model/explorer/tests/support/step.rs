@@ -50,7 +50,14 @@ impl<'a> Step<'a> {
     ) -> Step<'a> {
         let response = Response::of(model, from, action);
         let inside = next.is_some_and(|next| Model::within_boundary(model, next));
-        Step { model, from, action, next, response, inside }
+        Step {
+            model,
+            from,
+            action,
+            next,
+            response,
+            inside,
+        }
     }
 
     /// Returns the next state if it is within the boundary. Otherwise the transition is not a step.
@@ -61,7 +68,11 @@ impl<'a> Step<'a> {
     /// Returns `None` if the next state is within the boundary, otherwise whether it has too many messages.
     pub fn cut(&self) -> Option<bool> {
         let next = self.next.filter(|_| !self.inside)?;
-        self.model.cfg.boundary.as_ref().map(|boundary| next.network.len() > boundary.network_max)
+        self.model
+            .cfg
+            .boundary
+            .as_ref()
+            .map(|boundary| next.network.len() > boundary.network_max)
     }
 
     /// Returns whether this id belongs to no actor.
@@ -122,33 +133,41 @@ impl<'a> Step<'a> {
     /// Returns the alternatives of the random choice that is made.
     pub fn chooses(&self) -> Option<&[u8]> {
         match self.action {
-            Action::SelectRandom { actor, key, .. } => {
-                self.taken().map(|_| &*self.from.random_choices[usize::from(*actor)].map[key])
-            }
+            Action::SelectRandom { actor, key, .. } => self
+                .taken()
+                .map(|_| &*self.from.random_choices[usize::from(*actor)].map[key]),
             _ => None,
         }
     }
 
     /// Returns the commands of the actor.
     pub fn commands(&self) -> &[TableCommand] {
-        self.response.as_ref().map_or(&[], |response| &response.commands)
+        self.response
+            .as_ref()
+            .map_or(&[], |response| &response.commands)
     }
 
     /// Returns whether the actor called `to_mut` on its state.
     pub fn calls_to_mut(&self) -> bool {
-        self.response.as_ref().is_some_and(|response| response.calls_to_mut)
+        self.response
+            .as_ref()
+            .is_some_and(|response| response.calls_to_mut)
     }
 
     /// Returns whether the actor neither issued a command nor called `to_mut`.
     pub fn is_silent(&self) -> bool {
-        self.response.as_ref().is_some_and(|response| !response.calls_to_mut && response.commands.is_empty())
+        self.response
+            .as_ref()
+            .is_some_and(|response| !response.calls_to_mut && response.commands.is_empty())
     }
 
     /// Returns the timers of the actor, except the one that fires.
     pub fn timers(&self) -> impl Iterator<Item = &u8> {
         let fired = |set: &&u8| matches!(self.action, Action::Timeout(_, timer) if timer == *set);
-        let timers =
-            self.response.iter().flat_map(|response| self.from.timers_set[usize::from(response.id)].iter());
+        let timers = self
+            .response
+            .iter()
+            .flat_map(|response| self.from.timers_set[usize::from(response.id)].iter());
         timers.filter(move |set| !fired(set))
     }
 
@@ -159,10 +178,11 @@ impl<'a> Step<'a> {
             return false;
         };
         let pending = &self.from.random_choices[usize::from(response.id)].map;
-        let chosen =
-            |key: &String| matches!(self.action, Action::SelectRandom { key: taken, .. } if taken == key);
+        let chosen = |key: &String| matches!(self.action, Action::SelectRandom { key: taken, .. } if taken == key);
         response.commands.iter().any(|command| match command {
-            Command::ChooseRandom(key, among) => test(among, pending.contains_key(key) && !chosen(key)),
+            Command::ChooseRandom(key, among) => {
+                test(among, pending.contains_key(key) && !chosen(key))
+            }
             _ => false,
         })
     }
@@ -181,13 +201,19 @@ impl<'a> Step<'a> {
     /// Returns the history that is recorded for the delivery.
     pub fn recorded_in(&self) -> Option<History> {
         let envelope = self.envelope().filter(|_| self.taken().is_some())?;
-        let envelope = Envelope { src: envelope.src, dst: envelope.dst, msg: &envelope.msg };
+        let envelope = Envelope {
+            src: envelope.src,
+            dst: envelope.dst,
+            msg: &envelope.msg,
+        };
         (self.model.record_msg_in)(&self.model.cfg, &self.from.history, envelope)
     }
 
     /// Returns whether sent messages change the history.
     pub fn changes_history_by_sending(&self) -> bool {
-        let delivered = self.recorded_in().unwrap_or_else(|| self.from.history.clone());
+        let delivered = self
+            .recorded_in()
+            .unwrap_or_else(|| self.from.history.clone());
         self.taken().is_some_and(|next| next.history != delivered)
     }
 }
@@ -216,7 +242,11 @@ impl Response {
             }
             _ => return None,
         }
-        Some(Response { id, calls_to_mut: matches!(now, Cow::Owned(_)), commands: out.into_iter().collect() })
+        Some(Response {
+            id,
+            calls_to_mut: matches!(now, Cow::Owned(_)),
+            commands: out.into_iter().collect(),
+        })
     }
 
     /// Returns the messages that the actor sends, with their receivers.

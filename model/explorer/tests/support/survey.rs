@@ -41,9 +41,15 @@ impl<A: Actor, H: Hash> Hash for Whole<A, H> {
 /// Searches the states within `depth_max` steps.
 pub fn survey<S: System<History: PartialEq>>(system: &S, depth_max: Option<u32>) -> Survey {
     let model = system.model();
-    let mut survey = Survey { coverage: vec![(0, 0, None); system.kinds().len()], ..Survey::default() };
+    let mut survey = Survey {
+        coverage: vec![(0, 0, None); system.kinds().len()],
+        ..Survey::default()
+    };
     let mut seen = HashSet::new();
-    let first = model.init_states().into_iter().filter(|state| Model::within_boundary(model, state));
+    let first = model
+        .init_states()
+        .into_iter()
+        .filter(|state| Model::within_boundary(model, state));
     let mut level: Vec<_> = first.map(Rc::new).collect();
     seen.extend(level.iter().cloned().map(Whole));
     let mut generated = level.len() as u64;
@@ -65,11 +71,16 @@ pub fn survey<S: System<History: PartialEq>>(system: &S, depth_max: Option<u32>)
             for action in actions {
                 let covered = &mut survey.coverage[system.kind(&action)];
                 let next = model.next_state(&state, action);
-                if next.as_ref().is_some_and(|next| !Model::within_boundary(model, next)) {
+                if next
+                    .as_ref()
+                    .is_some_and(|next| !Model::within_boundary(model, next))
+                {
                     continue;
                 }
                 covered.0 += 1;
-                let Some(next) = next.map(Rc::new) else { continue };
+                let Some(next) = next.map(Rc::new) else {
+                    continue;
+                };
                 covered.1 += 1;
                 covered.2.get_or_insert(depth + 1);
                 generated += 1;
@@ -105,8 +116,21 @@ fn check_properties<S: System>(
 
 /// Converts the report of an explorer.
 pub fn reported<S: System>(report: &Report<S>) -> Survey {
-    let levels = report.levels.iter().map(|level| (level.states, level.generated));
-    let coverage = report.coverage.iter().map(|kind| (kind.enabled, kind.taken, kind.first_depth));
-    let found = report.discoveries.iter().map(|found| (found.property, found.path.len()));
-    Survey { levels: levels.collect(), coverage: coverage.collect(), found: found.collect() }
+    let levels = report
+        .levels
+        .iter()
+        .map(|level| (level.states, level.generated));
+    let coverage = report
+        .coverage
+        .iter()
+        .map(|kind| (kind.enabled, kind.taken, kind.first_depth));
+    let found = report
+        .discoveries
+        .iter()
+        .map(|found| (found.property, found.path.len()));
+    Survey {
+        levels: levels.collect(),
+        coverage: coverage.collect(),
+        found: found.collect(),
+    }
 }

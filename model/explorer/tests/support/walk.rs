@@ -34,7 +34,9 @@ where
     M: Model,
     M::State: Eq + Hash,
 {
-    walk_by(model, states_max, |state, action| model.next_state(state, action))
+    walk_by(model, states_max, |state, action| {
+        model.next_state(state, action)
+    })
 }
 
 /// Like [`walk`], but calls `next` instead of [`Model::next_state`]. It can observe steps, or change them to simulate
@@ -66,7 +68,11 @@ where
             counts.depth = depth;
             pending.push_back((state, depth));
         }
-        if counts.unique > states_max { Err(TooLarge) } else { Ok(()) }
+        if counts.unique > states_max {
+            Err(TooLarge)
+        } else {
+            Ok(())
+        }
     };
     for state in model.init_states() {
         reach(state, 1, &mut pending)?;

@@ -7,7 +7,11 @@ fn start(id: u64) -> Server {
     Server::start(
         id,
         &[1, 2, 3],
-        &Config { pre_vote: false, check_quorum: false, ..Config::default() },
+        &Config {
+            pre_vote: false,
+            check_quorum: false,
+            ..Config::default()
+        },
         false,
     )
 }
@@ -88,13 +92,19 @@ fn execution() -> Option<[String; 3]> {
         "View { role: Follower, leader: 2, state: term: 2 vote: 2, votes: {}, snapshot: (0, 0), log: [term: 1 index: 1, term: 2 index: 2], peers: {1: None, 2: None, 3: None}, lease_ended: false, unsynced: [], after_crash: None }",
     ];
     let views = [n1.view(), n2.view(), n3.view()].map(|view| format!("{view:?}"));
-    let is_same = views.iter().zip(found).all(|(view, found)| values(view) == values(found));
+    let is_same = views
+        .iter()
+        .zip(found)
+        .all(|(view, found)| values(view) == values(found));
     is_same.then_some(views)
 }
 
 /// Returns one of the messages that were sent to node `to`, or `None` if there are fewer.
 fn message<M: Clone>(sent: &[(u64, M)], to: u64, position: usize) -> Option<M> {
-    sent.iter().filter(|(receiver, _)| *receiver == to).nth(position).map(|(_, message)| message.clone())
+    sent.iter()
+        .filter(|(receiver, _)| *receiver == to)
+        .nth(position)
+        .map(|(_, message)| message.clone())
 }
 
 /// Returns the text of a view without the names of fields, which may change.

@@ -4,7 +4,16 @@ use explore_raft_rs::{Input::*, Server};
 use raft::Config;
 
 fn start(id: u64) -> Server {
-    Server::start(id, &[1, 2], &Config { pre_vote: false, check_quorum: false, ..Config::default() }, false)
+    Server::start(
+        id,
+        &[1, 2],
+        &Config {
+            pre_vote: false,
+            check_quorum: false,
+            ..Config::default()
+        },
+        false,
+    )
 }
 
 #[test]
@@ -55,5 +64,8 @@ fn execution() -> Option<[String; 3]> {
 
 /// Returns one of the messages that were sent to node `to`, or `None` if there are fewer.
 fn message<M: Clone>(sent: &[(u64, M)], to: u64, position: usize) -> Option<M> {
-    sent.iter().filter(|(receiver, _)| *receiver == to).nth(position).map(|(_, message)| message.clone())
+    sent.iter()
+        .filter(|(receiver, _)| *receiver == to)
+        .nth(position)
+        .map(|(_, message)| message.clone())
 }

@@ -19,7 +19,11 @@ pub fn node(id: Id) -> NodeId {
 
 /// Returns the actor that represents a server.
 pub fn actor_id(node: NodeId) -> Id {
-    Id::from(usize::try_from(node.0).unwrap_or(usize::MAX).wrapping_sub(1))
+    Id::from(
+        usize::try_from(node.0)
+            .unwrap_or(usize::MAX)
+            .wrapping_sub(1),
+    )
 }
 
 impl ServerActor {
@@ -37,12 +41,19 @@ impl ServerActor {
             return;
         }
         let was = self.armed(state);
-        let now = if is_changed { self.armed(&after) } else { was.clone() };
+        let now = if is_changed {
+            self.armed(&after)
+        } else {
+            was.clone()
+        };
         let fired = |tick: &Tick| *event == Event::Tick(*tick);
         for tick in now.iter().filter(|tick| !was.contains(tick) || fired(tick)) {
             out.set_timer(*tick, model_timeout());
         }
-        for tick in was.iter().filter(|tick| !now.contains(tick) && !fired(tick)) {
+        for tick in was
+            .iter()
+            .filter(|tick| !now.contains(tick) && !fired(tick))
+        {
             out.cancel_timer(*tick);
         }
         let faults = self.faults(&after);
@@ -64,13 +75,29 @@ impl Actor for ServerActor {
 
     fn on_start(&self, _id: Id, _storage: &Option<()>, out: &mut Out<Self>) -> Server {
         let server = self.start();
-        self.armed(&server).into_iter().for_each(|tick| out.set_timer(tick, model_timeout()));
+        self.armed(&server)
+            .into_iter()
+            .for_each(|tick| out.set_timer(tick, model_timeout()));
         out.choose_random(FAULT, self.faults(&server));
         server
     }
 
-    fn on_msg(&self, _id: Id, state: &mut Cow<Server>, src: Id, message: Message, out: &mut Out<Self>) {
-        self.handle(state, &Event::Deliver { from: node(src), message }, out);
+    fn on_msg(
+        &self,
+        _id: Id,
+        state: &mut Cow<Server>,
+        src: Id,
+        message: Message,
+        out: &mut Out<Self>,
+    ) {
+        self.handle(
+            state,
+            &Event::Deliver {
+                from: node(src),
+                message,
+            },
+            out,
+        );
     }
 
     fn on_timeout(&self, _id: Id, state: &mut Cow<Server>, tick: &Tick, out: &mut Out<Self>) {

@@ -17,12 +17,22 @@ impl Step<'_> {
     pub(super) fn fail(&mut self, fault: Fault) {
         match fault {
             Fault::Crash { keep, .. } => {
-                self.interrupted_writes().iter().take(keep).for_each(|write| self.write(write));
+                self.interrupted_writes()
+                    .iter()
+                    .take(keep)
+                    .for_each(|write| self.write(write));
             }
-            Fault::Tear if self.actor.bug() == Some(HostBug::CompactedBeforeSnapshot) => self.tear_snapshot(),
+            Fault::Tear if self.actor.bug() == Some(HostBug::CompactedBeforeSnapshot) => {
+                self.tear_snapshot()
+            }
             Fault::Tear => {
-                if let Some((_, Message { body: Body::AppendEntries { prev, .. }, .. })) =
-                    &self.server.postponed
+                if let Some((
+                    _,
+                    Message {
+                        body: Body::AppendEntries { prev, .. },
+                        ..
+                    },
+                )) = &self.server.postponed
                 {
                     self.server.disk.log.replace_after(prev.index, &[]);
                 }
@@ -56,10 +66,15 @@ impl Step<'_> {
     /// Handles a failed write as a faulty host does: it either ignores the error, or drops the entries and reuses
     /// their indexes.
     fn fail_write(&mut self) {
-        let Some(batch) = self.server.writing.take() else { return };
+        let Some(batch) = self.server.writing.take() else {
+            return;
+        };
         if self.actor.bug() == Some(HostBug::RewriteAfterError) {
             self.server.driver.forget_unsynced();
-            self.server.driver.raft_mut().forget_after(self.server.disk.log.last().index);
+            self.server
+                .driver
+                .raft_mut()
+                .forget_after(self.server.disk.log.last().index);
         } else {
             let Ok(confirmation) = batch.write(|_| Ok::<(), Infallible>(()));
             self.step(confirmation);
@@ -68,23 +83,40 @@ impl Step<'_> {
 
     /// Returns the writes of the batch that the disk is writing, and will never finish.
     fn interrupted_writes(&mut self) -> Vec<Write> {
-        self.server.writing.take().map(|batch| batch.writes().to_vec()).unwrap_or_default()
+        self.server
+            .writing
+            .take()
+            .map(|batch| batch.writes().to_vec())
+            .unwrap_or_default()
     }
 
     fn restart(&mut self) {
         let (actor, committed) = (self.actor, self.server.raft().commit());
-        let applied = if actor.bounds.durable_state_machine { self.server.applied } else { Index(0) };
+        let applied = if actor.bounds.durable_state_machine {
+            self.server.applied
+        } else {
+            Index(0)
+        };
         let (config, disk) = (Arc::clone(&actor.restart_config), self.server.disk.clone());
         let mut restart = Vec::new();
-        self.server.driver =
-            Driver::start_observed(config, disk, actor.bounds.options(applied), Time(0), |raft, effects| {
-                self.broken = property::broken_interface(actor.focus, &CoreStep::new(None, raft, effects));
+        self.server.driver = Driver::start_observed(
+            config,
+            disk,
+            actor.bounds.options(applied),
+            Time(0),
+            |raft, effects| {
+                self.broken =
+                    property::broken_interface(actor.focus, &CoreStep::new(None, raft, effects));
                 restart.clone_from(&effects.restart);
-            });
+            },
+        );
         let server = &mut self.server;
         (server.writing, server.saving, server.postponed) = (None, None, None);
         (server.received, server.group, server.clock.due) = (Received::default(), Group::None, 0);
-        server.ghosts.committed_in.truncate(server.ghosts.applied.len());
+        server
+            .ghosts
+            .committed_in
+            .truncate(server.ghosts.applied.len());
         self.restart_contact(&restart);
         if !actor.bounds.durable_state_machine {
             self.restart_machine(committed);

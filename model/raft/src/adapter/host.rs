@@ -5,8 +5,8 @@ use std::convert::Infallible;
 use std::fmt;
 
 use raftlab_core::{
-    Apply, Batch, Body, Effects, Index, Input, Message, NodeId, Output, Payload, Raft, ReadId, Round, Span,
-    Time, Timer, Write,
+    Apply, Batch, Body, Effects, Index, Input, Message, NodeId, Output, Payload, Raft, ReadId,
+    Round, Span, Time, Timer, Write,
 };
 
 use super::outgoing::{self, Messages};
@@ -38,7 +38,14 @@ pub(super) struct Step<'a> {
 /// Events as inputs of the core.
 impl<'a> Step<'a> {
     pub(super) fn new(actor: &'a ServerActor, server: Server) -> Step<'a> {
-        Step { actor, server, done: StepOutput::default(), inputs: 0, owed: None, broken: None }
+        Step {
+            actor,
+            server,
+            done: StepOutput::default(),
+            inputs: 0,
+            owed: None,
+            broken: None,
+        }
     }
 
     pub(super) fn handle(&mut self, event: &Event) {
@@ -54,7 +61,11 @@ impl<'a> Step<'a> {
         }
         // An input without effect does not count towards a group: otherwise no message would ever be dead.
         if before.is_some_and(|before| before != self.server.driver) {
-            self.server.group = if self.server.group == Group::Empty { Group::Started } else { Group::None };
+            self.server.group = if self.server.group == Group::Empty {
+                Group::Started
+            } else {
+                Group::None
+            };
         }
         if self.server.group == Group::None {
             self.carry_out();
@@ -63,8 +74,18 @@ impl<'a> Step<'a> {
         if is_event && self.actor.bug() == Some(HostBug::NowSampledBeforeReceive) {
             self.server.clock.sampled = self.server.clock.now;
         }
-        let Server { driver, writing, ghosts, received, .. } = &mut self.server;
-        assert_eq!(driver.writing(), writing.as_ref().map(Batch::writes), "driver and disk disagree");
+        let Server {
+            driver,
+            writing,
+            ghosts,
+            received,
+            ..
+        } = &mut self.server;
+        assert_eq!(
+            driver.writing(),
+            writing.as_ref().map(Batch::writes),
+            "driver and disk disagree"
+        );
         if let Some(owed) = &self.owed {
             outgoing::assert_none_lost(owed, &self.done.sent, driver);
         }
@@ -118,7 +139,10 @@ impl<'a> Step<'a> {
     }
 
     fn receive(&mut self, from: NodeId, message: Message) {
-        let before = self.actor.bug().map(|bug| (bug, self.server.raft().clone(), message.clone()));
+        let before = self
+            .actor
+            .bug()
+            .map(|bug| (bug, self.server.raft().clone(), message.clone()));
         self.step(Input::Receive { from, message });
         if let Some((bug, before, message)) = before {
             self.inject_acknowledgements(bug, &before, Some(&(from, message)));
@@ -128,7 +152,11 @@ impl<'a> Step<'a> {
     /// Fires the retry timers of all followers. A retry changes hardly any state, so a single one is taken to equal all
     /// of them with the other messages lost.
     fn retry(&mut self) {
-        let timers = self.server.raft().timers().filter(|timer| matches!(timer, Timer::Retry(_)));
+        let timers = self
+            .server
+            .raft()
+            .timers()
+            .filter(|timer| matches!(timer, Timer::Retry(_)));
         for timer in timers.collect::<Vec<_>>() {
             self.step(Input::Timeout(timer));
         }
@@ -136,7 +164,9 @@ impl<'a> Step<'a> {
 
     /// Grants a vote that a host bug checked earlier, even if this server's log has grown since.
     fn grant(&mut self) {
-        let Some((from, mut message)) = self.server.postponed.take() else { return };
+        let Some((from, mut message)) = self.server.postponed.take() else {
+            return;
+        };
         if let Body::RequestVote { last, .. } = &mut message.body {
             *last = self.server.raft().log().last().max(*last);
         }
@@ -176,8 +206,13 @@ impl<'a> Step<'a> {
 
     /// Finishes the batch that the disk is writing.
     fn sync(&mut self) {
-        let Some(batch) = self.server.writing.take() else { return };
-        let before = self.actor.bug().map(|bug| (bug, self.server.raft().clone()));
+        let Some(batch) = self.server.writing.take() else {
+            return;
+        };
+        let before = self
+            .actor
+            .bug()
+            .map(|bug| (bug, self.server.raft().clone()));
         let Ok(confirmation) = batch.write(|writes| {
             for write in writes {
                 self.write(write);
@@ -214,15 +249,20 @@ impl<'a> Step<'a> {
         let (actor, now) = (self.actor, self.now());
         let (before, given) = (self.server.raft().clone(), input.clone());
         let (mut restart, mut early) = (Vec::new(), None);
-        self.server.driver.step_observed(now, input, |raft, effects| {
-            let step = CoreStep::new(Some((&before, &given)), raft, effects);
-            self.broken = self.broken.take().or_else(|| property::broken_interface(actor.focus, &step));
-            if let Some(owed) = &mut self.owed {
-                owed.extend(step.sent);
-            }
-            restart.clone_from(&effects.restart);
-            early = actor.bug().map(|bug| (bug, effects.clone()));
-        });
+        self.server
+            .driver
+            .step_observed(now, input, |raft, effects| {
+                let step = CoreStep::new(Some((&before, &given)), raft, effects);
+                self.broken = self
+                    .broken
+                    .take()
+                    .or_else(|| property::broken_interface(actor.focus, &step));
+                if let Some(owed) = &mut self.owed {
+                    owed.extend(step.sent);
+                }
+                restart.clone_from(&effects.restart);
+                early = actor.bug().map(|bug| (bug, effects.clone()));
+            });
         self.restart_contact(&restart);
         if let Some((bug, effects)) = early.filter(|_| actor.bounds.disk == Disk::Buffered) {
             self.release_early(bug, effects);
@@ -252,14 +292,20 @@ impl<'a> Step<'a> {
     fn goes_on_for_ever(&mut self, what: &dyn fmt::Debug) -> bool {
         self.inputs += 1;
         if self.inputs > INPUTS_MAX {
-            self.report_growth(format!("an event at {} never ends: {what:?}", self.server.raft()));
+            self.report_growth(format!(
+                "an event at {} never ends: {what:?}",
+                self.server.raft()
+            ));
         }
         self.inputs > INPUTS_MAX
     }
 
     fn report_growth(&mut self, why: String) {
         if self.actor.judges_growth() {
-            self.broken.get_or_insert(StepViolation { property: property::NO_GROWTH, why });
+            self.broken.get_or_insert(StepViolation {
+                property: property::NO_GROWTH,
+                why,
+            });
         }
     }
 }
@@ -271,11 +317,19 @@ impl Step<'_> {
         let mut inputs = None;
         while inputs.replace(self.inputs) != Some(self.inputs) && self.inputs <= INPUTS_MAX {
             // A client whose read is refused asks another server, which the model allows at any time.
-            let Output { messages, batch, apply, refused: _, chunks_to_send, chunks_to_store } =
-                self.server.driver.output();
+            let Output {
+                messages,
+                batch,
+                apply,
+                refused: _,
+                chunks_to_send,
+                chunks_to_store,
+            } = self.server.driver.output();
             let id = self.server.raft().id();
             self.send(
-                messages.into_iter().chain(chunks_to_send.iter().map(|chunk| snapshot::read(id, chunk))),
+                messages
+                    .into_iter()
+                    .chain(chunks_to_send.iter().map(|chunk| snapshot::read(id, chunk))),
             );
             self.apply(apply);
             self.server.writing = self.server.writing.take().or(batch);
@@ -325,7 +379,10 @@ impl Step<'_> {
             let before = self.server.disk.clone();
             self.server.disk.apply(&write);
             if self.server.disk == before && self.actor.bug().is_none() {
-                self.report_growth(format!("{} rewrites data already on disk: {write}", self.server.raft()));
+                self.report_growth(format!(
+                    "{} rewrites data already on disk: {write}",
+                    self.server.raft()
+                ));
             }
             self.done.written.push(write);
         }
@@ -335,15 +392,35 @@ impl Step<'_> {
 /// Host bugs.
 impl Step<'_> {
     /// Delivers acknowledgements that were never sent, if a host bug makes the leader believe in them.
-    fn inject_acknowledgements(&mut self, bug: HostBug, before: &Raft, heard: Option<&(NodeId, Message)>) {
+    fn inject_acknowledgements(
+        &mut self,
+        bug: HostBug,
+        before: &Raft,
+        heard: Option<&(NodeId, Message)>,
+    ) {
         let message = heard.map(|(_, message)| message);
-        let Some(forged) = bug.injected_reply(before, self.server.raft(), message) else { return };
+        let Some(forged) = bug.injected_reply(before, self.server.raft(), message) else {
+            return;
+        };
         let from_all = !before.is_leader();
         let peers: Vec<_> = self.server.raft().peers().collect();
-        for peer in peers.into_iter().filter(|peer| from_all || heard.is_some_and(|(from, _)| from == peer)) {
-            let body = Body::AppendReply { answer: forged, round: Round::default(), promise: Span(0) };
-            let message = Message { term: self.server.raft().term(), body };
-            self.step(Input::Receive { from: peer, message });
+        for peer in peers
+            .into_iter()
+            .filter(|peer| from_all || heard.is_some_and(|(from, _)| from == peer))
+        {
+            let body = Body::AppendReply {
+                answer: forged,
+                round: Round::default(),
+                promise: Span(0),
+            };
+            let message = Message {
+                term: self.server.raft().term(),
+                body,
+            };
+            self.step(Input::Receive {
+                from: peer,
+                message,
+            });
         }
     }
 
@@ -353,11 +430,16 @@ impl Step<'_> {
         let has_to_wait = !effects.writes().is_empty() || self.server.writing.is_some();
         let Ok(outbox) = effects.persist(|_| Ok::<(), Infallible>(()));
         self.send(
-            outbox.messages.into_iter().filter(|(_, message)| has_to_wait && bug.leaves_early(message)),
+            outbox
+                .messages
+                .into_iter()
+                .filter(|(_, message)| has_to_wait && bug.leaves_early(message)),
         );
         if let Some(persisted) = outbox.persisted.filter(|_| is_confirmed) {
             let (now, mut follows) = (self.now(), Effects::default());
-            self.server.driver.confirm_early(now, persisted, |_, effects| follows = effects.clone());
+            self.server
+                .driver
+                .confirm_early(now, persisted, |_, effects| follows = effects.clone());
             self.release_early(bug, follows);
         }
     }

@@ -24,19 +24,29 @@ pub(super) fn held_by(driver: &Driver) -> Messages {
 pub(super) fn assert_none_lost(owed: &Messages, sent: &Messages, driver: &Driver) {
     let held = held_by(driver);
     for (to, message) in owed {
-        let mut others = sent.iter().chain(&held).filter(|(receiver, _)| receiver == to);
-        assert!(others.any(|(_, other)| says_as_much(other, message)), "the driver loses {message} to {to}");
+        let mut others = sent
+            .iter()
+            .chain(&held)
+            .filter(|(receiver, _)| receiver == to);
+        assert!(
+            others.any(|(_, other)| says_as_much(other, message)),
+            "the driver loses {message} to {to}"
+        );
     }
 }
 
 /// Asserts that a message has no gap between its entries, and is within the limits.
 pub(super) fn assert_valid(message: &Message, driver: &Driver) {
-    let Body::AppendEntries { prev, entries, .. } = &message.body else { return };
+    let Body::AppendEntries { prev, entries, .. } = &message.body else {
+        return;
+    };
     let limits = driver.raft().config().limits();
     let size: u64 = entries.iter().map(raftlab_core::Entry::size).sum();
     let fits = entries.len() <= limits.message_entries && size <= limits.message_bytes;
     assert!(fits || entries.len() == 1, "{message} is too large");
-    let has_no_gap = (prev.index.0 + 1..).zip(entries).all(|(index, entry)| entry.id.index.0 == index);
+    let has_no_gap = (prev.index.0 + 1..)
+        .zip(entries)
+        .all(|(index, entry)| entry.id.index.0 == index);
     assert!(has_no_gap, "{message} has a gap");
 }
 
@@ -44,16 +54,34 @@ pub(super) fn assert_valid(message: &Message, driver: &Driver) {
 fn says_as_much(message: &Message, other: &Message) -> bool {
     let covers = match (&message.body, &other.body) {
         (
-            Body::AppendEntries { entries, commit, round, .. },
-            Body::AppendEntries { entries: its_entries, commit: its_commit, round: its_round, .. },
+            Body::AppendEntries {
+                entries,
+                commit,
+                round,
+                ..
+            },
+            Body::AppendEntries {
+                entries: its_entries,
+                commit: its_commit,
+                round: its_round,
+                ..
+            },
         ) => {
             its_entries.iter().all(|entry| entries.contains(entry))
                 && commit >= its_commit
                 && round >= its_round
         }
         (
-            Body::AppendReply { answer: AppendResult::Accepted { matched }, round, .. },
-            Body::AppendReply { answer, round: its_round, .. },
+            Body::AppendReply {
+                answer: AppendResult::Accepted { matched },
+                round,
+                ..
+            },
+            Body::AppendReply {
+                answer,
+                round: its_round,
+                ..
+            },
         ) => {
             let has_as_much = match answer {
                 AppendResult::Accepted { matched: had } => matched >= had,
@@ -62,8 +90,16 @@ fn says_as_much(message: &Message, other: &Message) -> bool {
             has_as_much && round >= its_round
         }
         (
-            Body::SnapshotReply { last, held, refused: None },
-            Body::SnapshotReply { last: its_last, held: had, .. },
+            Body::SnapshotReply {
+                last,
+                held,
+                refused: None,
+            },
+            Body::SnapshotReply {
+                last: its_last,
+                held: had,
+                ..
+            },
         ) => last == its_last && held > had,
         _ => false,
     };

@@ -27,9 +27,13 @@ impl ServerActor {
         let mut driver = server.driver.clone();
         for (from, message) in messages {
             let mut restarts_timer = false;
-            let input = Input::Receive { from, message: message.clone() };
-            driver
-                .step_observed(now(server), input, |_, effects| restarts_timer = !effects.restart.is_empty());
+            let input = Input::Receive {
+                from,
+                message: message.clone(),
+            };
+            driver.step_observed(now(server), input, |_, effects| {
+                restarts_timer = !effects.restart.is_empty()
+            });
 
             // Within a group of inputs, the host takes no output.
             let is_silent = server.group != Group::None || at_most_tells_term(&mut driver, message);
@@ -60,7 +64,11 @@ impl ServerActor {
             late.handle(event);
 
             // The driver may drop a reply that a later one makes useless. So may the network.
-            let sends_no_more = early.done.sent.iter().all(|message| late.done.sent.contains(message));
+            let sends_no_more = early
+                .done
+                .sent
+                .iter()
+                .all(|message| late.done.sent.contains(message));
             early.broken.is_none() && early.server == late.server && sends_no_more
         };
         catch_panic(compare).unwrap_or(false)
@@ -85,7 +93,13 @@ fn at_most_tells_term(driver: &mut Driver, message: &Message) -> bool {
     let mut output = driver.output();
     if !message.body.is_reply() {
         let term = driver.raft().term();
-        output.messages.retain(|(_, reply)| *reply != Message { term, body: Body::NewerTerm });
+        output.messages.retain(|(_, reply)| {
+            *reply
+                != Message {
+                    term,
+                    body: Body::NewerTerm,
+                }
+        });
     }
     output == Output::default()
 }

@@ -9,18 +9,27 @@ use super::{CheckResult, CoreStep, transfer_target};
 /// Checks that no timer is restarted without cause. Such a restart can keep it from ever firing. Also checks the
 /// reverse for the election timer: a granted vote restarts it, and so do the leader's entries, even if they are rejected.
 pub fn timers_restart_for_a_cause(step: &CoreStep) -> CheckResult {
-    let (Some(before), Some(input), raft) = (step.before, step.input, step.raft) else { return Ok(()) };
+    let (Some(before), Some(input), raft) = (step.before, step.input, step.raft) else {
+        return Ok(());
+    };
     let received = received(input);
     let hears_leader = received.is_some_and(|(from, message)| {
-        matches!(message.body, Body::AppendEntries { .. } | Body::InstallSnapshot(_))
-            && message.term == raft.term()
+        matches!(
+            message.body,
+            Body::AppendEntries { .. } | Body::InstallSnapshot(_)
+        ) && message.term == raft.term()
             && raft.leader() == Some(from)
     });
-    let grants_vote = step.sent.iter().any(|(_, sent)| sent.body == Body::VoteReply { granted: true });
+    let grants_vote = step
+        .sent
+        .iter()
+        .any(|(_, sent)| sent.body == Body::VoteReply { granted: true });
     let campaigns = raft.term() > before.term() && raft.voted_for() == Some(raft.id());
     let replies_to_leader = hears_leader && !step.sent.is_empty();
     if (grants_vote || replies_to_leader) && !step.effects.restart.contains(&Timer::Election) {
-        return Err(format!("{before} does not restart its election timer after {input:?}"));
+        return Err(format!(
+            "{before} does not restart its election timer after {input:?}"
+        ));
     }
     let has_cause = |timer: Timer| match timer {
         _ if !before.runs(timer) || !raft.runs(timer) || *input == Input::Timeout(timer) => true,
@@ -31,39 +40,85 @@ pub fn timers_restart_for_a_cause(step: &CoreStep) -> CheckResult {
         // Flow control decides this. The liveness properties check that it retries in time.
         Timer::Retry(_) => true,
     };
-    let restarted = step.effects.restart.iter().find(|timer| !has_cause(**timer));
-    restarted.map_or(Ok(()), |timer| Err(format!("{before} restarts its timer {timer:?} after {input:?}")))
+    let restarted = step
+        .effects
+        .restart
+        .iter()
+        .find(|timer| !has_cause(**timer));
+    restarted.map_or(Ok(()), |timer| {
+        Err(format!(
+            "{before} restarts its timer {timer:?} after {input:?}"
+        ))
+    })
 }
 
 /// Checks that a server raises its term only to that of a message, or by one for an election that it may start. A
 /// voter that has lost its leader must start one, or a pre-vote, when its timer fires.
 pub fn terms_rise_for_a_cause(step: &CoreStep) -> CheckResult {
-    let (Some(before), Some(input), raft) = (step.before, step.input, step.raft) else { return Ok(()) };
+    let (Some(before), Some(input), raft) = (step.before, step.input, step.raft) else {
+        return Ok(());
+    };
     let is_free = before.membership().voters().contains(raft.id())
         && !before.is_removed()
         && !before.runs(Timer::LeaderContact);
-    if *input == Input::Timeout(Timer::Election) && is_free && matches!(raft.role(), Role::Follower { .. }) {
+    if *input == Input::Timeout(Timer::Election)
+        && is_free
+        && matches!(raft.role(), Role::Follower { .. })
+    {
         return Err(format!("{before} starts no election when its timer fires"));
     }
     let told = received(input).filter(|(_, message)| !matches!(message.body, Body::PreVote { .. }));
-    let known = told.map_or(before.term(), |(_, message)| message.term.max(before.term()));
+    let known = told.map_or(before.term(), |(_, message)| {
+        message.term.max(before.term())
+    });
     let wins_pre_vote = |voter: Option<NodeId>| {
-        let has_granted = |id| matches!(before.role(), Role::PreCandidate { votes } if votes.contains(&id));
-        let grants = |id| id == raft.id() || voter.is_some_and(|voter| id == voter || has_granted(id));
+        let has_granted =
+            |id| matches!(before.role(), Role::PreCandidate { votes } if votes.contains(&id));
+        let grants =
+            |id| id == raft.id() || voter.is_some_and(|voter| id == voter || has_granted(id));
         before.membership().voters().majority_satisfies(grants)
     };
     let may_campaign = match (input, told) {
-        (Input::Timeout(Timer::Election), _) => !raft.config().features().pre_vote || wins_pre_vote(None),
-        (_, Some((from, Message { body: Body::PreVoteReply { asked, granted: true }, .. }))) => {
-            *asked == known && matches!(before.role(), Role::PreCandidate { .. }) && wins_pre_vote(Some(from))
+        (Input::Timeout(Timer::Election), _) => {
+            !raft.config().features().pre_vote || wins_pre_vote(None)
         }
-        (_, Some((_, Message { term, body: Body::TimeoutNow }))) => *term == known,
+        (
+            _,
+            Some((
+                from,
+                Message {
+                    body:
+                        Body::PreVoteReply {
+                            asked,
+                            granted: true,
+                        },
+                    ..
+                },
+            )),
+        ) => {
+            *asked == known
+                && matches!(before.role(), Role::PreCandidate { .. })
+                && wins_pre_vote(Some(from))
+        }
+        (
+            _,
+            Some((
+                _,
+                Message {
+                    term,
+                    body: Body::TimeoutNow,
+                },
+            )),
+        ) => *term == known,
         _ => false,
     };
     if raft.term() <= known || may_campaign && Some(raft.term()) == known.next() {
         return Ok(());
     }
-    Err(format!("{before} enters term {} after {input:?}", raft.term()))
+    Err(format!(
+        "{before} enters term {} after {input:?}",
+        raft.term()
+    ))
 }
 
 /// Checks that a leader gives up leadership or a transfer only for a cause.
@@ -71,12 +126,23 @@ pub fn terms_rise_for_a_cause(step: &CoreStep) -> CheckResult {
 /// - It steps down only for a later term, for its own removal, or because it fails check-quorum. In that last case it must.
 /// - It ends a transfer only on request, after the timeout, or if the target is no longer a voter.
 pub fn leaders_step_down_for_a_cause(step: &CoreStep) -> CheckResult {
-    let (Some(before), Some(input), raft) = (step.before, step.input, step.raft) else { return Ok(()) };
-    let Role::Leader { own_match, quorum, .. } = before.role() else { return Ok(()) };
-    let hears_majority = || {
-        before.membership().voters().majority_satisfies(|id| id == raft.id() || quorum.heard.contains(&id))
+    let (Some(before), Some(input), raft) = (step.before, step.input, step.raft) else {
+        return Ok(());
     };
-    let is_checked = *input == Input::Timeout(Timer::Quorum) && raft.config().features().check_quorum;
+    let Role::Leader {
+        own_match, quorum, ..
+    } = before.role()
+    else {
+        return Ok(());
+    };
+    let hears_majority = || {
+        before
+            .membership()
+            .voters()
+            .majority_satisfies(|id| id == raft.id() || quorum.heard.contains(&id))
+    };
+    let is_checked =
+        *input == Input::Timeout(Timer::Quorum) && raft.config().features().check_quorum;
     let fails_check =
         is_checked && (!hears_majority() || quorum.awaited.is_some_and(|index| index > *own_match));
     if let Role::Leader { quorum: after, .. } = raft.role() {
@@ -87,14 +153,23 @@ pub fn leaders_step_down_for_a_cause(step: &CoreStep) -> CheckResult {
         if let Some(to) =
             transfer_target(before).filter(|to| transfer_target(raft) != Some(*to) && !may_end(*to))
         {
-            return Err(format!("{before} gives up its transfer to {to} after {input:?}"));
+            return Err(format!(
+                "{before} gives up its transfer to {to} after {input:?}"
+            ));
         }
-        let replied =
-            received(input).filter(|(_, message)| message.term == raft.term()).map(|(from, _)| from);
+        let replied = received(input)
+            .filter(|(_, message)| message.term == raft.term())
+            .map(|(from, _)| from);
         let is_earlier = |id: &NodeId| !is_checked && quorum.heard.contains(id);
-        return match after.heard.iter().find(|id| !is_earlier(id) && Some(**id) != replied) {
+        return match after
+            .heard
+            .iter()
+            .find(|id| !is_earlier(id) && Some(**id) != replied)
+        {
             Some(id) => Err(format!("{raft} counts {id} as alive after {input:?}")),
-            None if fails_check => Err(format!("{before} stays leader although it fails check-quorum")),
+            None if fails_check => Err(format!(
+                "{before} stays leader although it fails check-quorum"
+            )),
             None => Ok(()),
         };
     }
@@ -107,5 +182,9 @@ pub fn leaders_step_down_for_a_cause(step: &CoreStep) -> CheckResult {
 }
 
 fn received(input: &Input) -> Option<(NodeId, &Message)> {
-    if let Input::Receive { from, message } = input { Some((*from, message)) } else { None }
+    if let Input::Receive { from, message } = input {
+        Some((*from, message))
+    } else {
+        None
+    }
 }

@@ -20,21 +20,31 @@ pub fn windows_are_respected(step: &CoreStep) -> CheckResult {
                         "{raft} counts {in_flight} bytes on their way to {peer}, but there are {size}"
                     ));
                 }
-                step.sent.iter().rev().find_map(|(to, message)| match &message.body {
-                    Body::AppendEntries { prev, entries, .. } if *to == peer && !entries.is_empty() => {
-                        Some(unacknowledged(prev.index))
-                    }
-                    _ => None,
-                })
+                step.sent
+                    .iter()
+                    .rev()
+                    .find_map(|(to, message)| match &message.body {
+                        Body::AppendEntries { prev, entries, .. }
+                            if *to == peer && !entries.is_empty() =>
+                        {
+                            Some(unacknowledged(prev.index))
+                        }
+                        _ => None,
+                    })
             }
             Flow::Snapshot { held, .. } => {
-                let last =
-                    step.effects.chunks_to_send.iter().rfind(|chunk| chunk.to == peer && chunk.length > 0);
+                let last = step
+                    .effects
+                    .chunks_to_send
+                    .iter()
+                    .rfind(|chunk| chunk.to == peer && chunk.length > 0);
                 last.map(|chunk| chunk.offset.saturating_sub(held))
             }
         };
         let limit = raft.config().limits().window_bytes_max;
-        if let Some(bytes) = before_last.filter(|bytes| *bytes >= limit || !progress.window.is_open(*bytes)) {
+        if let Some(bytes) =
+            before_last.filter(|bytes| *bytes >= limit || !progress.window.is_open(*bytes))
+        {
             return Err(format!(
                 "{raft} sends more to {peer}, although {bytes} unacknowledged bytes fill its window"
             ));
@@ -46,22 +56,33 @@ pub fn windows_are_respected(step: &CoreStep) -> CheckResult {
 /// Checks that a compaction costs no follower a snapshot if the leader may keep the entries that it lacks, and that the
 /// leader keeps no more than it may, and no longer than needed.
 pub fn needed_entries_are_kept(step: &CoreStep) -> CheckResult {
-    let (raft, Some(before)) = (step.raft, step.before) else { return Ok(()) };
+    let (raft, Some(before)) = (step.raft, step.before) else {
+        return Ok(());
+    };
     if let (Some(kept), Some(Input::Receive { .. })) = (raft.kept(), step.input) {
-        let lacks = |raft: &Raft| raft.all_progress().any(|(_, peer)| peer.match_index < kept.last().index);
+        let lacks = |raft: &Raft| {
+            raft.all_progress()
+                .any(|(_, peer)| peer.match_index < kept.last().index)
+        };
         if lacks(before) && !lacks(raft) {
-            return Err(format!("{raft} still keeps entries behind its snapshot that every follower has"));
+            return Err(format!(
+                "{raft} still keeps entries behind its snapshot that every follower has"
+            ));
         }
     }
-    let Some(Input::Compact { through, .. }) = step.input else { return Ok(()) };
+    let Some(Input::Compact { through, .. }) = step.input else {
+        return Ok(());
+    };
     let limit = raft.config().limits().kept_bytes;
     if size_between(raft, Index(0), raft.log().base().index) > limit {
-        return Err(format!("{raft} keeps more than {limit} bytes behind its snapshot"));
+        return Err(format!(
+            "{raft} keeps more than {limit} bytes behind its snapshot"
+        ));
     }
     for (peer, progress) in raft.all_progress() {
         let matched = progress.match_index;
-        let is_near =
-            matched >= before.log().base().index && size_between(before, matched, *through) <= limit;
+        let is_near = matched >= before.log().base().index
+            && size_between(before, matched, *through) <= limit;
         if is_near && matches!(progress.flow, Flow::Snapshot { .. }) {
             return Err(format!(
                 "{raft} needs a snapshot for {peer}, which lacks only the entries after {matched}"
@@ -73,6 +94,13 @@ pub fn needed_entries_are_kept(step: &CoreStep) -> CheckResult {
 
 /// Returns the size of the entries after `low` up to `high` that a leader has, in its log or behind its snapshot.
 fn size_between(raft: &Raft, low: Index, high: Index) -> u64 {
-    let entries = raft.kept().into_iter().chain([raft.log()]).flat_map(raftlab_core::Log::entries);
-    entries.filter(|entry| low < entry.id.index && entry.id.index <= high).map(Entry::size).sum()
+    let entries = raft
+        .kept()
+        .into_iter()
+        .chain([raft.log()])
+        .flat_map(raftlab_core::Log::entries);
+    entries
+        .filter(|entry| low < entry.id.index && entry.id.index <= high)
+        .map(Entry::size)
+        .sum()
 }

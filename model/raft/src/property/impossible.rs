@@ -7,8 +7,8 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Body, Chunk, Entry, Index, Input, LogId, Membership, Message, NodeId, Payload, Raft, Round, Stored, Term,
-    Time, Voters,
+    Body, Chunk, Entry, Index, Input, LogId, Membership, Message, NodeId, Payload, Raft, Round,
+    Stored, Term, Time, Voters,
 };
 use raftlab_explorer::{catch_panic, panic_message};
 
@@ -34,8 +34,20 @@ pub(super) fn ignores_impossible_cached(raft: &Raft) -> CheckResult {
 /// Checks that the server does not change if it receives a message that no correct leader of its term can send, or a
 /// result that its host delivers too late. Either could damage its log for good.
 fn ignores_impossible(raft: &Raft) -> CheckResult {
-    let received = |body| Input::Receive { from: NodeId(0), message: Message { term: raft.term(), body } };
-    let inputs = || impossible(raft).into_iter().chain(late_removal(raft)).map(received).chain(late(raft));
+    let received = |body| Input::Receive {
+        from: NodeId(0),
+        message: Message {
+            term: raft.term(),
+            body,
+        },
+    };
+    let inputs = || {
+        impossible(raft)
+            .into_iter()
+            .chain(late_removal(raft))
+            .map(received)
+            .chain(late(raft))
+    };
     let mut after = raft.clone();
     for (at, input) in inputs().enumerate() {
         let why = match catch_panic(|| drop(after.step(Time(0), input))) {
@@ -47,7 +59,10 @@ fn ignores_impossible(raft: &Raft) -> CheckResult {
             Input::Receive { message, .. } => message.to_string(),
             other => format!("{other:?}"),
         });
-        return Err(format!("{raft} does not ignore {}, {why}", input.unwrap_or_default()));
+        return Err(format!(
+            "{raft} does not ignore {}, {why}",
+            input.unwrap_or_default()
+        ));
     }
     Ok(())
 }
@@ -56,19 +71,40 @@ fn ignores_impossible(raft: &Raft) -> CheckResult {
 /// would need several changes to get there.
 fn late_removal(raft: &Raft) -> Option<Body> {
     let before = raft.log().changes().last()?.0.prev();
-    Some(Body::Removed { at: LogId::new(raft.log().term_at(before)?, before) })
+    Some(Body::Removed {
+        at: LogId::new(raft.log().term_at(before)?, before),
+    })
 }
 
 /// Returns the results of work on snapshots that the server's present one has overtaken. The host's threads may take any
 /// time, but a search would need several snapshots to get there.
 fn late(raft: &Raft) -> Vec<Input> {
-    let Some(snapshot) = raft.snapshot() else { return Vec::new() };
+    let Some(snapshot) = raft.snapshot() else {
+        return Vec::new();
+    };
     let (last, length) = (snapshot.last, snapshot.length);
-    let taken = |through| Input::Compact { through, length, reference: Arc::clone(&snapshot.reference) };
-    let stored = [Stored::Part(last, 1), Stored::Whole(Arc::clone(snapshot)), Stored::Failed(last)];
-    let is_awaited = raft.incoming().is_some_and(|incoming| incoming.last == last);
-    let stored = stored.into_iter().filter(|_| !is_awaited).map(Input::Stored);
-    (1..=last.index.0).map(Index).map(taken).chain(stored).collect()
+    let taken = |through| Input::Compact {
+        through,
+        length,
+        reference: Arc::clone(&snapshot.reference),
+    };
+    let stored = [
+        Stored::Part(last, 1),
+        Stored::Whole(Arc::clone(snapshot)),
+        Stored::Failed(last),
+    ];
+    let is_awaited = raft
+        .incoming()
+        .is_some_and(|incoming| incoming.last == last);
+    let stored = stored
+        .into_iter()
+        .filter(|_| !is_awaited)
+        .map(Input::Stored);
+    (1..=last.index.0)
+        .map(Index)
+        .map(taken)
+        .chain(stored)
+        .collect()
 }
 
 /// Returns messages that no correct leader of this server's term can send. Each is invalid in one way.
@@ -76,8 +112,19 @@ fn impossible(raft: &Raft) -> Vec<Body> {
     let (term, last, base) = (raft.term(), raft.log().last(), raft.log().base().index);
     let (later, end) = (Term(term.0 + 1), last.index.next());
     let append = |prev, id: Option<LogId>| {
-        let entries = id.into_iter().map(|id| Entry { id, payload: Payload::Noop }).collect();
-        Body::AppendEntries { prev, entries, commit: Index(0), round: Round::default() }
+        let entries = id
+            .into_iter()
+            .map(|id| Entry {
+                id,
+                payload: Payload::Noop,
+            })
+            .collect();
+        Body::AppendEntries {
+            prev,
+            entries,
+            commit: Index(0),
+            round: Round::default(),
+        }
     };
     let voters = Arc::new(Membership::of(Voters::new([NodeId(1)])));
     let chunk = |last, offset, length, bytes| {

@@ -105,8 +105,10 @@ impl Schedule {
     /// Returns an explanation if the condition does not hold, or if the servers never stop exchanging messages.
     pub fn holds(&self, servers: &[&Server]) -> CheckResult {
         // A run without a timeline is faster. Only a failure is run again with one, for the explanation.
-        let explain =
-            |_| self.run(servers).map_err(|(why, timeline)| format!("{why}: {}", timeline.join(" · ")));
+        let explain = |_| {
+            self.run(servers)
+                .map_err(|(why, timeline)| format!("{why}: {}", timeline.join(" · ")))
+        };
         self.finish(&mut Run::default(), servers).or_else(explain)
     }
 
@@ -117,13 +119,15 @@ impl Schedule {
     /// Returns what is wrong at the end, and the events that lead there.
     pub fn run(&self, servers: &[&Server]) -> Result<(), (String, Vec<String>)> {
         let mut run = Run::with_timeline();
-        self.finish(&mut run, servers).map_err(|why| (why, run.into_timeline()))
+        self.finish(&mut run, servers)
+            .map_err(|why| (why, run.into_timeline()))
     }
 
     /// Runs all phases and checks the goal. No search has taken these steps, so a panic of the core is reported here.
     fn finish(&self, run: &mut Run, servers: &[&Server]) -> CheckResult {
         let ends = catch_panic(|| run.run_phases(servers, self.phases));
-        let ends = ends.map_err(|panic| format!("the core panics: {}", panic_message(&*panic)))??;
+        let ends =
+            ends.map_err(|panic| format!("the core panics: {}", panic_message(&*panic)))??;
         (self.goal)(&ends)
     }
 }
@@ -144,16 +148,29 @@ const NO_FAULTS: Phase = Phase {
     length: Length::UntilSettled,
 };
 /// A phase without duration in which every message is lost.
-const ALL_LOST: Phase = Phase { is_cut: |_, _| true, length: Length::Exactly(0), ..NO_FAULTS };
+const ALL_LOST: Phase = Phase {
+    is_cut: |_, _| true,
+    length: Length::Exactly(0),
+    ..NO_FAULTS
+};
 /// A phase in which every leader gets a command, and all its messages are lost.
-const LOST_COMMAND: Phase = Phase { request: Some(propose), ..ALL_LOST };
+const LOST_COMMAND: Phase = Phase {
+    request: Some(propose),
+    ..ALL_LOST
+};
 /// A phase that is long enough for one retry, and for announcing the commit that follows. A leader that has measured
 /// slow round trips may wait a whole election timeout before it retries.
-const ONE_RETRY: Phase =
-    Phase { only_one_retry: true, length: Length::Exactly(ELECTION + COMMIT), ..NO_FAULTS };
+const ONE_RETRY: Phase = Phase {
+    only_one_retry: true,
+    length: Length::Exactly(ELECTION + COMMIT),
+    ..NO_FAULTS
+};
 /// A phase in which n3 is cut off while clients propose.
-const LOAD_WITHOUT_N3: Phase =
-    Phase { is_cut: |from, to| is_one_of(from, to, NodeId(3)), proposes: true, ..NO_FAULTS };
+const LOAD_WITHOUT_N3: Phase = Phase {
+    is_cut: |from, to| is_one_of(from, to, NodeId(3)),
+    proposes: true,
+    ..NO_FAULTS
+};
 
 /// All liveness properties. A search checks only those that [`Setup::liveness`](crate::Setup::liveness) lists.
 pub const LIVENESS: &[Property] = &[
@@ -171,7 +188,10 @@ pub const LIVENESS: &[Property] = &[
         section: "§2, §5.4.2",
         statement: "if n3 is cut off, the others elect a leader and commit its whole log",
         check: Check::Liveness(&Schedule {
-            phases: &[Phase { is_cut: |from, to| is_one_of(from, to, NodeId(3)), ..NO_FAULTS }],
+            phases: &[Phase {
+                is_cut: |from, to| is_one_of(from, to, NodeId(3)),
+                ..NO_FAULTS
+            }],
             goal: |ends| others_follow_one_leader(ends, &[NodeId(3)]),
         }),
     },
@@ -180,7 +200,10 @@ pub const LIVENESS: &[Property] = &[
         section: "§2, D 4.1",
         statement: "if n1 is cut off and the others are a majority, they elect a leader and commit its whole log",
         check: Check::Liveness(&Schedule {
-            phases: &[Phase { is_cut: |from, to| is_one_of(from, to, NodeId(1)), ..NO_FAULTS }],
+            phases: &[Phase {
+                is_cut: |from, to| is_one_of(from, to, NodeId(1)),
+                ..NO_FAULTS
+            }],
             goal: |ends| others_follow_one_leader(ends, &[NodeId(1)]),
         }),
     },
@@ -189,7 +212,13 @@ pub const LIVENESS: &[Property] = &[
         section: "§5.1, D 9.6",
         statement: "n1 is cut off in whatever role it has, and returns: all servers follow one leader, and commit its whole log",
         check: Check::Liveness(&Schedule {
-            phases: &[Phase { is_cut: |from, to| is_one_of(from, to, NodeId(1)), ..NO_FAULTS }, NO_FAULTS],
+            phases: &[
+                Phase {
+                    is_cut: |from, to| is_one_of(from, to, NodeId(1)),
+                    ..NO_FAULTS
+                },
+                NO_FAULTS,
+            ],
             goal: |ends| others_follow_one_leader(ends, &[]),
         }),
     },
@@ -198,7 +227,10 @@ pub const LIVENESS: &[Property] = &[
         section: "§5.2, §5.6",
         statement: "n1 always times out first, even if it cannot win: a leader is elected, and all servers commit its whole log",
         check: Check::Liveness(&Schedule {
-            phases: &[Phase { hasty: Some(NodeId(1)), ..NO_FAULTS }],
+            phases: &[Phase {
+                hasty: Some(NodeId(1)),
+                ..NO_FAULTS
+            }],
             goal: |ends| others_follow_one_leader(ends, &[]),
         }),
     },
@@ -218,7 +250,10 @@ pub const LIVENESS: &[Property] = &[
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
-                Phase { is_cut: |from, to| is_one_of(from, to, NodeId(3)), ..NO_FAULTS },
+                Phase {
+                    is_cut: |from, to| is_one_of(from, to, NodeId(3)),
+                    ..NO_FAULTS
+                },
                 NO_FAULTS,
             ],
             goal: |ends| leader_is_stable(ends, Some(NodeId(3))),
@@ -229,7 +264,13 @@ pub const LIVENESS: &[Property] = &[
         section: "D 4.2.3, 9.6",
         statement: "n3 can send but not receive while another server leads: that server stays leader in the same term",
         check: Check::Liveness(&Schedule {
-            phases: &[NO_FAULTS, Phase { is_cut: |_, to| to == NodeId(3), ..NO_FAULTS }],
+            phases: &[
+                NO_FAULTS,
+                Phase {
+                    is_cut: |_, to| to == NodeId(3),
+                    ..NO_FAULTS
+                },
+            ],
             goal: |ends| leader_is_stable(ends, Some(NodeId(3))),
         }),
     },
@@ -238,7 +279,13 @@ pub const LIVENESS: &[Property] = &[
         section: "D 9.6",
         statement: "only the link between n1 and n3 is cut: the same server stays leader in the same term",
         check: Check::Liveness(&Schedule {
-            phases: &[NO_FAULTS, Phase { is_cut: |from, to| from.0 + to.0 == 4, ..NO_FAULTS }],
+            phases: &[
+                NO_FAULTS,
+                Phase {
+                    is_cut: |from, to| from.0 + to.0 == 4,
+                    ..NO_FAULTS
+                },
+            ],
             goal: |ends| leader_is_stable(ends, None),
         }),
     },
@@ -248,9 +295,19 @@ pub const LIVENESS: &[Property] = &[
         statement: "the disk of n1 stalls while clients propose: another server leads, and the others commit its whole log",
         check: Check::Liveness(&Schedule {
             phases: &[
-                Phase { proposes: true, ..NO_FAULTS },
-                Phase { is_stalled: |id| id == NodeId(1), proposes: true, ..NO_FAULTS },
-                Phase { is_stalled: |id| id == NodeId(1), ..NO_FAULTS },
+                Phase {
+                    proposes: true,
+                    ..NO_FAULTS
+                },
+                Phase {
+                    is_stalled: |id| id == NodeId(1),
+                    proposes: true,
+                    ..NO_FAULTS
+                },
+                Phase {
+                    is_stalled: |id| id == NodeId(1),
+                    ..NO_FAULTS
+                },
             ],
             goal: |ends| others_follow_one_leader(ends, &[NodeId(1)]),
         }),
@@ -260,7 +317,13 @@ pub const LIVENESS: &[Property] = &[
         section: "D 6.2, 9.6",
         statement: "of five servers n5 has failed, and n4, possibly the leader, only reaches n3: n1, n2 and n3 elect a leader",
         check: Check::Liveness(&Schedule {
-            phases: &[NO_FAULTS, Phase { is_cut: one_link_left, ..NO_FAULTS }],
+            phases: &[
+                NO_FAULTS,
+                Phase {
+                    is_cut: one_link_left,
+                    ..NO_FAULTS
+                },
+            ],
             goal: |ends| others_follow_one_leader(ends, &[NodeId(4), NodeId(5)]),
         }),
     },
@@ -281,7 +344,12 @@ pub const LIVENESS: &[Property] = &[
             ],
             goal: |ends| match ends.last().and_then(|servers| leader(servers)) {
                 // If every majority includes n1, its disk rightly holds up the commit.
-                Some(leader) if !leader.membership().voters().majority_satisfies(|id| id != NodeId(1)) => {
+                Some(leader)
+                    if !leader
+                        .membership()
+                        .voters()
+                        .majority_satisfies(|id| id != NodeId(1)) =>
+                {
                     Ok(())
                 }
                 Some(leader) if leader.commit() < leader.log().last().index => {
@@ -297,7 +365,13 @@ pub const LIVENESS: &[Property] = &[
         section: "D 10.2.2",
         statement: "all messages for three commands are lost: one retry later, and without a heartbeat, all servers have committed them",
         check: Check::Liveness(&Schedule {
-            phases: &[NO_FAULTS, LOST_COMMAND, LOST_COMMAND, LOST_COMMAND, ONE_RETRY],
+            phases: &[
+                NO_FAULTS,
+                LOST_COMMAND,
+                LOST_COMMAND,
+                LOST_COMMAND,
+                ONE_RETRY,
+            ],
             goal: |ends| others_follow_one_leader(ends, &[]),
         }),
     },
@@ -308,7 +382,11 @@ pub const LIVENESS: &[Property] = &[
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
-                Phase { request: Some(propose), length: Length::Exactly(COMMIT), ..ONE_RETRY },
+                Phase {
+                    request: Some(propose),
+                    length: Length::Exactly(COMMIT),
+                    ..ONE_RETRY
+                },
             ],
             goal: |ends| others_follow_one_leader(ends, &[]),
         }),
@@ -320,7 +398,10 @@ pub const LIVENESS: &[Property] = &[
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
-                Phase { length: Length::Exactly(LOAD / 2), ..LOAD_WITHOUT_N3 },
+                Phase {
+                    length: Length::Exactly(LOAD / 2),
+                    ..LOAD_WITHOUT_N3
+                },
                 Phase {
                     is_slow: |_, to| to == NodeId(3),
                     proposes: true,
@@ -335,20 +416,33 @@ pub const LIVENESS: &[Property] = &[
         name: "a removed server falls silent",
         section: "D 4.2.3",
         statement: "once faults stop, a server that is not in the leader's configuration starts no more elections",
-        check: Check::Liveness(&Schedule { phases: &[NO_FAULTS], goal: removed_servers_are_silent }),
+        check: Check::Liveness(&Schedule {
+            phases: &[NO_FAULTS],
+            goal: removed_servers_are_silent,
+        }),
     },
     Property {
         name: "a removed server cannot depose the leader",
         section: "D 4.2.3",
         statement: "n3 is cut off, and returns after it was removed: the same server stays leader in the same term",
         check: Check::Liveness(&Schedule {
-            phases: &[Phase { is_cut: |from, to| is_one_of(from, to, NodeId(3)), ..NO_FAULTS }, NO_FAULTS],
+            phases: &[
+                Phase {
+                    is_cut: |from, to| is_one_of(from, to, NodeId(3)),
+                    ..NO_FAULTS
+                },
+                NO_FAULTS,
+            ],
             goal: |ends| {
                 let has_removed = |leader: &Raft| {
                     leader.membership().standing(NodeId(3)) == Standing::NonMember
                         && leader.commit() == leader.log().last().index
                 };
-                if leader(&ends[0]).is_some_and(has_removed) { leader_is_stable(ends, None) } else { Ok(()) }
+                if leader(&ends[0]).is_some_and(has_removed) {
+                    leader_is_stable(ends, None)
+                } else {
+                    Ok(())
+                }
             },
         }),
     },
@@ -357,7 +451,14 @@ pub const LIVENESS: &[Property] = &[
         section: "D 3.10",
         statement: "a leader is asked to transfer leadership, and its first message is lost: the chosen server leads next",
         check: Check::Liveness(&Schedule {
-            phases: &[NO_FAULTS, Phase { request: Some(transfer), ..ALL_LOST }, NO_FAULTS],
+            phases: &[
+                NO_FAULTS,
+                Phase {
+                    request: Some(transfer),
+                    ..ALL_LOST
+                },
+                NO_FAULTS,
+            ],
             goal: successor_leads,
         }),
     },
@@ -368,9 +469,15 @@ pub const LIVENESS: &[Property] = &[
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
-                Phase { request: Some(transfer), ..NO_FAULTS },
+                Phase {
+                    request: Some(transfer),
+                    ..NO_FAULTS
+                },
                 LOST_COMMAND,
-                Phase { request: Some(transfer), ..ONE_RETRY },
+                Phase {
+                    request: Some(transfer),
+                    ..ONE_RETRY
+                },
             ],
             goal: |ends| successor_leads(&ends[..2]).and_then(|()| successor_leads(&ends[1..])),
         }),
@@ -380,7 +487,14 @@ pub const LIVENESS: &[Property] = &[
         section: "D 6.4",
         statement: "all messages for a read are lost: the same leader sends new ones, and answers the read",
         check: Check::Liveness(&Schedule {
-            phases: &[NO_FAULTS, Phase { request: Some(read), ..ALL_LOST }, NO_FAULTS],
+            phases: &[
+                NO_FAULTS,
+                Phase {
+                    request: Some(read),
+                    ..ALL_LOST
+                },
+                NO_FAULTS,
+            ],
             goal: |ends| leader_is_stable(ends, None).and_then(|()| no_read_is_open(ends)),
         }),
     },
@@ -396,14 +510,28 @@ pub const LIVENESS: &[Property] = &[
                     length: Length::Exactly(0),
                     ..NO_FAULTS
                 },
-                Phase { request: Some(read), ..ALL_LOST },
-                Phase { request: Some(transfer), length: Length::Exactly(0), ..NO_FAULTS },
-                Phase { request: Some(read), ..ALL_LOST },
+                Phase {
+                    request: Some(read),
+                    ..ALL_LOST
+                },
+                Phase {
+                    request: Some(transfer),
+                    length: Length::Exactly(0),
+                    ..NO_FAULTS
+                },
+                Phase {
+                    request: Some(read),
+                    ..ALL_LOST
+                },
             ],
             goal: |ends| {
                 let (old, all) = (&ends[..3], ends);
-                if has_given_up_lease(old) { Ok(()) } else { no_read_is_open(old) }
-                    .and_then(|()| no_read_is_open(all))
+                if has_given_up_lease(old) {
+                    Ok(())
+                } else {
+                    no_read_is_open(old)
+                }
+                .and_then(|()| no_read_is_open(all))
             },
         }),
     },
@@ -413,12 +541,23 @@ pub const LIVENESS: &[Property] = &[
         statement: "under load, on slow and cut links, each timer fires within its limits after its last start, and election timeouts vary",
         check: Check::Liveness(&Schedule {
             phases: &[
-                Phase { checks_timers: true, ..NO_FAULTS },
-                Phase { is_slow: |_, _| true, proposes: true, ..NO_FAULTS },
+                Phase {
+                    checks_timers: true,
+                    ..NO_FAULTS
+                },
+                Phase {
+                    is_slow: |_, _| true,
+                    proposes: true,
+                    ..NO_FAULTS
+                },
                 LOAD_WITHOUT_N3,
                 NO_FAULTS,
                 // The transfer cannot succeed, so its timer fires.
-                Phase { request: Some(transfer), length: Length::UntilSettled, ..ALL_LOST },
+                Phase {
+                    request: Some(transfer),
+                    length: Length::UntilSettled,
+                    ..ALL_LOST
+                },
                 // Requests arrive, but no reply does. So elections fail, among inputs that must not delay the next one.
                 Phase {
                     is_cut: |from, to| from < to,
@@ -439,9 +578,16 @@ pub const LIVENESS: &[Property] = &[
                 NO_FAULTS,
                 LOAD_WITHOUT_N3,
                 // A moving average needs some dozen fast round trips to forget a slow one.
-                Phase { proposes: true, length: Length::Exactly(3 * LOAD), ..NO_FAULTS },
+                Phase {
+                    proposes: true,
+                    length: Length::Exactly(3 * LOAD),
+                    ..NO_FAULTS
+                },
                 LOST_COMMAND,
-                Phase { length: Length::Exactly(HEARTBEAT + COMMIT), ..ONE_RETRY },
+                Phase {
+                    length: Length::Exactly(HEARTBEAT + COMMIT),
+                    ..ONE_RETRY
+                },
             ],
             goal: |ends| others_follow_one_leader(ends, &[]),
         }),
@@ -454,7 +600,10 @@ pub const LIVENESS: &[Property] = &[
             phases: &[
                 NO_FAULTS,
                 LOAD_WITHOUT_N3,
-                Phase { length: Length::Exactly(2 * PROPOSAL), ..LOAD_WITHOUT_N3 },
+                Phase {
+                    length: Length::Exactly(2 * PROPOSAL),
+                    ..LOAD_WITHOUT_N3
+                },
             ],
             goal: |ends| leader_has_compacted(&ends[1], &ends[2]),
         }),
@@ -475,12 +624,18 @@ fn read(_: &Raft) -> Input {
 
 /// Returns the voter to which the schedule transfers leadership, or the leader itself if it is the only voter.
 fn successor(leader: &Raft) -> NodeId {
-    leader.membership().voters().iter().find(|id| *id != leader.id()).unwrap_or(leader.id())
+    leader
+        .membership()
+        .voters()
+        .iter()
+        .find(|id| *id != leader.id())
+        .unwrap_or(leader.id())
 }
 
 /// Checks that a leadership transfer succeeded: the `successor` of the first phase's leader leads after the last phase.
 fn successor_leads(ends: &[Vec<Raft>]) -> CheckResult {
-    let leader_at_end = |servers: Option<&Vec<Raft>>| servers.and_then(|servers| leader(servers).cloned());
+    let leader_at_end =
+        |servers: Option<&Vec<Raft>>| servers.and_then(|servers| leader(servers).cloned());
     let Some(was) = leader_at_end(ends.first()) else {
         return Err("no server led in the first phase".into());
     };
@@ -488,23 +643,43 @@ fn successor_leads(ends: &[Vec<Raft>]) -> CheckResult {
     if is.as_ref().map(Raft::id) == Some(next) {
         return Ok(());
     }
-    Err(format!("{} was asked to transfer leadership to {next}, but now {is:?} leads", was.id()))
+    Err(format!(
+        "{} was asked to transfer leadership to {next}, but now {is:?} leads",
+        was.id()
+    ))
 }
 
 /// Checks that, at the end, server `id` has committed all that any server had committed after the first phase.
 fn has_caught_up(ends: &[Vec<Raft>], id: NodeId) -> CheckResult {
-    let missed = ends.first().into_iter().flatten().map(Raft::commit).max().unwrap_or_default();
-    let behind = ends.last().into_iter().flatten().find(|raft| raft.id() == id && raft.commit() < missed);
+    let missed = ends
+        .first()
+        .into_iter()
+        .flatten()
+        .map(Raft::commit)
+        .max()
+        .unwrap_or_default();
+    let behind = ends
+        .last()
+        .into_iter()
+        .flatten()
+        .find(|raft| raft.id() == id && raft.commit() < missed);
     behind.map_or(Ok(()), |raft| {
-        Err(format!("index {missed} was committed long ago, but {id} stays at {}", raft.commit()))
+        Err(format!(
+            "index {missed} was committed long ago, but {id} stays at {}",
+            raft.commit()
+        ))
     })
 }
 
 /// Checks that the leader in `after` has a later snapshot than it had in `before`.
 fn leader_has_compacted(before: &[Raft], after: &[Raft]) -> CheckResult {
-    let Some(leader) = leader(after) else { return Err("no server leads".into()) };
+    let Some(leader) = leader(after) else {
+        return Err("no server leads".into());
+    };
     let base = leader.log().base().index;
-    let is_unchanged = before.iter().any(|raft| raft.id() == leader.id() && raft.log().base().index == base);
+    let is_unchanged = before
+        .iter()
+        .any(|raft| raft.id() == leader.id() && raft.log().base().index == base);
     if is_unchanged {
         return Err(format!(
             "{} has committed index {}, but compacts nothing after {base}",
@@ -518,21 +693,32 @@ fn leader_has_compacted(before: &[Raft], after: &[Raft]) -> CheckResult {
 /// Checks that, at the end, no server outside the leader's configuration would start an election.
 fn removed_servers_are_silent(ends: &[Vec<Raft>]) -> CheckResult {
     let servers = ends.last().map_or(&[][..], Vec::as_slice);
-    let Some(members) = leader(servers).map(Raft::membership) else { return Err("no server leads".into()) };
+    let Some(members) = leader(servers).map(Raft::membership) else {
+        return Err("no server leads".into());
+    };
     let campaigns = |raft: &&Raft| {
         let mut raft = Raft::clone(raft);
-        raft.step(Time(0), Input::Timeout(Timer::Election)).waits_for_disk()
+        raft.step(Time(0), Input::Timeout(Timer::Election))
+            .waits_for_disk()
     };
-    let removed =
-        servers.iter().filter(|raft| members.standing(raft.id()) == Standing::NonMember).find(campaigns);
-    removed
-        .map_or(Ok(()), |raft| Err(format!("{} is not in {members}, but still starts elections", raft.id())))
+    let removed = servers
+        .iter()
+        .filter(|raft| members.standing(raft.id()) == Standing::NonMember)
+        .find(campaigns);
+    removed.map_or(Ok(()), |raft| {
+        Err(format!(
+            "{} is not in {members}, but still starts elections",
+            raft.id()
+        ))
+    })
 }
 
 /// Returns whether the leader takes no lease for the rest of its term, because it has tried to transfer leadership.
 fn has_given_up_lease(ends: &[Vec<Raft>]) -> bool {
     let leader = ends.last().and_then(|servers| leader(servers));
-    leader.and_then(Raft::reads).is_some_and(|reads| reads.lease == LeaseState::GivenUp)
+    leader
+        .and_then(Raft::reads)
+        .is_some_and(|reads| reads.lease == LeaseState::GivenUp)
 }
 
 /// Checks that the leader has answered all reads. The property `requests are answered` checks that it drops none.
@@ -541,7 +727,11 @@ fn no_read_is_open(ends: &[Vec<Raft>]) -> CheckResult {
         return Err("no server leads".into());
     };
     let open = unanswered(leader);
-    if open.is_empty() { Ok(()) } else { Err(format!("{leader} has not answered {open:?}")) }
+    if open.is_empty() {
+        Ok(())
+    } else {
+        Err(format!("{leader} has not answered {open:?}"))
+    }
 }
 
 /// Returns whether `id` is one end of the link.
@@ -559,8 +749,12 @@ fn one_link_left(from: NodeId, to: NodeId) -> bool {
 /// Checks that the leader at the end of the first phase still leads the same term at the end of the last one. Nothing
 /// is required if that leader is `cut_off`.
 fn leader_is_stable(ends: &[Vec<Raft>], cut_off: Option<NodeId>) -> CheckResult {
-    let (Some(before), Some(after)) = (ends.first(), ends.last()) else { return Ok(()) };
-    let Some(was) = leader(before) else { return Err("no server led in the first phase".into()) };
+    let (Some(before), Some(after)) = (ends.first(), ends.last()) else {
+        return Ok(());
+    };
+    let Some(was) = leader(before) else {
+        return Err("no server led in the first phase".into());
+    };
     if Some(was.id()) == cut_off {
         return Ok(());
     }
@@ -568,13 +762,22 @@ fn leader_is_stable(ends: &[Vec<Raft>], cut_off: Option<NodeId>) -> CheckResult 
     if is.is_some_and(|is| (is.id(), is.term()) == (was.id(), was.term())) {
         return Ok(());
     }
-    let now = is.map_or("no server leads".to_string(), |is| format!("{} leads term {}", is.id(), is.term()));
-    Err(format!("{} led term {}, but now {now}", was.id(), was.term()))
+    let now = is.map_or("no server leads".to_string(), |is| {
+        format!("{} leads term {}", is.id(), is.term())
+    });
+    Err(format!(
+        "{} led term {}, but now {now}",
+        was.id(),
+        was.term()
+    ))
 }
 
 /// Returns the leader of the highest term.
 fn leader(servers: &[Raft]) -> Option<&Raft> {
-    servers.iter().filter(|raft| raft.is_leader()).max_by_key(|raft| raft.term())
+    servers
+        .iter()
+        .filter(|raft| raft.is_leader())
+        .max_by_key(|raft| raft.term())
 }
 
 /// Checks that, at the end, the servers that are not `gone` have a leader, and that all members of its configuration
@@ -584,15 +787,21 @@ fn leader(servers: &[Raft]) -> Option<&Raft> {
 /// required.
 fn others_follow_one_leader(ends: &[Vec<Raft>], gone: &[NodeId]) -> CheckResult {
     let last = ends.last().into_iter().flatten();
-    let servers: Vec<_> = last.filter(|raft| !gone.contains(&raft.id())).cloned().collect();
+    let servers: Vec<_> = last
+        .filter(|raft| !gone.contains(&raft.id()))
+        .cloned()
+        .collect();
     let all: Vec<_> = servers.iter().collect();
     if !all.iter().any(|raft| Electable::of(raft, &all).is_some()) {
         return Ok(());
     }
-    let Some(leader) = leader(&servers) else { return Err("no server leads".into()) };
+    let Some(leader) = leader(&servers) else {
+        return Err("no server leads".into());
+    };
     let end = leader.log().last().index;
-    let mut followers =
-        servers.iter().filter(|raft| leader.membership().standing(raft.id()) > Standing::NonMember);
+    let mut followers = servers
+        .iter()
+        .filter(|raft| leader.membership().standing(raft.id()) > Standing::NonMember);
     let behind = followers.find(|raft| raft.term() != leader.term() || raft.commit() != end);
     behind.map_or(Ok(()), |raft| {
         let (id, term, commit) = (raft.id(), raft.term(), raft.commit());

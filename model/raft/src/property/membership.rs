@@ -13,14 +13,21 @@ use crate::server::Observed;
 /// A server can be elected if the voters whose logs are no more up-to-date than its own (§5.4.1) form a majority of
 /// its configuration. Two such servers must share a voter, which cannot vote for both in one term.
 pub fn electing_quorums_overlap(servers: &[Observed]) -> CheckResult {
-    let has_changed = |raft: &Raft| raft.log().changes().next().is_some() || raft.snapshot().is_some();
+    let has_changed =
+        |raft: &Raft| raft.log().changes().next().is_some() || raft.snapshot().is_some();
     if !servers.iter().any(|server| has_changed(server.raft)) {
         return Ok(());
     }
     let rafts: Vec<_> = servers.iter().map(|server| server.raft).collect();
-    let electable: Vec<_> = rafts.iter().filter_map(|raft| Electable::of(raft, &rafts)).collect();
+    let electable: Vec<_> = rafts
+        .iter()
+        .filter_map(|raft| Electable::of(raft, &rafts))
+        .collect();
     for (at, a) in electable.iter().enumerate() {
-        if let Some(b) = electable[at + 1..].iter().find(|b| a.can_be_elected_disjointly(b)) {
+        if let Some(b) = electable[at + 1..]
+            .iter()
+            .find(|b| a.can_be_elected_disjointly(b))
+        {
             return Err(format!(
                 "{} can be elected under {} by a majority of {:?}, and {} under {} by a majority of {:?}",
                 a.id, a.members, a.supporters, b.id, b.members, b.supporters
@@ -45,10 +52,20 @@ impl<'a> Electable<'a> {
         let supports = |server: &&&Raft| {
             members.voters().contains(server.id()) && server.log().last() <= candidate.log().last()
         };
-        let supporters: BTreeSet<_> = servers.iter().filter(supports).map(|server| server.id()).collect();
-        let is_elected = members.voters().majority_satisfies(|voter| supporters.contains(&voter));
+        let supporters: BTreeSet<_> = servers
+            .iter()
+            .filter(supports)
+            .map(|server| server.id())
+            .collect();
+        let is_elected = members
+            .voters()
+            .majority_satisfies(|voter| supporters.contains(&voter));
         let id = candidate.id();
-        (may_lead(candidate) && is_elected).then_some(Electable { id, members, supporters })
+        (may_lead(candidate) && is_elected).then_some(Electable {
+            id,
+            members,
+            supporters,
+        })
     }
 
     /// Returns whether both can be elected by disjoint sets of servers.
@@ -62,7 +79,10 @@ impl<'a> Electable<'a> {
 /// Returns the configuration in force before the first change in the log: that of the snapshot, or else the initial
 /// one.
 pub(super) fn members_below(raft: &Raft) -> &Membership {
-    raft.snapshot().map_or(raft.config().initial_membership(), |snapshot| &snapshot.membership)
+    raft.snapshot()
+        .map_or(raft.config().initial_membership(), |snapshot| {
+            &snapshot.membership
+        })
 }
 
 /// Checks that every majority of a configuration overlaps with every majority of the next one in the log.
@@ -93,7 +113,8 @@ fn majorities_overlap(a: &Voters, b: &Voters) -> bool {
 /// that no server is chosen twice. `shared` is the number of servers that are in both sets. Each choice takes servers
 /// outside the other set first.
 fn can_be_disjoint((a, of_a): (usize, usize), (b, of_b): (usize, usize), shared: usize) -> bool {
-    let from_shared = |size: usize, wanted: usize| wanted.saturating_sub(size.saturating_sub(shared));
+    let from_shared =
+        |size: usize, wanted: usize| wanted.saturating_sub(size.saturating_sub(shared));
     from_shared(a, of_a) + from_shared(b, of_b) <= shared
 }
 
@@ -102,9 +123,18 @@ fn can_be_disjoint((a, of_a): (usize, usize), (b, of_b): (usize, usize), shared:
 /// The ghost variable `highest_commit` provides that index, because a crash makes a server forget its commitIndex while
 /// the entry stays committed.
 pub fn one_change_in_flight(servers: &[Observed]) -> CheckResult {
-    let committed = servers.iter().map(|server| server.ghosts.highest_commit).max().unwrap_or_default();
+    let committed = servers
+        .iter()
+        .map(|server| server.ghosts.highest_commit)
+        .max()
+        .unwrap_or_default();
     for server in servers {
-        let open: Vec<_> = server.raft.log().changes().filter(|(at, _)| *at > committed).collect();
+        let open: Vec<_> = server
+            .raft
+            .log()
+            .changes()
+            .filter(|(at, _)| *at > committed)
+            .collect();
         if let [(first, _), (second, _), ..] = open.as_slice() {
             return Err(format!(
                 "{} has uncommitted changes at {first} and {second}; no server has committed beyond {committed}",
@@ -122,7 +152,10 @@ pub fn voters_lead(server: Observed) -> CheckResult {
         return Ok(());
     }
     let (id, term) = (server.id(), raft.term());
-    Err(format!("{id} leads term {term}, but is not a voter in {}", raft.membership()))
+    Err(format!(
+        "{id} leads term {term}, but is not a voter in {}",
+        raft.membership()
+    ))
 }
 
 /// Checks that the core uses the last configuration in its log, else that of its snapshot, else the initial one, and
@@ -136,11 +169,20 @@ pub fn latest_is_in_use(server: Observed) -> CheckResult {
     let in_log = raft.log().entries().iter().rev().find_map(of_entry);
     let latest = in_log.as_deref().unwrap_or_else(|| members_below(raft));
     if raft.membership() != latest {
-        return Err(format!("{raft} uses {}, but its latest configuration is {latest}", raft.membership()));
+        return Err(format!(
+            "{raft} uses {}, but its latest configuration is {latest}",
+            raft.membership()
+        ));
     }
-    let Role::Leader { peers, .. } = raft.role() else { return Ok(()) };
+    let Role::Leader { peers, .. } = raft.role() else {
+        return Ok(());
+    };
     let others: BTreeSet<_> = latest.servers().filter(|id| *id != raft.id()).collect();
-    if peers.keys().copied().eq(others) { Ok(()) } else { Err(format!("{raft} has wrong peers in {latest}")) }
+    if peers.keys().copied().eq(others) {
+        Ok(())
+    } else {
+        Err(format!("{raft} has wrong peers in {latest}"))
+    }
 }
 
 /// Returns whether the server is a voter of its latest configuration, or was one before a change that it does not
@@ -148,7 +190,9 @@ pub fn latest_is_in_use(server: Observed) -> CheckResult {
 fn may_lead(raft: &Raft) -> bool {
     let mut changes = raft.log().changes().rev();
     let latest = changes.next();
-    let before = changes.next().map_or(members_below(raft), |(_, members)| members);
+    let before = changes
+        .next()
+        .map_or(members_below(raft), |(_, members)| members);
     let votes = |members: &Membership| members.standing(raft.id()) == Standing::Voter;
     let leaves = latest.is_some_and(|(at, _)| at > raft.commit() && votes(before));
     votes(raft.membership()) || leaves

@@ -12,13 +12,24 @@ fn check(holds: bool, why: impl FnOnce() -> String) -> CheckResult {
 
 /// Returns the position of the entry at `index` in a window that starts after `beyond`.
 fn position(index: Index, beyond: Index) -> usize {
-    let before = index.0.checked_sub(beyond.0).and_then(|offset| offset.checked_sub(1));
-    before.and_then(|position| position.try_into().ok()).unwrap_or(usize::MAX)
+    let before = index
+        .0
+        .checked_sub(beyond.0)
+        .and_then(|offset| offset.checked_sub(1));
+    before
+        .and_then(|position| position.try_into().ok())
+        .unwrap_or(usize::MAX)
 }
 
 pub fn election_safety(a: Observed, b: Observed) -> CheckResult {
-    let shared = a.ghosts.led_terms.iter().find(|term| a.id() != b.id() && b.ghosts.led_terms.contains(term));
-    shared.map_or(Ok(()), |term| Err(format!("{} and {} both led term {term}", a.id(), b.id())))
+    let shared = a
+        .ghosts
+        .led_terms
+        .iter()
+        .find(|term| a.id() != b.id() && b.ghosts.led_terms.contains(term));
+    shared.map_or(Ok(()), |term| {
+        Err(format!("{} and {} both led term {term}", a.id(), b.id()))
+    })
 }
 
 /// Checks a rule of `RULES.md` that needs only the states before and after a step.
@@ -28,8 +39,19 @@ pub fn obeys(rule: &StepRule, before: Observed, after: Observed) -> CheckResult 
 }
 
 /// Checks all rules of `RULES.md`.
-pub fn obeys_all(&CoreStep { before, input, raft, effects, scan, .. }: &CoreStep) -> CheckResult {
-    let (Some(before), Some(input)) = (before, input) else { return Ok(()) };
+pub fn obeys_all(
+    &CoreStep {
+        before,
+        input,
+        raft,
+        effects,
+        scan,
+        ..
+    }: &CoreStep,
+) -> CheckResult {
+    let (Some(before), Some(input)) = (before, input) else {
+        return Ok(());
+    };
     breaks_no_rule(&Step::new(before, input, raft, effects).continuing(scan))
 }
 
@@ -44,13 +66,22 @@ pub fn restart_obeys_rules(before: &Raft, after: &Raft) -> CheckResult {
 
 fn breaks_no_rule(step: &Step) -> CheckResult {
     step.broken().next().map_or(Ok(()), |rule| {
-        Err(format!("`{}` is broken: {} In this step, {}", rule.name, rule.statement, step.describe()))
+        Err(format!(
+            "`{}` is broken: {} In this step, {}",
+            rule.name,
+            rule.statement,
+            step.describe()
+        ))
     })
 }
 
 pub fn log_matching(a: Observed, b: Observed) -> CheckResult {
     let (left, right) = (a.entries(), b.entries());
-    let same = left.iter().zip(&*right).rposition(|(x, y)| x.id == y.id).map_or(0, |at| at + 1);
+    let same = left
+        .iter()
+        .zip(&*right)
+        .rposition(|(x, y)| x.id == y.id)
+        .map_or(0, |at| at + 1);
     check(left[..same] == right[..same], || {
         format!(
             "{} and {} both have entry {}, but their logs up to it differ: {} and {}",
@@ -74,7 +105,9 @@ pub fn leader_completeness(leader: Observed, server: Observed) -> CheckResult {
 /// Checks that `leader` has the entries that `server` considered committed in earlier terms.
 fn has_committed(leader: Observed, server: Observed) -> CheckResult {
     let term = leader.raft.term();
-    let mut older = server.committed().filter(|(_, committed_in)| *committed_in < term);
+    let mut older = server
+        .committed()
+        .filter(|(_, committed_in)| *committed_in < term);
     let held = leader.entries();
     let has = |entry: &Entry| held.get(position(entry.id.index, leader.after)) == Some(entry);
     let missing = older.find(|(entry, _)| !has(entry));
@@ -92,7 +125,11 @@ fn has_committed(leader: Observed, server: Observed) -> CheckResult {
 pub fn state_machine_safety(servers: &[Observed]) -> CheckResult {
     for a in servers {
         if let Some(entry) = &a.ghosts.misapplied {
-            return Err(format!("{} applied {entry} after {:?}", a.id(), a.ghosts.applied));
+            return Err(format!(
+                "{} applied {entry} after {:?}",
+                a.id(),
+                a.ghosts.applied
+            ));
         }
         for b in servers {
             let mut both = a.ghosts.applied.iter().zip(&b.ghosts.applied);
@@ -110,16 +147,25 @@ pub fn state_machine_safety(servers: &[Observed]) -> CheckResult {
 }
 
 pub fn committed_on_a_quorum(servers: &[Observed]) -> CheckResult {
-    let has = |id, entry: &Entry| servers.iter().any(|server| server.id() == id && server.has_durable(entry));
+    let has = |id, entry: &Entry| {
+        servers
+            .iter()
+            .any(|server| server.id() == id && server.has_durable(entry))
+    };
     for server in servers {
         for (entry, _) in server.committed() {
-            let mut counted = servers.iter().flat_map(|leader| leader.counted(entry.id.index)).peekable();
+            let mut counted = servers
+                .iter()
+                .flat_map(|leader| leader.counted(entry.id.index))
+                .peekable();
             let initial_voters = counted.peek().is_none().then(|| initial_voters(servers));
             for voters in counted.map(Membership::voters).chain(initial_voters) {
                 let held = voters.iter().filter(|voter| has(*voter, entry)).count();
                 check(held >= voters.majority(), || {
                     let (id, all) = (server.id(), voters.len());
-                    format!("{id} considers {entry} committed, but only {held} of {all} disks have it")
+                    format!(
+                        "{id} considers {entry} committed, but only {held} of {all} disks have it"
+                    )
                 })?;
             }
         }
@@ -130,8 +176,12 @@ pub fn committed_on_a_quorum(servers: &[Observed]) -> CheckResult {
 /// Returns the voters of the initial cluster, as a server that started with it knows them. Servers that joined later do
 /// not know them.
 pub fn initial_voters<'a>(servers: &[Observed<'a>]) -> &'a Voters {
-    let initial = servers.iter().map(|server| server.raft.config().initial_membership().voters());
-    initial.max_by_key(|voters| voters.len()).expect("a world has servers")
+    let initial = servers
+        .iter()
+        .map(|server| server.raft.config().initial_membership().voters());
+    initial
+        .max_by_key(|voters| voters.len())
+        .expect("a world has servers")
 }
 
 pub fn commit_rule(before: Observed, after: Observed) -> CheckResult {
@@ -142,7 +192,9 @@ pub fn commit_rule(before: Observed, after: Observed) -> CheckResult {
     let voters = after.raft.membership().voters();
     let holds = |id| match after.raft.role() {
         Role::Leader { own_match, .. } if id == after.id() => *own_match >= to,
-        Role::Leader { peers, .. } => peers.get(&id).is_some_and(|progress| progress.match_index >= to),
+        Role::Leader { peers, .. } => peers
+            .get(&id)
+            .is_some_and(|progress| progress.match_index >= to),
         // The leader committed its own removal and dropped its matchIndex. Other properties check the disks.
         _ => true,
     };
@@ -160,7 +212,9 @@ pub fn commit_rule(before: Observed, after: Observed) -> CheckResult {
 }
 
 pub fn match_is_correct(leader: Observed, follower: Observed) -> CheckResult {
-    let Some(progress) = leader.raft.progress(follower.id()) else { return Ok(()) };
+    let Some(progress) = leader.raft.progress(follower.id()) else {
+        return Ok(());
+    };
     if leader.raft.term() != follower.raft.term() {
         return Ok(());
     }
@@ -168,22 +222,29 @@ pub fn match_is_correct(leader: Observed, follower: Observed) -> CheckResult {
     let expected = progress.match_index.0.saturating_sub(leader.after.0);
     let matched = &entries[..entries.len().min(expected.try_into().unwrap_or(usize::MAX))];
     let covers = matched.len() as u64 == expected;
-    check(covers && matched.iter().all(|entry| follower.has_durable(entry)), || {
-        let (l, f) = (leader.raft, follower.disk);
-        format!(
-            "{} has matchIndex {} for {}, but its log is {} and the follower's disk has {}",
-            l.id(),
-            progress.match_index,
-            follower.id(),
-            l.log(),
-            f.log
-        )
-    })
+    check(
+        covers && matched.iter().all(|entry| follower.has_durable(entry)),
+        || {
+            let (l, f) = (leader.raft, follower.disk);
+            format!(
+                "{} has matchIndex {} for {}, but its log is {} and the follower's disk has {}",
+                l.id(),
+                progress.match_index,
+                follower.id(),
+                l.log(),
+                f.log
+            )
+        },
+    )
 }
 
 pub fn next_above_match(leader: Observed) -> CheckResult {
-    let Role::Leader { peers, .. } = leader.raft.role() else { return Ok(()) };
-    let below = peers.iter().find(|(_, progress)| progress.next_index <= progress.match_index);
+    let Role::Leader { peers, .. } = leader.raft.role() else {
+        return Ok(());
+    };
+    let below = peers
+        .iter()
+        .find(|(_, progress)| progress.next_index <= progress.match_index);
     below.map_or(Ok(()), |(peer, progress)| {
         Err(format!(
             "{} has matchIndex {} and nextIndex {} for {peer}",

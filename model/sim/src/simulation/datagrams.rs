@@ -35,7 +35,11 @@ fn assert_survives_encoding(sent: &Received, to: NodeId) {
         [sent.from, to].map(|id| Codec::new(CLUSTER, id, sent.incarnation, Key::new([0; 32])));
     let mut bytes = Vec::new();
     sender.encode(to, sent.header, sent.message.as_ref(), &mut bytes);
-    assert_eq!(receiver.decode(&bytes).as_ref(), Ok(sent), "a message changes on its way to {to}");
+    assert_eq!(
+        receiver.decode(&bytes).as_ref(),
+        Ok(sent),
+        "a message changes on its way to {to}"
+    );
 }
 
 impl Simulation {
@@ -47,19 +51,37 @@ impl Simulation {
             _ => 0,
         };
         let claims = self.claims(from, to);
-        let Some(server) = self.servers.get(&from) else { return };
-        let Some(address) = server.route_to(to) else { return server.traffic.unsent() };
+        let Some(server) = self.servers.get(&from) else {
+            return;
+        };
+        let Some(address) = server.route_to(to) else {
+            return server.traffic.unsent();
+        };
         if !self.reaches(server, to, &address.peer) {
             return;
         }
-        let (incarnation, header) = (server.incarnations, server.traffic.next(to, claims, self.now.0));
+        let (incarnation, header) = (
+            server.incarnations,
+            server.traffic.next(to, claims, self.now.0),
+        );
         let bytes = wire::length(incarnation, &header, message);
         if bytes > wire::DATAGRAM_BYTES_MAX {
             return server.traffic.unsent();
         }
-        if self.physics.buggify.draw(ENCODED_MESSAGE, self.now, &mut self.rng).is_some() {
+        if self
+            .physics
+            .buggify
+            .draw(ENCODED_MESSAGE, self.now, &mut self.rng)
+            .is_some()
+        {
             assert_survives_encoding(
-                &Received { from, incarnation, header, message: Some(message.clone()), announcement: None },
+                &Received {
+                    from,
+                    incarnation,
+                    header,
+                    message: Some(message.clone()),
+                    announcement: None,
+                },
                 to,
             );
         }
@@ -71,7 +93,9 @@ impl Simulation {
         for delay in delays {
             server.traffic.sent(Some(Kind::of(&message.body)), bytes);
             let wire = self.wires.entry((from, to)).or_default();
-            let Some(at) = wire.carry(bytes as u64, self.now, &self.physics, &mut self.rng) else { continue };
+            let Some(at) = wire.carry(bytes as u64, self.now, &self.physics, &mut self.rng) else {
+                continue;
+            };
             let received = Box::new(Received {
                 from,
                 incarnation,
@@ -80,8 +104,18 @@ impl Simulation {
                 announcement: None,
             });
             let at = at.after(Span(micros(delay)));
-            if let Some(late) = self.physics.buggify.draw(LATE_DUPLICATE, self.now, &mut self.rng) {
-                self.queue.push(at.after(late), Scheduled::Datagram { to, received: received.clone() });
+            if let Some(late) = self
+                .physics
+                .buggify
+                .draw(LATE_DUPLICATE, self.now, &mut self.rng)
+            {
+                self.queue.push(
+                    at.after(late),
+                    Scheduled::Datagram {
+                        to,
+                        received: received.clone(),
+                    },
+                );
             }
             self.queue.push(at, Scheduled::Datagram { to, received });
         }
@@ -90,13 +124,21 @@ impl Simulation {
     /// Sends a greeting. It is subject to the faults of the link, but appears in no counter: a fault that only stops
     /// greetings has not tested Raft.
     pub(super) fn greet(&mut self, from: NodeId, to: NodeId) {
-        let route = self.servers.get(&from).and_then(|server| server.route_to(to));
+        let route = self
+            .servers
+            .get(&from)
+            .and_then(|server| server.route_to(to));
         self.greet_at(from, to, route.map(|address| address.peer));
     }
 
     fn greet_at(&mut self, from: NodeId, to: NodeId, address: Option<HostPort>) {
-        let header = Header { claims: self.claims(from, to), ..Header::default() };
-        let Some(server) = self.servers.get(&from) else { return };
+        let header = Header {
+            claims: self.claims(from, to),
+            ..Header::default()
+        };
+        let Some(server) = self.servers.get(&from) else {
+            return;
+        };
         if !address.is_some_and(|address| self.reaches(server, to, &address)) {
             return;
         }
@@ -126,9 +168,15 @@ impl Simulation {
     }
 
     fn claims(&mut self, from: NodeId, to: NodeId) -> Claims {
-        let Some(server) = self.servers.get_mut(&from) else { return Claims::default() };
+        let Some(server) = self.servers.get_mut(&from) else {
+            return Claims::default();
+        };
         let local = server.clock.now(self.now);
-        server.incarnation.as_mut().map(|running| running.host.amnesia.send(to, local)).unwrap_or_default()
+        server
+            .incarnation
+            .as_mut()
+            .map(|running| running.host.amnesia.send(to, local))
+            .unwrap_or_default()
     }
 
     /// Delivers one of the messages in flight from `from` to `to` now. `place` selects it: 0 is the oldest. Returns
@@ -150,19 +198,29 @@ impl Simulation {
 
     fn take_message(&mut self, from: NodeId, to: NodeId, place: usize) -> Option<Scheduled> {
         self.queue.take(self.now, place, |event| match event {
-            Scheduled::Datagram { to: receiver, received }
-            | Scheduled::DelayedDatagram { to: receiver, received } => {
-                (received.from, *receiver) == (from, to) && received.message.is_some()
+            Scheduled::Datagram {
+                to: receiver,
+                received,
             }
+            | Scheduled::DelayedDatagram {
+                to: receiver,
+                received,
+            } => (received.from, *receiver) == (from, to) && received.message.is_some(),
             _ => false,
         })
     }
 
     /// Receives a datagram, subject to the faults of the receiver's link.
     pub(super) fn arrive(&mut self, to: NodeId, received: &Received) {
-        let Some(server) = self.servers.get(&to).filter(|server| server.is_up()) else { return };
+        let Some(server) = self.servers.get(&to).filter(|server| server.is_up()) else {
+            return;
+        };
         let uncounted = FaultCounters::default();
-        let fired = if received.message.is_some() { &server.fired } else { &uncounted };
+        let fired = if received.message.is_some() {
+            &server.fired
+        } else {
+            &uncounted
+        };
         match server.links.delivery(received.from, false, fired) {
             Delivery::Lost => {}
             Delivery::Immediate => self.deliver(to, received.clone()),
@@ -183,9 +241,16 @@ impl Simulation {
     /// A real process rejects those ([`raftlab_node::wire`]), but Raft must be safe without that check.
     pub(super) fn deliver(&mut self, to: NodeId, received: Received) {
         let sender = self.servers.get(&received.from);
-        let source = sender.map_or_else(|| address_of(received.from), |sender| sender.address.clone());
-        let Some(server) = self.servers.get_mut(&to) else { return };
-        let Some(running) = &mut server.incarnation else { return };
+        let source = sender.map_or_else(
+            || address_of(received.from),
+            |sender| sender.address.clone(),
+        );
+        let Some(server) = self.servers.get_mut(&to) else {
+            return;
+        };
+        let Some(running) = &mut server.incarnation else {
+            return;
+        };
         if received.message.is_some() {
             server.traffic.received(&received, 0, self.now.0);
         }

@@ -40,10 +40,15 @@ impl Simulation {
     }
 
     fn end(&mut self, id: NodeId, is_orderly: bool) -> bool {
-        let Some(server) = self.servers.get_mut(&id) else { return false };
-        let Some(running) = server.incarnation.take() else { return false };
+        let Some(server) = self.servers.get_mut(&id) else {
+            return false;
+        };
+        let Some(running) = server.incarnation.take() else {
+            return false;
+        };
         let killed_after = (!is_orderly).then(|| u64::from(self.rng.next_u32() % OPERATIONS_MAX));
-        let (incarnation, (disk, clients)) = (server.incarnations, running.end(self.now, killed_after));
+        let (incarnation, (disk, clients)) =
+            (server.incarnations, running.end(self.now, killed_after));
         server.disk = disk;
         for (client, attempt) in clients {
             self.answer(client, attempt, AttemptResult::Broken);
@@ -56,13 +61,27 @@ impl Simulation {
     /// was running.
     pub fn pause(&mut self, id: NodeId, duration: Span) -> bool {
         let until = self.now.after(duration);
-        let Some(server) = self.servers.get_mut(&id) else { return false };
+        let Some(server) = self.servers.get_mut(&id) else {
+            return false;
+        };
         let incarnation = server.incarnations;
-        let Some(running) = &mut server.incarnation else { return false };
-        running.paused_until = Some(running.paused_until.map_or(until, |before| before.max(until)));
+        let Some(running) = &mut server.incarnation else {
+            return false;
+        };
+        running.paused_until = Some(
+            running
+                .paused_until
+                .map_or(until, |before| before.max(until)),
+        );
         server.fired.increment(Fault::Pause);
         server.stop_clock(self.now);
-        self.queue.push(until, Scheduled::Wakeup { server: id, incarnation });
+        self.queue.push(
+            until,
+            Scheduled::Wakeup {
+                server: id,
+                incarnation,
+            },
+        );
         true
     }
 
@@ -73,7 +92,12 @@ impl Simulation {
             .get(&id)
             .and_then(Server::node)
             .is_some_and(|node| node.raft().runs(Timer::Election));
-        runs && self.enqueue(id, Input::Node(NodeInput::Core(raftlab_core::Input::Timeout(Timer::Election))))
+        runs && self.enqueue(
+            id,
+            Input::Node(NodeInput::Core(raftlab_core::Input::Timeout(
+                Timer::Election,
+            ))),
+        )
     }
 
     /// Replaces the faults of the link from one server to another, in this direction.
@@ -85,19 +109,34 @@ impl Simulation {
 
     /// Replaces the faults of a server's disk.
     pub fn set_disk(&mut self, id: NodeId, fault: DiskFault) {
-        let Some(server) = self.servers.get_mut(&id) else { return };
+        let Some(server) = self.servers.get_mut(&id) else {
+            return;
+        };
         let incarnation = server.incarnations;
         server.disk_fault = fault;
-        if !fault.stall && server.incarnation.as_mut().is_some_and(Incarnation::end_stall) {
+        if !fault.stall
+            && server
+                .incarnation
+                .as_mut()
+                .is_some_and(Incarnation::end_stall)
+        {
             let took = self.physics.sync.draw(&mut self.rng);
-            self.queue.push(self.now.after(took), Scheduled::DiskFinished { server: id, incarnation });
+            self.queue.push(
+                self.now.after(took),
+                Scheduled::DiskFinished {
+                    server: id,
+                    incarnation,
+                },
+            );
         }
     }
 
     /// Makes the next write of a running server fail, or its sync. Without a host bug, the server then ends.
     pub fn fail_write(&mut self, id: NodeId) {
         if let Some(server) = self.servers.get(&id).filter(|server| server.is_up()) {
-            server.disk.inject_fault(1 + u64::from(self.rng.next_u32() % 2), disk::Fault::Error);
+            server
+                .disk
+                .inject_fault(1 + u64::from(self.rng.next_u32() % 2), disk::Fault::Error);
         }
     }
 
@@ -161,8 +200,13 @@ impl Simulation {
 
     /// Replaces the disk of a stopped server with its last copy. Returns whether the server is stopped and has a copy.
     pub fn restore_disk(&mut self, id: NodeId) -> bool {
-        let copy = self.servers.get(&id).and_then(|server| server.copy.as_ref());
-        let Some((disk, log_is_damaged)) = copy else { return false };
+        let copy = self
+            .servers
+            .get(&id)
+            .and_then(|server| server.copy.as_ref());
+        let Some((disk, log_is_damaged)) = copy else {
+            return false;
+        };
         self.replace_disk(id, disk.process_exit(), *log_is_damaged)
     }
 
@@ -173,6 +217,8 @@ impl Simulation {
 
     fn replace_disk(&mut self, id: NodeId, disk: MemoryDisk, log_is_damaged: bool) -> bool {
         let server = self.servers.get_mut(&id).filter(|server| !server.is_up());
-        server.map(|server| server.replace_disk(disk, log_is_damaged)).is_some()
+        server
+            .map(|server| server.replace_disk(disk, log_is_damaged))
+            .is_some()
     }
 }

@@ -28,9 +28,16 @@ impl Wire {
         if self.free_at > now.after(QUEUE_MAX) {
             return None;
         }
-        self.free_at = self.free_at.max(now).after(physics.link_bandwidth.time_for(bytes));
+        self.free_at = self
+            .free_at
+            .max(now)
+            .after(physics.link_bandwidth.time_for(bytes));
         let arrival = self.free_at.after(physics.link.draw(rng));
-        self.last_arrival = if physics.reorders { arrival } else { arrival.max(self.last_arrival) };
+        self.last_arrival = if physics.reorders {
+            arrival
+        } else {
+            arrival.max(self.last_arrival)
+        };
         Some(self.last_arrival)
     }
 }

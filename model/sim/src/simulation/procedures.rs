@@ -61,9 +61,16 @@ impl Simulation {
         let has_applied = |node: &&Node| node.store().applied() != LogId::ZERO;
         let (store, complete_until) = match server.node().filter(has_applied) {
             Some(node) => (node.store().clone(), server.store_complete_until),
-            None => (backup::from_log(&server.disk.process_exit())?.store, server.log_complete_until),
+            None => (
+                backup::from_log(&server.disk.process_exit())?.store,
+                server.log_complete_until,
+            ),
         };
-        Ok(self.operator.backup.insert(Backup { store, cluster: server.cluster.number, complete_until }))
+        Ok(self.operator.backup.insert(Backup {
+            store,
+            cluster: server.cluster.number,
+            complete_until,
+        }))
     }
 
     /// Stops the cluster, and restores the last backup as a new cluster of these servers. Starts none of them. Returns
@@ -73,19 +80,32 @@ impl Simulation {
     ///
     /// If the backup cannot be written to an empty disk.
     pub fn restore(&mut self, servers: &[NodeId]) -> bool {
-        let Some(Backup { store, .. }) = self.operator.backup.clone() else { return false };
+        let Some(Backup { store, .. }) = self.operator.backup.clone() else {
+            return false;
+        };
         let members = self.end_cluster(servers);
 
         let token = backup::token(store.applied(), store.summary().checksum, &members);
-        let founding_id = store.founding_id().filter(|_| self.bugs.reuses_session_ids());
-        self.operator.cluster = ClusterFlags { token: Some(token), founding_id, ..self.operator.cluster };
+        let founding_id = store
+            .founding_id()
+            .filter(|_| self.bugs.reuses_session_ids());
+        self.operator.cluster = ClusterFlags {
+            token: Some(token),
+            founding_id,
+            ..self.operator.cluster
+        };
         self.operator.committed = store.applied();
 
         for id in servers {
             let now = self.now;
             let server = self.install(*id, &members);
-            backup::restore(server.disk.clone(), server.identity(), store.clone(), &members)
-                .expect("an empty disk takes a backup");
+            backup::restore(
+                server.disk.clone(),
+                server.identity(),
+                store.clone(),
+                &members,
+            )
+            .expect("an empty disk takes a backup");
             server.log_complete_until = now;
         }
         true
@@ -113,8 +133,7 @@ impl Simulation {
                 if server.id == *id {
                     server.address = address.clone();
                 }
-                let is_founder =
-                    matches!(&server.join_mode, JoinMode::InitialVoters(voters) if voters.contains(id));
+                let is_founder = matches!(&server.join_mode, JoinMode::InitialVoters(voters) if voters.contains(id));
                 let is_listed = is_founder || server.peers.get(*id).is_some();
                 if is_listed && server.cluster.number == self.operator.cluster.number {
                     server.peers.insert(*id, address.clone());
@@ -125,16 +144,17 @@ impl Simulation {
 
     /// Stops the servers of the present cluster, and prepares an empty cluster of `founders`. Returns their addresses.
     fn end_cluster(&mut self, founders: &[NodeId]) -> Peers {
-        let ending = self.addresses(|server| self.is_in_cluster(server) || founders.contains(&server.id));
+        let ending =
+            self.addresses(|server| self.is_in_cluster(server) || founders.contains(&server.id));
         for id in ending.names() {
             self.stop(id);
         }
 
         // Real servers drop datagrams for an earlier incarnation, and no connection outlasts its server.
         let is_in_flight = |event: &Scheduled| match event {
-            Scheduled::Datagram { .. } | Scheduled::DelayedDatagram { .. } | Scheduled::Request { .. } => {
-                true
-            }
+            Scheduled::Datagram { .. }
+            | Scheduled::DelayedDatagram { .. }
+            | Scheduled::Request { .. } => true,
             Scheduled::Result { result, .. } => matches!(result, AttemptResult::Reply(_)),
             _ => false,
         };
@@ -148,7 +168,10 @@ impl Simulation {
         self.clients.move_to_cluster(founders);
 
         let number = self.operator.cluster.number + 1;
-        self.operator.cluster = ClusterFlags { number, ..ClusterFlags::default() };
+        self.operator.cluster = ClusterFlags {
+            number,
+            ..ClusterFlags::default()
+        };
         self.operator.committed = LogId::ZERO;
         self.operator.has_lost_majority = false;
         self.addresses(|server| founders.contains(&server.id))
@@ -167,7 +190,9 @@ impl Simulation {
     /// Returns the addresses of the servers for which `is_wanted` holds.
     pub(super) fn addresses(&self, is_wanted: impl Fn(&Server) -> bool) -> Peers {
         let wanted = self.servers.values().filter(|server| is_wanted(server));
-        wanted.map(|server| (server.id, server.address.clone())).collect()
+        wanted
+            .map(|server| (server.id, server.address.clone()))
+            .collect()
     }
 
     /// Returns whether a server was set up for the cluster that clients use. It may have been removed since.
@@ -180,14 +205,25 @@ impl Simulation {
         if !self.bugs.forgets_peers_after_lost_majority() {
             return;
         }
-        let servers = || self.servers.values().filter(|server| self.is_in_cluster(server));
+        let servers = || {
+            self.servers
+                .values()
+                .filter(|server| self.is_in_cluster(server))
+        };
         let wiped = servers().filter(|server| server.is_wiped).count();
-        let voters =
-            servers().filter_map(Server::node).map(|node| node.raft().membership().voters().len()).max();
-        self.operator.has_lost_majority |= voters.is_some_and(|voters| 2 * wiped > voters && wiped < voters);
+        let voters = servers()
+            .filter_map(Server::node)
+            .map(|node| node.raft().membership().voters().len())
+            .max();
+        self.operator.has_lost_majority |=
+            voters.is_some_and(|voters| 2 * wiped > voters && wiped < voters);
 
         if self.operator.has_lost_majority {
-            for running in self.servers.values_mut().filter_map(|server| server.incarnation.as_mut()) {
+            for running in self
+                .servers
+                .values_mut()
+                .filter_map(|server| server.incarnation.as_mut())
+            {
                 running.trusts_members = true;
             }
         }
@@ -195,12 +231,29 @@ impl Simulation {
 
     /// Notes what a server has committed, and whether its log and its store have all that the cluster has.
     pub(super) fn note_progress(&mut self, id: NodeId) {
-        let Operator { is_enabled: true, cluster, committed, .. } = &mut self.operator else { return };
-        let Some(server) = self.servers.get_mut(&id).filter(|server| server.cluster.number == cluster.number)
+        let Operator {
+            is_enabled: true,
+            cluster,
+            committed,
+            ..
+        } = &mut self.operator
         else {
             return;
         };
-        let Some(host) = server.incarnation.as_ref().map(|incarnation| &incarnation.host) else { return };
+        let Some(server) = self
+            .servers
+            .get_mut(&id)
+            .filter(|server| server.cluster.number == cluster.number)
+        else {
+            return;
+        };
+        let Some(host) = server
+            .incarnation
+            .as_ref()
+            .map(|incarnation| &incarnation.host)
+        else {
+            return;
+        };
 
         let raft = host.node.raft();
         if raft.commit() > committed.index

@@ -13,7 +13,11 @@ pub const SECOND: u64 = 1_000_000;
 
 pub fn spec() -> Spec {
     Spec {
-        features: Features { pre_vote: true, check_quorum: true, ..Features::default() },
+        features: Features {
+            pre_vote: true,
+            check_quorum: true,
+            ..Features::default()
+        },
         timing: Timing::new(Span(100 * MS), Span(1000 * MS)).unwrap(),
         disk_io: DiskIo::Parallel,
         compaction: None,
@@ -43,11 +47,21 @@ pub fn start_cluster(seed: u64, count: u64, spec: Spec, bugs: Arc<dyn HostBugs>)
 
 /// Returns the leader that a majority follows, if there is one.
 pub fn leader(simulation: &Simulation) -> Option<NodeId> {
-    let statuses: Vec<_> = simulation.servers().filter_map(|server| simulation.status(server.id)).collect();
+    let statuses: Vec<_> = simulation
+        .servers()
+        .filter_map(|server| simulation.status(server.id))
+        .collect();
     let leads = statuses.iter().filter(|status| status.role == Role::Leader);
-    let followed = |id: NodeId| statuses.iter().filter(|status| status.leader == Some(id)).count();
+    let followed = |id: NodeId| {
+        statuses
+            .iter()
+            .filter(|status| status.leader == Some(id))
+            .count()
+    };
     let majority = simulation.servers().count() / 2 + 1;
-    leads.map(|status| status.server).find(|id| followed(*id) >= majority)
+    leads
+        .map(|status| status.server)
+        .find(|id| followed(*id) >= majority)
 }
 
 /// Runs until there is a leader, for at most ten seconds.

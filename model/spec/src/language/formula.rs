@@ -30,7 +30,11 @@ struct Typed {
 
 impl Typed {
     fn formula(expr: Expr, place: Place) -> Typed {
-        Typed { expr, ty: Type::Bool, place }
+        Typed {
+            expr,
+            ty: Type::Bool,
+            place,
+        }
     }
 
     /// Returns the expression, if it has the type `wanted`.
@@ -38,7 +42,10 @@ impl Typed {
         if self.ty == *wanted {
             Ok(self.expr)
         } else {
-            Err(self.place.error(format!("expected a value of type {wanted}, but this has type {}", self.ty)))
+            Err(self.place.error(format!(
+                "expected a value of type {wanted}, but this has type {}",
+                self.ty
+            )))
         }
     }
 }
@@ -49,7 +56,11 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
         tokens: &'p mut Tokens<'text>,
         parameters: &[Variable],
     ) -> Self {
-        FormulaParser { specification, tokens, scope: parameters.to_vec() }
+        FormulaParser {
+            specification,
+            tokens,
+            scope: parameters.to_vec(),
+        }
     }
 
     /// Parses an expression that must have the type `wanted`.
@@ -72,7 +83,10 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
         let place = left.place;
         let condition = left.require(&Type::Bool)?;
         let consequence = self.of_type(&Type::Bool)?;
-        Ok(Typed::formula(Expr::Implies(condition.into(), consequence.into()), place))
+        Ok(Typed::formula(
+            Expr::Implies(condition.into(), consequence.into()),
+            place,
+        ))
     }
 
     fn conjunction(&mut self) -> Result<Typed, Error> {
@@ -123,7 +137,11 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
             };
             let left_side = left.require(&ty)?;
             let right_side = right.clone().require(&ty)?;
-            chain.push(Expr::Compare(comparison, left_side.into(), right_side.into()));
+            chain.push(Expr::Compare(
+                comparison,
+                left_side.into(),
+                right_side.into(),
+            ));
             left = right;
         }
 
@@ -171,24 +189,47 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
         self.tokens.expect("else")?;
         let otherwise = self.of_type(&ty)?.into();
 
-        Ok(Typed { expr: Expr::If { condition, then: then.into(), otherwise }, ty, place })
+        Ok(Typed {
+            expr: Expr::If {
+                condition,
+                then: then.into(),
+                otherwise,
+            },
+            ty,
+            place,
+        })
     }
 
     /// Resolves a numeral, a variable, a listed value, or a statement.
     fn named(&mut self, name: &str, place: Place) -> Result<Typed, Error> {
         if let Ok(number) = name.parse() {
-            return Ok(Typed { expr: Expr::Number(number), ty: Type::Number, place });
+            return Ok(Typed {
+                expr: Expr::Number(number),
+                ty: Type::Number,
+                place,
+            });
         }
         if let Some(variable) = self.scope.iter().find(|variable| variable.name == name) {
-            return Ok(Typed { expr: Expr::Variable(variable.clone()), ty: variable.ty.clone(), place });
+            return Ok(Typed {
+                expr: Expr::Variable(variable.clone()),
+                ty: variable.ty.clone(),
+                place,
+            });
         }
         if self.specification.variables.contains_key(name) {
             return Err(place.error(format!("no quantifier or parameter binds `{name}` here")));
         }
         for (ty, values) in &self.specification.types {
             if let Some(position) = values.iter().position(|value| value == name) {
-                let expr = Expr::Listed { ty: ty.clone(), position };
-                return Ok(Typed { expr, ty: Type::Declared(ty.clone()), place });
+                let expr = Expr::Listed {
+                    ty: ty.clone(),
+                    position,
+                };
+                return Ok(Typed {
+                    expr,
+                    ty: Type::Declared(ty.clone()),
+                    place,
+                });
             }
         }
         self.call(name, place)
@@ -198,7 +239,10 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
     fn call(&mut self, name: &str, place: Place) -> Result<Typed, Error> {
         // A prime can be part of a declared name, as in `term'`. Otherwise it stands for the next state.
         let unprimed = name.strip_suffix('\'').unwrap_or(name);
-        let declared = self.specification.find(name).or_else(|| self.specification.find(unprimed));
+        let declared = self
+            .specification
+            .find(name)
+            .or_else(|| self.specification.find(unprimed));
         let statement = declared.ok_or_else(|| place.error(format!("`{name}` is not declared")))?;
 
         let mut given = Vec::new();
@@ -209,17 +253,25 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
         let wanted = statement.parameters.len();
         if given.len() != wanted {
             let count = given.len();
-            return Err(
-                place.error(format!("the number of arguments of `{name}` is {wanted}, and not {count}"))
-            );
+            return Err(place.error(format!(
+                "the number of arguments of `{name}` is {wanted}, and not {count}"
+            )));
         }
 
         let mut arguments = Vec::new();
         for (argument, parameter) in given.into_iter().zip(&statement.parameters) {
             arguments.push(argument.require(&parameter.ty)?);
         }
-        let expr = Expr::Call { name: statement.name.clone(), arguments, is_primed: statement.name != name };
-        Ok(Typed { expr, ty: statement.result.clone(), place })
+        let expr = Expr::Call {
+            name: statement.name.clone(),
+            arguments,
+            is_primed: statement.name != name,
+        };
+        Ok(Typed {
+            expr,
+            ty: statement.result.clone(),
+            place,
+        })
     }
 
     /// Parses one or more expressions, with commas between them.
@@ -243,7 +295,12 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
         let body = self.of_type(&Type::Bool)?;
 
         let variables = self.scope.split_off(outer);
-        Ok(Expr::Quantified { quantifier, variables, range: range.into(), body: body.into() })
+        Ok(Expr::Quantified {
+            quantifier,
+            variables,
+            range: range.into(),
+            body: body.into(),
+        })
     }
 
     fn set_range(&mut self) -> Result<Range, Error> {
@@ -252,9 +309,15 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
         let place = self.tokens.place();
         let name = self.tokens.name()?;
 
-        let set = self.specification.find(name).filter(|set| set.keyword == Keyword::Set);
+        let set = self
+            .specification
+            .find(name)
+            .filter(|set| set.keyword == Keyword::Set);
         if set.is_none_or(|set| set.parameters[0].ty != variable.ty) {
-            return Err(place.error(format!("`{name}` is not a set of values of type {}", variable.ty)));
+            return Err(place.error(format!(
+                "`{name}` is not a set of values of type {}",
+                variable.ty
+            )));
         }
         Ok(Range::Set(name.into()))
     }
@@ -279,9 +342,10 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
         let place = self.tokens.place();
         let variable = self.bind()?;
         if variable.ty != Type::Number {
-            return Err(
-                place.error(format!("`{}` has type {}, which has no order", variable.name, variable.ty))
-            );
+            return Err(place.error(format!(
+                "`{}` has type {}, which has no order",
+                variable.name, variable.ty
+            )));
         }
         self.tokens.expect("<=")?;
 
@@ -312,13 +376,19 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
                 && word.result.to_string() == "Servers"
         });
         if !is_witness || variable.ty.to_string() != "Server" {
-            return Err(place.error("a majority needs a variable of type Server, and a word of type Servers"));
+            return Err(place
+                .error("a majority needs a variable of type Server, and a word of type Servers"));
         }
 
         self.scope.push(variable.clone());
         let body = self.of_type(&Type::Bool)?;
         self.scope = outer;
-        Ok(Expr::Majority { variable, config: config.into(), witness: witness.into(), body: body.into() })
+        Ok(Expr::Majority {
+            variable,
+            config: config.into(),
+            witness: witness.into(),
+            body: body.into(),
+        })
     }
 
     /// Reads the name of a quantified variable, and adds it to the scope.
@@ -327,7 +397,9 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
         let name = self.tokens.name()?;
         let variable = self.specification.variable(name, place)?;
         if self.scope.contains(&variable) {
-            return Err(place.error(format!("`{name}` is already in use here: choose another variable")));
+            return Err(place.error(format!(
+                "`{name}` is already in use here: choose another variable"
+            )));
         }
         self.scope.push(variable.clone());
         Ok(variable)

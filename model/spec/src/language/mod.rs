@@ -37,6 +37,6 @@ mod tokens;
 mod validate;
 
 pub use self::syntax::{
-    Body, Comparison, Error, Expr, Keyword, Page, Place, Quantifier, Range, Specification, Statement, Time,
-    Type, Variable,
+    Body, Comparison, Error, Expr, Keyword, Page, Place, Quantifier, Range, Specification,
+    Statement, Time, Type, Variable,
 };

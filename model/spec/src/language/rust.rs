@@ -6,7 +6,9 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
-use super::syntax::{Comparison, Error, Expr, Keyword, Quantifier, Range, Specification, Statement, Type};
+use super::syntax::{
+    Comparison, Error, Expr, Keyword, Quantifier, Range, Specification, Statement, Type,
+};
 
 /// Returns the Rust code for the rules of a specification.
 ///
@@ -53,8 +55,16 @@ struct Translator<'a> {
 impl<'a> Translator<'a> {
     /// Returns the rules and all that they need, in the order of the page. The rest serves only the proof.
     fn used_statements(&self) -> Vec<&'a Statement> {
-        let mut used: BTreeSet<&str> = self.specification.rules().map(|rule| rule.name.as_str()).collect();
-        let mut unvisited: Vec<&Expr> = self.specification.rules().filter_map(Statement::value).collect();
+        let mut used: BTreeSet<&str> = self
+            .specification
+            .rules()
+            .map(|rule| rule.name.as_str())
+            .collect();
+        let mut unvisited: Vec<&Expr> = self
+            .specification
+            .rules()
+            .filter_map(Statement::value)
+            .collect();
         while let Some(expr) = unvisited.pop() {
             unvisited.extend(expr.parts());
             if let Some(name) = expr.reference()
@@ -72,8 +82,16 @@ impl<'a> Translator<'a> {
 
     fn enums(&self) -> String {
         let mut code = String::new();
-        for (name, values) in self.specification.types.iter().filter(|(_, values)| !values.is_empty()) {
-            let qualified: Vec<String> = values.iter().map(|value| format!("{name}::{value}")).collect();
+        for (name, values) in self
+            .specification
+            .types
+            .iter()
+            .filter(|(_, values)| !values.is_empty())
+        {
+            let qualified: Vec<String> = values
+                .iter()
+                .map(|value| format!("{name}::{value}"))
+                .collect();
             let _ = writeln!(
                 code,
                 "#[derive(Clone, Copy, Debug, PartialEq, Eq)]\npub enum {name} {{ {} }}\n\
@@ -89,7 +107,11 @@ impl<'a> Translator<'a> {
         let mut code = String::from("pub trait Words: Copy {\n");
         for (name, values) in &self.specification.types {
             let is_used = used.iter().any(|word| {
-                let types = word.parameters.iter().map(|parameter| &parameter.ty).chain([&word.result]);
+                let types = word
+                    .parameters
+                    .iter()
+                    .map(|parameter| &parameter.ty)
+                    .chain([&word.result]);
                 types.map(Type::to_string).any(|used| used == *name)
             });
             if values.is_empty() && is_used {
@@ -101,7 +123,10 @@ impl<'a> Translator<'a> {
             let name = identifier(&word.name);
             if word.keyword == Keyword::Set {
                 let member = self.rust_type(&word.parameters[0].ty, "Self");
-                let _ = writeln!(code, "    fn {name}(self) -> impl Iterator<Item = {member}>;");
+                let _ = writeln!(
+                    code,
+                    "    fn {name}(self) -> impl Iterator<Item = {member}>;"
+                );
             } else {
                 let parameters = self.parameters(word, "Self");
                 let result = self.rust_type(&word.result, "Self");
@@ -116,7 +141,9 @@ impl<'a> Translator<'a> {
         let parameters = self.parameters(statement, "W");
         let result = self.rust_type(&statement.result, "W");
         let body = self.expression(value, statement)?;
-        Ok(format!("#[inline]\nfn {name}<W: Words>(words: W{parameters}) -> {result} {{\n    {body}\n}}\n"))
+        Ok(format!(
+            "#[inline]\nfn {name}<W: Words>(words: W{parameters}) -> {result} {{\n    {body}\n}}\n"
+        ))
     }
 
     /// Returns a constant for each rule, the list of all, and a function that evaluates all.
@@ -126,9 +153,9 @@ impl<'a> Translator<'a> {
         let mut calls = Vec::new();
         for rule in self.specification.rules() {
             let Some((statement, notes)) = rule.text.split_once(" *(") else {
-                return Err(rule
-                    .place
-                    .error("a rule needs a sentence above it, and then *(section; guards: `a`, `b`)*"));
+                return Err(rule.place.error(
+                    "a rule needs a sentence above it, and then *(section; guards: `a`, `b`)*",
+                ));
             };
             let section = notes.split([';', ')']).next().unwrap_or_default();
             let guards: Vec<&str> = notes.split('`').skip(1).step_by(2).collect();
@@ -147,8 +174,15 @@ impl<'a> Translator<'a> {
         }
 
         let _ = writeln!(code, "/// All rules, in the order of `RULES.md`.");
-        let _ = writeln!(code, "pub const RULES: &[StepRule] = &[{}];", constants.join(", "));
-        let _ = writeln!(code, "/// Returns for each of the [`RULES`] whether it holds.");
+        let _ = writeln!(
+            code,
+            "pub const RULES: &[StepRule] = &[{}];",
+            constants.join(", ")
+        );
+        let _ = writeln!(
+            code,
+            "/// Returns for each of the [`RULES`] whether it holds."
+        );
         let _ = writeln!(
             code,
             "pub fn evaluate<W: Words>(words: W) -> Vec<bool> {{ vec![{}] }}",
@@ -161,7 +195,12 @@ impl<'a> Translator<'a> {
     fn parameters(&self, statement: &Statement, owner: &str) -> String {
         let mut code = String::new();
         for parameter in &statement.parameters {
-            let _ = write!(code, ", {}: {}", parameter.name, self.rust_type(&parameter.ty, owner));
+            let _ = write!(
+                code,
+                ", {}: {}",
+                parameter.name,
+                self.rust_type(&parameter.ty, owner)
+            );
         }
         code
     }
@@ -170,7 +209,9 @@ impl<'a> Translator<'a> {
         match ty {
             Type::Bool => "bool".into(),
             Type::Number => "u64".into(),
-            Type::Declared(name) if self.specification.types[name].is_empty() => format!("{owner}::{name}"),
+            Type::Declared(name) if self.specification.types[name].is_empty() => {
+                format!("{owner}::{name}")
+            }
             Type::Declared(name) => name.clone(),
         }
     }
@@ -185,19 +226,34 @@ impl<'a> Translator<'a> {
         Ok(match expr {
             Expr::Truth(truth) => truth.to_string(),
             Expr::Number(number) => number.to_string(),
-            Expr::Listed { ty, position } => format!("{ty}::{}", self.specification.types[ty][*position]),
+            Expr::Listed { ty, position } => {
+                format!("{ty}::{}", self.specification.types[ty][*position])
+            }
             Expr::Variable(variable) => variable.name.clone(),
             Expr::Call { name, .. } => self.call(name, &parts.join(", ")),
             Expr::Not(_) => format!("(!{})", parts[0]),
             Expr::And(_) => format!("({})", parts.join(" && ")),
             Expr::Or(_) => format!("({})", parts.join(" || ")),
             Expr::Implies(..) => format!("(!{} || {})", parts[0], parts[1]),
-            Expr::Compare(comparison, ..) => format!("({} {} {})", parts[0], operator(*comparison), parts[1]),
-            Expr::If { .. } => format!("(if {} {{ {} }} else {{ {} }})", parts[0], parts[1], parts[2]),
-            Expr::Majority { variable, .. } => {
-                format!("majority(words.voters({}), |{}| {})", parts[0], variable.name, parts[1])
+            Expr::Compare(comparison, ..) => {
+                format!("({} {} {})", parts[0], operator(*comparison), parts[1])
             }
-            Expr::Quantified { quantifier, variables, range, .. } => {
+            Expr::If { .. } => format!(
+                "(if {} {{ {} }} else {{ {} }})",
+                parts[0], parts[1], parts[2]
+            ),
+            Expr::Majority { variable, .. } => {
+                format!(
+                    "majority(words.voters({}), |{}| {})",
+                    parts[0], variable.name, parts[1]
+                )
+            }
+            Expr::Quantified {
+                quantifier,
+                variables,
+                range,
+                ..
+            } => {
                 let values = match &**range {
                     Range::Between { .. } => format!("between({}, {})", parts[0], parts[1]),
                     Range::Set(set) => format!("words.{}()", identifier(set)),
@@ -211,7 +267,11 @@ impl<'a> Translator<'a> {
                     Quantifier::All => "all",
                     Quantifier::Some => "any",
                 };
-                format!("{values}.{method}(|{}| {})", variables[0].name, parts[parts.len() - 1])
+                format!(
+                    "{values}.{method}(|{}| {})",
+                    variables[0].name,
+                    parts[parts.len() - 1]
+                )
             }
         })
     }

@@ -5,7 +5,9 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
-use super::syntax::{Body, Comparison, Expr, Quantifier, Range, Specification, Time, Type, Variable};
+use super::syntax::{
+    Body, Comparison, Expr, Quantifier, Range, Specification, Time, Type, Variable,
+};
 
 /// Representation of values in a query.
 #[derive(Clone, Copy, Debug)]
@@ -36,9 +38,17 @@ enum Moment {
 impl<'a> Query<'a> {
     /// Starts a query with `prelude`, which must declare all types. It may also define statements, by their symbols.
     pub fn new(specification: &'a Specification, encoding: Encoding, prelude: &str) -> Query<'a> {
-        let defined =
-            prelude.split('|').filter_map(|symbol| symbol.strip_prefix('$')).map(String::from).collect();
-        Query { specification, encoding, defined, text: prelude.into() }
+        let defined = prelude
+            .split('|')
+            .filter_map(|symbol| symbol.strip_prefix('$'))
+            .map(String::from)
+            .collect();
+        Query {
+            specification,
+            encoding,
+            defined,
+            text: prelude.into(),
+        }
     }
 
     /// Adds the assertion that a formula holds.
@@ -65,15 +75,33 @@ impl<'a> Query<'a> {
                 return self.literal(*position as u64, &Type::Declared(ty.clone()));
             }
             Expr::Variable(variable) => return variable.name.clone(),
-            Expr::Quantified { quantifier, variables, range, body } => {
+            Expr::Quantified {
+                quantifier,
+                variables,
+                range,
+                body,
+            } => {
                 let body = self.within_range(*quantifier, &variables[0], range, body, moment);
                 return self.quantified(*quantifier, variables, body);
             }
-            Expr::Majority { variable, config, witness, body } => {
+            Expr::Majority {
+                variable,
+                config,
+                witness,
+                body,
+            } => {
                 return self.majority(variable, config, witness, body);
             }
-            Expr::Call { name, is_primed: true, .. } => self.symbol(name, Moment::AfterStep),
-            Expr::Call { name, is_primed: false, .. } => self.symbol(name, moment),
+            Expr::Call {
+                name,
+                is_primed: true,
+                ..
+            } => self.symbol(name, Moment::AfterStep),
+            Expr::Call {
+                name,
+                is_primed: false,
+                ..
+            } => self.symbol(name, moment),
             Expr::Not(_) => "not".into(),
             Expr::And(_) => "and".into(),
             Expr::Or(_) => "or".into(),
@@ -83,11 +111,18 @@ impl<'a> Query<'a> {
         };
 
         let operands = self.list(expr.parts(), moment);
-        if operands.is_empty() { operator } else { format!("({operator} {operands})") }
+        if operands.is_empty() {
+            operator
+        } else {
+            format!("({operator} {operands})")
+        }
     }
 
     fn list<'e>(&mut self, exprs: impl IntoIterator<Item = &'e Expr>, moment: Moment) -> String {
-        let terms: Vec<String> = exprs.into_iter().map(|expr| self.translate(expr, moment)).collect();
+        let terms: Vec<String> = exprs
+            .into_iter()
+            .map(|expr| self.translate(expr, moment))
+            .collect();
         terms.join(" ")
     }
 
@@ -125,8 +160,11 @@ impl<'a> Query<'a> {
             Range::Any { triggers } => return self.with_triggers(body, triggers, moment),
             Range::Set(set) => format!("({} {name})", self.symbol(set, moment)),
             Range::Between { low, high } => {
-                let is_above =
-                    format!("({} {} {name})", self.comparison(Comparison::Less), self.translate(low, moment));
+                let is_above = format!(
+                    "({} {} {name})",
+                    self.comparison(Comparison::Less),
+                    self.translate(low, moment)
+                );
                 let is_within = format!(
                     "({} {name} {})",
                     self.comparison(Comparison::AtMost),
@@ -144,7 +182,9 @@ impl<'a> Query<'a> {
     /// Adds the hints for the solver to a quantifier's body. They do not change its meaning.
     fn with_triggers(&mut self, body: String, triggers: &[Vec<Expr>], moment: Moment) -> String {
         // What holds after a step is only ever a goal, and a goal needs no triggers.
-        if triggers.is_empty() || moment == Moment::AfterStep || matches!(self.encoding, Encoding::Finite(_))
+        if triggers.is_empty()
+            || moment == Moment::AfterStep
+            || matches!(self.encoding, Encoding::Finite(_))
         {
             return body;
         }
@@ -169,7 +209,11 @@ impl<'a> Query<'a> {
         for Variable { name, ty } in variables {
             let mut instances = String::new();
             for value in 0..1 << bits(ty) {
-                let _ = write!(instances, " (let (({name} {})) {formula})", self.literal(value, ty));
+                let _ = write!(
+                    instances,
+                    " (let (({name} {})) {formula})",
+                    self.literal(value, ty)
+                );
             }
             formula = format!("({junction}{instances})");
         }
@@ -177,7 +221,13 @@ impl<'a> Query<'a> {
     }
 
     /// Translates "a majority satisfies the body" as "the witness is a majority, and all its members satisfy the body".
-    fn majority(&mut self, variable: &Variable, config: &Expr, witness: &str, body: &Expr) -> String {
+    fn majority(
+        &mut self,
+        variable: &Variable,
+        config: &Expr,
+        witness: &str,
+        body: &Expr,
+    ) -> String {
         let witness = self.symbol(witness, Moment::BeforeStep);
         let is_majority = self.symbol("isMajority", Moment::BeforeStep);
         let member = self.symbol("member", Moment::BeforeStep);
@@ -185,7 +235,8 @@ impl<'a> Query<'a> {
         let body = self.term(body);
 
         let if_member = format!("(=> ({member} {} {witness}) {body})", variable.name);
-        let all_members = self.quantified(Quantifier::All, std::slice::from_ref(variable), if_member);
+        let all_members =
+            self.quantified(Quantifier::All, std::slice::from_ref(variable), if_member);
         format!("(and ({is_majority} {witness} {config}) {all_members})")
     }
 
@@ -193,7 +244,11 @@ impl<'a> Query<'a> {
     fn symbol(&mut self, name: &str, moment: Moment) -> String {
         let statement = self.specification.get(name);
         let is_primed = moment == Moment::AfterStep && statement.time == Time::State;
-        let name = if is_primed { format!("{name}'") } else { name.to_string() };
+        let name = if is_primed {
+            format!("{name}'")
+        } else {
+            name.to_string()
+        };
         let symbol = format!("|${name}|");
         if !self.defined.insert(name) {
             return symbol;
@@ -206,11 +261,21 @@ impl<'a> Query<'a> {
         let result = &statement.result;
         if let Some(definition) = definition {
             let parameters = sorted_variables(&statement.parameters);
-            let _ = writeln!(self.text, "(define-fun {symbol} ({parameters}) {result} {definition})");
+            let _ = writeln!(
+                self.text,
+                "(define-fun {symbol} ({parameters}) {result} {definition})"
+            );
         } else {
-            let types: Vec<String> =
-                statement.parameters.iter().map(|parameter| parameter.ty.to_string()).collect();
-            let _ = writeln!(self.text, "(declare-fun {symbol} ({}) {result})", types.join(" "));
+            let types: Vec<String> = statement
+                .parameters
+                .iter()
+                .map(|parameter| parameter.ty.to_string())
+                .collect();
+            let _ = writeln!(
+                self.text,
+                "(declare-fun {symbol} ({}) {result})",
+                types.join(" ")
+            );
         }
         symbol
     }
@@ -218,6 +283,9 @@ impl<'a> Query<'a> {
 
 /// Returns variables with their sorts, such as `(n Server) (i Number)`.
 fn sorted_variables(variables: &[Variable]) -> String {
-    let pairs: Vec<String> = variables.iter().map(|Variable { name, ty }| format!("({name} {ty})")).collect();
+    let pairs: Vec<String> = variables
+        .iter()
+        .map(|Variable { name, ty }| format!("({name} {ty})"))
+        .collect();
     pairs.join(" ")
 }

@@ -70,7 +70,13 @@ impl Specification {
     ///
     /// Returns an error for wrong syntax, an unknown name, or a wrong type.
     pub fn parse_expression(&self, text: &str) -> Result<Expr, Error> {
-        let mut tokens = Tokens::new(text, Place { page: "expression", line: 1 });
+        let mut tokens = Tokens::new(
+            text,
+            Place {
+                page: "expression",
+                line: 1,
+            },
+        );
         let expression = FormulaParser::new(self, &mut tokens, &[]).any_type()?;
         tokens.expect_end()?;
         Ok(expression)
@@ -79,16 +85,23 @@ impl Specification {
     /// Returns the declared variable with this name.
     pub(super) fn variable(&self, name: &str, place: Place) -> Result<Variable, Error> {
         match self.variables.get(name) {
-            Some(ty) => Ok(Variable { name: name.into(), ty: ty.clone() }),
-            None => {
-                Err(place.error(format!("`{name}` has no type: declare it with `variable {name}: TYPE`")))
-            }
+            Some(ty) => Ok(Variable {
+                name: name.into(),
+                ty: ty.clone(),
+            }),
+            None => Err(place.error(format!(
+                "`{name}` has no type: declare it with `variable {name}: TYPE`"
+            ))),
         }
     }
 
     /// Adds the names that a statement declares. Returns its body, if it has one.
     fn declare<'a>(&mut self, passage: Passage<'a>) -> Result<Option<Unparsed<'a>>, Error> {
-        let Passage { mut tokens, comment, paragraph } = passage;
+        let Passage {
+            mut tokens,
+            comment,
+            paragraph,
+        } = passage;
         let place = tokens.place();
 
         let position = match tokens.name()? {
@@ -97,29 +110,49 @@ impl Specification {
             "define" => self.define_word(&mut tokens)?,
             first => {
                 let known = KEYWORDS.iter().find(|(spelling, _)| *spelling == first);
-                let &(_, keyword) =
-                    known.ok_or_else(|| place.error(format!("no statement starts with `{first}`")))?;
+                let &(_, keyword) = known
+                    .ok_or_else(|| place.error(format!("no statement starts with `{first}`")))?;
                 if matches!(keyword, Keyword::Constant | Keyword::Word | Keyword::Set) {
-                    return self.declare_free(keyword, &mut tokens, &comment).map(|()| None);
+                    return self
+                        .declare_free(keyword, &mut tokens, &comment)
+                        .map(|()| None);
                 }
 
                 let head = self.parse_head(&mut tokens)?;
                 let result = self.parse_result(&mut tokens)?;
                 let is_claim = !matches!(keyword, Keyword::Let | Keyword::State);
                 if is_claim && (!head.parameters.is_empty() || result != Type::Bool) {
-                    return Err(place.error(format!("a `{first}` has neither parameters nor a type")));
+                    return Err(
+                        place.error(format!("a `{first}` has neither parameters nor a type"))
+                    );
                 }
-                self.add(keyword, head, result, if keyword.is_rule() { &paragraph } else { &comment })?
+                self.add(
+                    keyword,
+                    head,
+                    result,
+                    if keyword.is_rule() {
+                        &paragraph
+                    } else {
+                        &comment
+                    },
+                )?
             }
         };
-        Ok(Some(Unparsed { position, body: tokens }))
+        Ok(Some(Unparsed {
+            position,
+            body: tokens,
+        }))
     }
 
     /// Parses `Server, Entry` or `Role = FOLLOWER, LEADER`.
     fn declare_types(&mut self, tokens: &mut Tokens) -> Result<(), Error> {
         let place = tokens.place();
         let names = tokens.names()?;
-        let values = if names.len() == 1 && tokens.take("=") { tokens.names()? } else { Vec::new() };
+        let values = if names.len() == 1 && tokens.take("=") {
+            tokens.names()?
+        } else {
+            Vec::new()
+        };
 
         for name in names {
             if self.type_named(name).is_some() {
@@ -128,7 +161,10 @@ impl Specification {
             self.types.insert(name.into(), Vec::new());
             for value in &values {
                 self.check_is_new(value, place)?;
-                self.types.entry(name.into()).or_default().push((*value).into());
+                self.types
+                    .entry(name.into())
+                    .or_default()
+                    .push((*value).into());
             }
         }
         tokens.expect_end()
@@ -149,7 +185,12 @@ impl Specification {
     }
 
     /// Parses `term, termAt(i): Number`: functions of one type, without a definition.
-    fn declare_free(&mut self, keyword: Keyword, tokens: &mut Tokens, text: &str) -> Result<(), Error> {
+    fn declare_free(
+        &mut self,
+        keyword: Keyword,
+        tokens: &mut Tokens,
+        text: &str,
+    ) -> Result<(), Error> {
         let mut heads = vec![self.parse_head(tokens)?];
         while tokens.take(",") {
             heads.push(self.parse_head(tokens)?);
@@ -159,7 +200,10 @@ impl Specification {
         for mut head in heads {
             if keyword == Keyword::Set {
                 // A set is the predicate that is true of its members.
-                head.parameters = vec![Variable { name: "element".into(), ty: ty.clone() }];
+                head.parameters = vec![Variable {
+                    name: "element".into(),
+                    ty: ty.clone(),
+                }];
                 self.add(keyword, head, Type::Bool, text)?;
             } else {
                 self.add(keyword, head, ty.clone(), text)?;
@@ -170,7 +214,11 @@ impl Specification {
 
     /// Parses the head after `define`, and returns the position of the word that it defines.
     fn define_word(&mut self, tokens: &mut Tokens) -> Result<usize, Error> {
-        let Head { name, parameters, place } = self.parse_head(tokens)?;
+        let Head {
+            name,
+            parameters,
+            place,
+        } = self.parse_head(tokens)?;
         let is_open_word = |statement: &Statement| {
             let is_word = matches!(statement.keyword, Keyword::Word | Keyword::Set);
             is_word && statement.name == name && matches!(statement.body, Body::Free)
@@ -202,18 +250,27 @@ impl Specification {
             }
             tokens.expect(")")?;
         }
-        Ok(Head { name, parameters, place })
+        Ok(Head {
+            name,
+            parameters,
+            place,
+        })
     }
 
     /// Parses `: Number`. Without it, the type is `Bool`.
     fn parse_result(&self, tokens: &mut Tokens) -> Result<Type, Error> {
-        if tokens.take(":") { self.parse_type(tokens) } else { Ok(Type::Bool) }
+        if tokens.take(":") {
+            self.parse_type(tokens)
+        } else {
+            Ok(Type::Bool)
+        }
     }
 
     fn parse_type(&self, tokens: &mut Tokens) -> Result<Type, Error> {
         let place = tokens.place();
         let name = tokens.name()?;
-        self.type_named(name).ok_or_else(|| place.error(format!("the type `{name}` is not declared")))
+        self.type_named(name)
+            .ok_or_else(|| place.error(format!("the type `{name}` is not declared")))
     }
 
     fn type_named(&self, name: &str) -> Option<Type> {
@@ -226,8 +283,18 @@ impl Specification {
     }
 
     /// Adds a statement without a body, and returns its position.
-    fn add(&mut self, keyword: Keyword, head: Head, result: Type, text: &str) -> Result<usize, Error> {
-        let Head { name, parameters, place } = head;
+    fn add(
+        &mut self,
+        keyword: Keyword,
+        head: Head,
+        result: Type,
+        text: &str,
+    ) -> Result<usize, Error> {
+        let Head {
+            name,
+            parameters,
+            place,
+        } = head;
         self.check_is_new(&name, place)?;
 
         self.statements.push(Statement {
@@ -258,14 +325,24 @@ impl Specification {
         };
 
         let body = if statement.keyword == Keyword::State {
-            let first = if tokens.take("=") { Some(parse(&mut tokens)?) } else { None };
+            let first = if tokens.take("=") {
+                Some(parse(&mut tokens)?)
+            } else {
+                None
+            };
             tokens.expect("next")?;
-            Body::State { first, next: parse(&mut tokens)? }
+            Body::State {
+                first,
+                next: parse(&mut tokens)?,
+            }
         } else {
             tokens.expect("=")?;
             let formula = parse(&mut tokens)?;
             if statement.keyword == Keyword::Lemma && tokens.take("using") {
-                Body::Lemma { formula, using: parse(&mut tokens)? }
+                Body::Lemma {
+                    formula,
+                    using: parse(&mut tokens)?,
+                }
             } else {
                 Body::Value(formula)
             }

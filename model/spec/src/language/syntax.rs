@@ -263,7 +263,9 @@ pub enum Range {
 impl Specification {
     /// Returns the statement with this name.
     pub fn find(&self, name: &str) -> Option<&Statement> {
-        self.statements.iter().find(|statement| statement.name == name)
+        self.statements
+            .iter()
+            .find(|statement| statement.name == name)
     }
 
     /// Returns the statement that a formula of this specification refers to.
@@ -272,17 +274,22 @@ impl Specification {
     ///
     /// Panics if no statement has this name.
     pub fn get(&self, name: &str) -> &Statement {
-        self.find(name).unwrap_or_else(|| panic!("`{name}` is not declared"))
+        self.find(name)
+            .unwrap_or_else(|| panic!("`{name}` is not declared"))
     }
 
     /// Returns the statements of one kind, in the order of the pages.
     pub fn all(&self, keyword: Keyword) -> impl Iterator<Item = &Statement> {
-        self.statements.iter().filter(move |statement| statement.keyword == keyword)
+        self.statements
+            .iter()
+            .filter(move |statement| statement.keyword == keyword)
     }
 
     /// Returns the rules, proved or only checked, in the order of the pages.
     pub fn rules(&self) -> impl Iterator<Item = &Statement> {
-        self.statements.iter().filter(|statement| statement.keyword.is_rule())
+        self.statements
+            .iter()
+            .filter(|statement| statement.keyword.is_rule())
     }
 }
 
@@ -304,8 +311,17 @@ impl Statement {
 
     /// Returns a call of this statement with its own parameters as arguments.
     pub fn call(&self) -> Expr {
-        let arguments = self.parameters.iter().cloned().map(Expr::Variable).collect();
-        Expr::Call { name: self.name.clone(), arguments, is_primed: false }
+        let arguments = self
+            .parameters
+            .iter()
+            .cloned()
+            .map(Expr::Variable)
+            .collect();
+        Expr::Call {
+            name: self.name.clone(),
+            arguments,
+            is_primed: false,
+        }
     }
 }
 
@@ -313,13 +329,21 @@ impl Expr {
     /// Returns the expressions that this one is directly made of. Triggers are not among them.
     pub fn parts(&self) -> Vec<&Expr> {
         match self {
-            Expr::Truth(_) | Expr::Number(_) | Expr::Listed { .. } | Expr::Variable(_) => Vec::new(),
-            Expr::Call { arguments: parts, .. } | Expr::And(parts) | Expr::Or(parts) => {
-                parts.iter().collect()
+            Expr::Truth(_) | Expr::Number(_) | Expr::Listed { .. } | Expr::Variable(_) => {
+                Vec::new()
             }
+            Expr::Call {
+                arguments: parts, ..
+            }
+            | Expr::And(parts)
+            | Expr::Or(parts) => parts.iter().collect(),
             Expr::Not(part) => vec![part],
             Expr::Implies(left, right) | Expr::Compare(_, left, right) => vec![left, right],
-            Expr::If { condition, then, otherwise } => vec![condition, then, otherwise],
+            Expr::If {
+                condition,
+                then,
+                otherwise,
+            } => vec![condition, then, otherwise],
             Expr::Quantified { range, body, .. } => match &**range {
                 Range::Between { low, high } => vec![low, high, body],
                 Range::Any { .. } | Range::Set(_) => vec![body],
@@ -343,7 +367,10 @@ impl Expr {
 
 impl Place {
     pub(super) fn error(self, message: impl Into<String>) -> Error {
-        Error { place: self, message: message.into() }
+        Error {
+            place: self,
+            message: message.into(),
+        }
     }
 }
 
@@ -359,7 +386,11 @@ impl fmt::Display for Type {
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}: {}", self.place.page, self.place.line, self.message)
+        write!(
+            f,
+            "{}:{}: {}",
+            self.place.page, self.place.line, self.message
+        )
     }
 }
 

@@ -34,9 +34,16 @@ pub(super) fn passages(page: Page<'_>) -> Result<Vec<Passage<'_>>, Error> {
     let mut comment = Vec::new();
 
     for (index, line) in page.text.lines().enumerate() {
-        let place = Place { page: page.name, line: index + 1 };
+        let place = Place {
+            page: page.name,
+            line: index + 1,
+        };
         if line.starts_with("```") {
-            open_block = if open_block.is_some() { None } else { Some(place) };
+            open_block = if open_block.is_some() {
+                None
+            } else {
+                Some(place)
+            };
         } else if open_block.is_none() && line.is_empty() {
             paragraph.clear();
         } else if open_block.is_none() {
@@ -44,12 +51,17 @@ pub(super) fn passages(page: Page<'_>) -> Result<Vec<Passage<'_>>, Error> {
         } else if let Some(text) = line.strip_prefix("-- ") {
             comment.push(text);
         } else if line.starts_with(' ') {
-            let continued =
-                passages.last_mut().ok_or_else(|| place.error("this line continues no statement"))?;
+            let continued = passages
+                .last_mut()
+                .ok_or_else(|| place.error("this line continues no statement"))?;
             continued.tokens.add_line(line, place);
         } else if !line.is_empty() {
             let tokens = Tokens::new(line, place);
-            passages.push(Passage { tokens, comment: comment.join(" "), paragraph: paragraph.join(" ") });
+            passages.push(Passage {
+                tokens,
+                comment: comment.join(" "),
+                paragraph: paragraph.join(" "),
+            });
             comment.clear();
         }
     }
@@ -63,7 +75,11 @@ pub(super) fn passages(page: Page<'_>) -> Result<Vec<Passage<'_>>, Error> {
 impl<'a> Tokens<'a> {
     /// Returns the tokens of one line.
     pub fn new(line: &'a str, place: Place) -> Tokens<'a> {
-        let mut tokens = Tokens { all: Vec::new(), position: 0, last_line: place };
+        let mut tokens = Tokens {
+            all: Vec::new(),
+            position: 0,
+            last_line: place,
+        };
         tokens.add_line(line, place);
         tokens
     }
@@ -80,12 +96,16 @@ impl<'a> Tokens<'a> {
 
     /// Returns the line of the next token, or the last line if all are read.
     pub fn place(&self) -> Place {
-        self.all.get(self.position).map_or(self.last_line, |token| token.place)
+        self.all
+            .get(self.position)
+            .map_or(self.last_line, |token| token.place)
     }
 
     /// Returns the token that comes after `skipped` others, without reading it.
     pub fn peek(&self, skipped: usize) -> Option<&'a str> {
-        self.all.get(self.position + skipped).map(|token| token.text)
+        self.all
+            .get(self.position + skipped)
+            .map(|token| token.text)
     }
 
     /// Reads the next token if it is `wanted`, and returns whether it was.
@@ -99,12 +119,20 @@ impl<'a> Tokens<'a> {
 
     /// Reads the next token, which must be `wanted`.
     pub fn expect(&mut self, wanted: &str) -> Result<(), Error> {
-        if self.take(wanted) { Ok(()) } else { Err(self.expected(&format!("`{wanted}`"))) }
+        if self.take(wanted) {
+            Ok(())
+        } else {
+            Err(self.expected(&format!("`{wanted}`")))
+        }
     }
 
     /// Checks that all tokens are read.
     pub fn expect_end(&self) -> Result<(), Error> {
-        if self.peek(0).is_none() { Ok(()) } else { Err(self.expected("the end of the statement")) }
+        if self.peek(0).is_none() {
+            Ok(())
+        } else {
+            Err(self.expected("the end of the statement"))
+        }
     }
 
     /// Reads a name or a numeral.
@@ -126,8 +154,12 @@ impl<'a> Tokens<'a> {
 
     fn expected(&self, wanted: &str) -> Error {
         match self.peek(0) {
-            Some(found) => self.place().error(format!("expected {wanted}, but found `{found}`")),
-            None => self.place().error(format!("expected {wanted}, but the statement ends")),
+            Some(found) => self
+                .place()
+                .error(format!("expected {wanted}, but found `{found}`")),
+            None => self
+                .place()
+                .error(format!("expected {wanted}, but the statement ends")),
         }
     }
 }
@@ -135,7 +167,8 @@ impl<'a> Tokens<'a> {
 /// Returns the length in bytes of the token with which `text` starts.
 fn token_length(text: &str) -> usize {
     if text.starts_with(is_in_name) {
-        text.find(|character| !is_in_name(character)).unwrap_or(text.len())
+        text.find(|character| !is_in_name(character))
+            .unwrap_or(text.len())
     } else if text.starts_with("<=") || text.starts_with("!=") {
         2
     } else {

@@ -6,13 +6,22 @@ use super::syntax::{Body, Error, Expr, Keyword, Specification, Statement, Time};
 
 /// Finds out what each statement depends on, and checks that it may.
 pub(super) fn validate(specification: &mut Specification) -> Result<(), Error> {
-    let mut times = Times { specification, known: BTreeMap::new(), in_progress: Vec::new() };
+    let mut times = Times {
+        specification,
+        known: BTreeMap::new(),
+        in_progress: Vec::new(),
+    };
     let mut witnesses = BTreeSet::new();
     let mut found = Vec::new();
     for statement in &specification.statements {
         found.push(times.check(statement)?);
         if let Some(value) = statement.value() {
-            check_majorities(statement, value, statement.keyword.is_rule(), &mut witnesses)?;
+            check_majorities(
+                statement,
+                value,
+                statement.keyword.is_rule(),
+                &mut witnesses,
+            )?;
         }
     }
 
@@ -39,18 +48,22 @@ impl<'a> Times<'a> {
             if let Some(first) = first
                 && self.of_expr(first, statement)? != Time::Never
             {
-                return Err(statement.place.error(format!("the first value of `{name}` must be constant")));
+                return Err(statement
+                    .place
+                    .error(format!("the first value of `{name}` must be constant")));
             }
         }
 
         let time = self.of_statement(statement)?;
         match statement.keyword {
-            Keyword::Axiom if time > Time::Never => {
-                Err(statement.place.error(format!("the axiom `{name}` may use only constants")))
-            }
-            Keyword::Invariant | Keyword::Theorem if time > Time::State => Err(statement
+            Keyword::Axiom if time > Time::Never => Err(statement
                 .place
-                .error(format!("`{name}` is about one state, and must not use a word of a step"))),
+                .error(format!("the axiom `{name}` may use only constants"))),
+            Keyword::Invariant | Keyword::Theorem if time > Time::State => {
+                Err(statement.place.error(format!(
+                    "`{name}` is about one state, and must not use a word of a step"
+                )))
+            }
             _ => Ok(time),
         }
     }
@@ -61,7 +74,9 @@ impl<'a> Times<'a> {
             return Ok(*time);
         }
         if self.in_progress.contains(&name) {
-            return Err(statement.place.error(format!("`{name}` is defined in terms of itself")));
+            return Err(statement
+                .place
+                .error(format!("`{name}` is defined in terms of itself")));
         }
 
         let mut time = match statement.keyword {
@@ -83,15 +98,20 @@ impl<'a> Times<'a> {
         if let Some(name) = expr.reference() {
             let used = self.specification.get(name);
             if used.keyword.is_rule() {
-                return Err(within.place.error(format!("the rule `{name}` cannot be part of a formula")));
+                return Err(within
+                    .place
+                    .error(format!("the rule `{name}` cannot be part of a formula")));
             }
             time = self.of_statement(used)?;
 
-            if let Expr::Call { is_primed: true, .. } = expr {
+            if let Expr::Call {
+                is_primed: true, ..
+            } = expr
+            {
                 if time != Time::State {
-                    return Err(within
-                        .place
-                        .error(format!("`{name}` is not about a state, so it takes no prime")));
+                    return Err(within.place.error(format!(
+                        "`{name}` is not about a state, so it takes no prime"
+                    )));
                 }
                 time = Time::Step;
             }
@@ -116,12 +136,14 @@ fn check_majorities<'a>(
 ) -> Result<(), Error> {
     if let Expr::Majority { witness, .. } = expr {
         if !is_demanded {
-            return Err(statement
-                .place
-                .error("a majority can only be demanded by a rule: not negated, and in no condition"));
+            return Err(statement.place.error(
+                "a majority can only be demanded by a rule: not negated, and in no condition",
+            ));
         }
         if !witnesses.insert(witness) {
-            return Err(statement.place.error(format!("`{witness}` names two majorities")));
+            return Err(statement
+                .place
+                .error(format!("`{witness}` names two majorities")));
         }
     }
 

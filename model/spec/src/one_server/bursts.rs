@@ -12,8 +12,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use raftlab_core::{
-    AppendResult, Body, Change, Command, Config, Entry, Index, Input, LogId, Membership, Message, NodeId,
-    Payload, ReadId, Role, Round, Rule, Span, Term, Timer,
+    AppendResult, Body, Change, Command, Config, Entry, Index, Input, LogId, Membership, Message,
+    NodeId, Payload, ReadId, Role, Round, Rule, Span, Term, Timer,
 };
 use raftlab_explorer::{catch_panic, panic_message};
 use rand_chacha::ChaCha8Rng;
@@ -30,8 +30,11 @@ pub const INPUTS_MAX: u64 = 20_000;
 
 /// Cluster sizes and settings. Their numbers have no common factor, so consecutive seeds have every combination.
 const VOTERS: [u64; 4] = [3, 19, 6, VOTERS_MAX];
-const SETTINGS: [&[Extra]; 3] =
-    [&[DefaultLimits, PreVote], &[DefaultLimits, Leases], &[DefaultLimits, LogReads]];
+const SETTINGS: [&[Extra]; 3] = [
+    &[DefaultLimits, PreVote],
+    &[DefaultLimits, Leases],
+    &[DefaultLimits, LogReads],
+];
 
 /// Number of bursts in a walk.
 const BURSTS: usize = 24;
@@ -97,7 +100,12 @@ struct Walk {
 ///
 /// Returns the first step that breaks a rule or a premise, or panics.
 pub fn walk(seed: u64, without: Option<Rule>) -> Result<u64, Box<BurstViolation>> {
-    let row = Row { voters: nth(&VOTERS, seed), terms: 0, entries: 0, with: nth(&SETTINGS, seed) };
+    let row = Row {
+        voters: nth(&VOTERS, seed),
+        terms: 0,
+        entries: 0,
+        with: nth(&SETTINGS, seed),
+    };
     let config = without.into_iter().fold(row.config(), Config::without);
     let mut walk = Walk {
         host: Host::new(&config.into()),
@@ -126,9 +134,18 @@ impl Walk {
         let changes = length.min(300);
 
         if self.host.raft().is_leader() {
-            let own =
-                [Burst::Commands(length), Burst::Reads(length), Burst::Replies, Burst::Changes(changes)];
-            let rare = [Burst::Compaction, Burst::Compaction, Burst::Overwrite(length), Burst::Crash];
+            let own = [
+                Burst::Commands(length),
+                Burst::Reads(length),
+                Burst::Replies,
+                Burst::Changes(changes),
+            ];
+            let rare = [
+                Burst::Compaction,
+                Burst::Compaction,
+                Burst::Overwrite(length),
+                Burst::Crash,
+            ];
             let is_rare = self.below(4) == 0;
             self.pick(if is_rare { &rare } else { &own })
         } else {
@@ -151,11 +168,14 @@ impl Walk {
         let length = burst.length();
 
         for number in 1..=length {
-            let Some(event) = self.next_event(burst) else { break };
+            let Some(event) = self.next_event(burst) else {
+                break;
+            };
             let is_likely_limit = (number - 1..=number + 1).any(u64::is_power_of_two);
-            let is_wanted =
-                is_likely_limit || matches!(burst, Burst::Election | Burst::Replies | Burst::Writes);
-            let is_checked = number == length || is_wanted && self.waiting_reads() <= READS_CHECKED_MAX;
+            let is_wanted = is_likely_limit
+                || matches!(burst, Burst::Election | Burst::Replies | Burst::Writes);
+            let is_checked =
+                number == length || is_wanted && self.waiting_reads() <= READS_CHECKED_MAX;
 
             let outcome = catch_panic(|| self.take_step(&event, is_checked));
             if outcome.is_err() || !self.host.broken.is_empty() {
@@ -186,7 +206,9 @@ impl Walk {
 
     /// Returns the number of reads that the rules speak of.
     fn waiting_reads(&self) -> usize {
-        let Some(reads) = self.host.raft().reads() else { return 0 };
+        let Some(reads) = self.host.raft().reads() else {
+            return 0;
+        };
         reads.logged.len() + reads.open.as_ref().map_or(0, |round| round.reads.len())
     }
 
@@ -197,7 +219,10 @@ impl Walk {
             Burst::Replies => self.reply().or_else(|| self.finish_write()),
             Burst::Commands(_) => Some(Event::Input(Input::Propose(Command::new(b"x")))),
             Burst::Reads(_) => Some(Event::Input(Input::Read(ReadId(self.steps)))),
-            Burst::Changes(_) => self.finish_write().or_else(|| self.reply()).or_else(|| Some(self.change())),
+            Burst::Changes(_) => self
+                .finish_write()
+                .or_else(|| self.reply())
+                .or_else(|| Some(self.change())),
             Burst::Entries(_) => Some(self.append(Payload::Noop)),
             Burst::Configurations(_) => {
                 let voters = self.host.raft().membership().voters().clone();
@@ -207,7 +232,10 @@ impl Walk {
             Burst::Overwrite(count) => Some(self.overwrite(count)),
             Burst::Writes => self.finish_write(),
             Burst::Compaction => self.compact(),
-            Burst::Crash => Some(Event::Crash { written: 0, keeps_applied: false }),
+            Burst::Crash => Some(Event::Crash {
+                written: 0,
+                keeps_applied: false,
+            }),
         }
     }
 
@@ -223,12 +251,20 @@ impl Walk {
             Role::Leader { .. } => return None,
             _ if self.host.is_writing() => return Some(Event::Sync),
             Role::Follower { in_contact, .. } => {
-                let timer = if *in_contact { Timer::LeaderContact } else { Timer::Election };
+                let timer = if *in_contact {
+                    Timer::LeaderContact
+                } else {
+                    Timer::Election
+                };
                 return Some(Event::Input(Input::Timeout(timer)));
             }
-            Role::PreCandidate { votes } => {
-                (votes, Body::PreVoteReply { asked: Term(term.0 + 1), granted: true })
-            }
+            Role::PreCandidate { votes } => (
+                votes,
+                Body::PreVoteReply {
+                    asked: Term(term.0 + 1),
+                    granted: true,
+                },
+            ),
             Role::Candidate { votes } => (votes, Body::VoteReply { granted: true }),
         };
 
@@ -244,8 +280,13 @@ impl Walk {
 
         let mut late = Vec::new();
         for peer in raft.peers() {
-            let lacks_entries = raft.progress(peer).is_some_and(|progress| progress.match_index < last);
-            let lacks_round = reads.open.as_ref().is_some_and(|open| !open.confirmed.contains_key(&peer));
+            let lacks_entries = raft
+                .progress(peer)
+                .is_some_and(|progress| progress.match_index < last);
+            let lacks_round = reads
+                .open
+                .as_ref()
+                .is_some_and(|open| !open.confirmed.contains_key(&peer));
             if lacks_entries || lacks_round {
                 late.push(peer);
             }
@@ -256,14 +297,25 @@ impl Walk {
 
         let answer = AppendResult::Accepted { matched: last };
         let promise = Span(self.below(9));
-        Some(receive(self.pick(&late), term, Body::AppendReply { answer, round, promise }))
+        Some(receive(
+            self.pick(&late),
+            term,
+            Body::AppendReply {
+                answer,
+                round,
+                promise,
+            },
+        ))
     }
 
     /// Returns a request to add, promote or remove a newcomer.
     fn change(&mut self) -> Event {
         let config = self.host.raft().membership();
         let learner = config.learners().next();
-        let new_voter = config.voters().iter().find(|voter| voter.0 >= FIRST_NEWCOMER);
+        let new_voter = config
+            .voters()
+            .iter()
+            .find(|voter| voter.0 >= FIRST_NEWCOMER);
 
         let change = match (learner, new_voter) {
             (_, Some(voter)) => Change::Remove(voter),
@@ -284,29 +336,65 @@ impl Walk {
         let term = Term(raft.term().0 + u64::from(!has_leader));
         let prev = raft.log().last();
 
-        let entries = vec![Entry { id: LogId::new(term, Index(prev.index.0 + 1)), payload }];
+        let entries = vec![Entry {
+            id: LogId::new(term, Index(prev.index.0 + 1)),
+            payload,
+        }];
         let commit = Index(prev.index.0.saturating_sub(self.below(100)));
-        receive(NodeId(2), term, Body::AppendEntries { prev, entries, commit, round: Round(0) })
+        receive(
+            NodeId(2),
+            term,
+            Body::AppendEntries {
+                prev,
+                entries,
+                commit,
+                round: Round(0),
+            },
+        )
     }
 
     fn overwrite(&mut self, count: u64) -> Event {
-        let (commit, last) = (self.host.raft().commit(), self.host.raft().log().last().index);
+        let (commit, last) = (
+            self.host.raft().commit(),
+            self.host.raft().log().last().index,
+        );
         let kept = Index(commit.0 + self.below(last.0 - commit.0 + 1));
 
         let raft = self.host.raft();
         let prev = LogId::new(raft.log().term_at(kept).unwrap_or_default(), kept);
         let term = Term(raft.term().0 + 1);
-        let entry = |offset| Entry { id: LogId::new(term, Index(kept.0 + offset)), payload: Payload::Noop };
+        let entry = |offset| Entry {
+            id: LogId::new(term, Index(kept.0 + offset)),
+            payload: Payload::Noop,
+        };
         let entries = (1..=count).map(entry).collect();
-        receive(NodeId(2), term, Body::AppendEntries { prev, entries, commit: kept, round: Round(0) })
+        receive(
+            NodeId(2),
+            term,
+            Body::AppendEntries {
+                prev,
+                entries,
+                commit: kept,
+                round: Round(0),
+            },
+        )
     }
 
     /// Returns the report of a snapshot that ends at any applied entry, however many have followed.
     fn compact(&mut self) -> Option<Event> {
         let base = self.host.raft().log().base().index;
-        let applied_since = self.host.applied().0.checked_sub(base.0).filter(|count| *count > 0)?;
+        let applied_since = self
+            .host
+            .applied()
+            .0
+            .checked_sub(base.0)
+            .filter(|count| *count > 0)?;
         let through = Index(base.0 + 1 + self.below(applied_since));
-        Some(Event::Input(Input::Compact { through, length: 1, reference: reference(through) }))
+        Some(Event::Input(Input::Compact {
+            through,
+            length: 1,
+            reference: reference(through),
+        }))
     }
 
     fn below(&mut self, limit: u64) -> u64 {
@@ -340,11 +428,20 @@ impl fmt::Display for Burst {
             Burst::Replies => f.write_str("receives replies from all followers"),
             Burst::Commands(count) => write!(f, "receives commands from clients ({count})"),
             Burst::Reads(count) => write!(f, "receives reads from clients ({count})"),
-            Burst::Changes(steps) => write!(f, "changes the membership again and again ({steps} steps)"),
-            Burst::Entries(count) => write!(f, "receives entries from a leader, one at a time ({count})"),
-            Burst::Configurations(count) => write!(f, "receives configurations from a leader ({count})"),
+            Burst::Changes(steps) => {
+                write!(f, "changes the membership again and again ({steps} steps)")
+            }
+            Burst::Entries(count) => {
+                write!(f, "receives entries from a leader, one at a time ({count})")
+            }
+            Burst::Configurations(count) => {
+                write!(f, "receives configurations from a leader ({count})")
+            }
             Burst::Overwrite(count) => {
-                write!(f, "receives one message with entries of a new leader ({count})")
+                write!(
+                    f,
+                    "receives one message with entries of a new leader ({count})"
+                )
             }
             Burst::Writes => f.write_str("its disk finishes all writes"),
             Burst::Compaction => f.write_str("compacts a part of its log"),
@@ -360,5 +457,8 @@ fn nth<T: Copy>(choices: &[T], number: u64) -> T {
 }
 
 fn receive(from: NodeId, term: Term, body: Body) -> Event {
-    Event::Input(Input::Receive { from, message: Message { term, body } })
+    Event::Input(Input::Receive {
+        from,
+        message: Message { term, body },
+    })
 }

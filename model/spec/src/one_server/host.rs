@@ -9,9 +9,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Apply, Batch, Body, Chunk, Config, Driver, Durable, Effects, Entry, Features, Index, Input, Membership,
-    Message, Names, NodeId, Options, Output, Payload, Raft, ReadAt, ReadMode, Role, Snapshot, Stored, Time,
-    Timer, Write,
+    Apply, Batch, Body, Chunk, Config, Driver, Durable, Effects, Entry, Features, Index, Input,
+    Membership, Message, Names, NodeId, Options, Output, Payload, Raft, ReadAt, ReadMode, Role,
+    Snapshot, Stored, Time, Timer, Write,
 };
 
 use super::FAR;
@@ -36,10 +36,14 @@ const APPLY_IN_ORDER: Broken = (
     "apply-in-order",
     "The state machine gets each entry once and in order, and a read only after its readIndex.",
 );
-const LEADER_CAN_CRASH: Broken =
-    ("leader-can-crash", "If a leader crashed now and lost its pending writes, that would obey the rules.");
-const WRITES_CANNOT_TEAR: Broken =
-    ("writes-cannot-tear", "A step writes its term and vote first, and then at most one record of its log.");
+const LEADER_CAN_CRASH: Broken = (
+    "leader-can-crash",
+    "If a leader crashed now and lost its pending writes, that would obey the rules.",
+);
+const WRITES_CANNOT_TEAR: Broken = (
+    "writes-cannot-tear",
+    "A step writes its term and vote first, and then at most one record of its log.",
+);
 const CHUNKS_ARE_PASSED_ON: Broken = (
     "chunks-are-passed-on",
     "The host gets chunks as the core has produced them, and reports a whole snapshot as its last chunk describes it.",
@@ -129,7 +133,10 @@ impl Host {
     }
 
     fn start(config: &Arc<Config>, disk: Durable, applied: Index) -> Host {
-        let options = Options { applied, ..Options::default() };
+        let options = Options {
+            applied,
+            ..Options::default()
+        };
         let mut host = Host {
             config: config.clone(),
             driver: Driver::start(config.clone(), disk.clone(), options, Time(0)),
@@ -147,7 +154,10 @@ impl Host {
         let output = host.driver.output();
         let saved = host.disk.snapshot.as_deref().map(Visible::Restore);
         let only_restores = leaving(&output).all(|effect| Some(effect) == saved);
-        host.require(only_restores && output.messages.is_empty(), EFFECTS_WAIT_FOR_DISK);
+        host.require(
+            only_restores && output.messages.is_empty(),
+            EFFECTS_WAIT_FOR_DISK,
+        );
 
         host.carry_out(output);
         host.require(host.applied >= host.disk.log.base().index, APPLY_IN_ORDER);
@@ -185,12 +195,18 @@ impl Host {
     /// Returns each configuration that is on the disk or waits for it.
     pub(super) fn configurations(&self) -> Vec<&Membership> {
         let mut entries = vec![self.disk.log.entries()];
-        let mut configs: Vec<&Membership> =
-            self.disk.snapshot.iter().map(|snapshot| &*snapshot.membership).collect();
+        let mut configs: Vec<&Membership> = self
+            .disk
+            .snapshot
+            .iter()
+            .map(|snapshot| &*snapshot.membership)
+            .collect();
         configs.extend(self.chunks.iter().map(|chunk| &*chunk.membership));
         for write in self.pending() {
             match write {
-                Write::Log { entries: written, .. } => entries.push(written),
+                Write::Log {
+                    entries: written, ..
+                } => entries.push(written),
                 Write::Snapshot(snapshot) => configs.push(&snapshot.membership),
                 Write::Vote { .. } | Write::Promise(_) => {}
             }
@@ -209,7 +225,10 @@ impl Host {
         let mut messages = Vec::new();
         for (batch, effects) in self.driver.unsynced().enumerate() {
             messages.extend(
-                effects.messages().filter(|(to, _)| *to == peer).map(|(_, message)| (batch, message)),
+                effects
+                    .messages()
+                    .filter(|(to, _)| *to == peer)
+                    .map(|(_, message)| (batch, message)),
             );
         }
         messages
@@ -225,7 +244,11 @@ impl Host {
             driver: self.driver.renamed(self.config.clone(), names),
             disk: self.disk.renamed(names).into(),
             writing: self.writing.as_ref().map(|batch| batch.renamed(names)),
-            chunks: self.chunks.iter().map(|chunk| chunk.renamed(names)).collect(),
+            chunks: self
+                .chunks
+                .iter()
+                .map(|chunk| chunk.renamed(names))
+                .collect(),
             broken: self.broken.clone(),
             ..*self
         }
@@ -233,14 +256,23 @@ impl Host {
 
     /// Returns the server after an event, or `None` if the event is impossible or leaves it as it is.
     pub(super) fn after(&self, event: &Event) -> Option<Host> {
-        let mut next = Host { broken: Vec::new(), ..self.clone() };
+        let mut next = Host {
+            broken: Vec::new(),
+            ..self.clone()
+        };
         let mut confirmed_records = 0;
         let input = match event {
-            Event::Crash { written, keeps_applied } => {
+            Event::Crash {
+                written,
+                keeps_applied,
+            } => {
                 return self.crash(&self.config, *written, *keeps_applied);
             }
             Event::RestartWith(reads) => {
-                let features = Features { reads: *reads, ..self.config.features() };
+                let features = Features {
+                    reads: *reads,
+                    ..self.config.features()
+                };
                 return self.crash(&(*self.config).clone().with(features).into(), 0, false);
             }
             Event::Wait => return is_leader(self.raft()).then_some(Host { now: LATER, ..next }),
@@ -276,7 +308,10 @@ impl Host {
     /// Passes an input to `next`, which is this server after what its disk has done, and checks the step.
     fn step(&self, mut next: Host, input: &Input, confirmed_records: usize) -> Option<Host> {
         let mut effects = Effects::default();
-        next.driver.step_observed(self.now, input.clone(), |_, of_step| effects = of_step.clone());
+        next.driver
+            .step_observed(self.now, input.clone(), |_, of_step| {
+                effects = of_step.clone()
+            });
         let output = next.driver.output();
 
         // Many inputs are ignored. That is no step, so there is nothing to check.
@@ -292,7 +327,12 @@ impl Host {
 
         let keeps_term = self.raft().term() == next.raft().term();
         let leads = is_leader(next.raft()) || is_leader(self.raft()) && keeps_term;
-        let reaction = Reaction { effects: &effects, output: &output, leads, confirmed_records };
+        let reaction = Reaction {
+            effects: &effects,
+            output: &output,
+            leads,
+            confirmed_records,
+        };
         next.require(self.effects_wait(&reaction, &next), EFFECTS_WAIT_FOR_DISK);
         next.require(!can_tear(effects.writes()), WRITES_CANNOT_TEAR);
         let has_same_chunks = output.chunks_to_send == effects.chunks_to_send
@@ -308,7 +348,10 @@ impl Host {
             output: &output,
         };
         next.broken.extend(next.leases.record(&lease_step));
-        next.broken.extend(next.leases.check_memory(next.driver.raft(), next.disk.promise));
+        next.broken.extend(
+            next.leases
+                .check_memory(next.driver.raft(), next.disk.promise),
+        );
         // Only a leader reads its clock, so the time of the others does not matter.
         if !is_leader(next.raft()) {
             next.now = Time(0);
@@ -325,7 +368,11 @@ impl Host {
             next.require(next.writes_match_state(), WRITES_MATCH_STATE);
         }
         if is_changed && leads {
-            let leader = if is_leader(next.raft()) { next.raft() } else { self.raft() };
+            let leader = if is_leader(next.raft()) {
+                next.raft()
+            } else {
+                self.raft()
+            };
             next.require(next.can_crash_as(leader), LEADER_CAN_CRASH);
         }
         (is_changed || next != *self).then_some(next)
@@ -358,12 +405,28 @@ impl Host {
         }
         let chunk = self.chunks.remove(0);
         let reference = reference(chunk.last.index);
-        let report = if chunk.is_last() { chunk.completed(reference.clone()) } else { chunk.stored() };
+        let report = if chunk.is_last() {
+            chunk.completed(reference.clone())
+        } else {
+            chunk.stored()
+        };
 
         if let Input::Stored(Stored::Whole(reported)) = &report {
-            let Chunk { last, membership, offset, length, data } = chunk;
+            let Chunk {
+                last,
+                membership,
+                offset,
+                length,
+                data,
+            } = chunk;
             let is_whole = offset + data.len() as u64 == length;
-            let is_as_described = **reported == Snapshot { last, membership, length, reference };
+            let is_as_described = **reported
+                == Snapshot {
+                    last,
+                    membership,
+                    length,
+                    reference,
+                };
             self.require(is_whole && is_as_described, CHUNKS_ARE_PASSED_ON);
         }
         Some(report)
@@ -381,7 +444,10 @@ impl Host {
                     self.applied = entry.id.index;
                 }
                 Apply::Restore(snapshot) => {
-                    self.require(snapshot.last.index <= self.disk.log.base().index, EFFECTS_WAIT_FOR_DISK);
+                    self.require(
+                        snapshot.last.index <= self.disk.log.base().index,
+                        EFFECTS_WAIT_FOR_DISK,
+                    );
                     self.require(snapshot.last.index > self.applied, APPLY_IN_ORDER);
                     self.applied = snapshot.last.index;
                 }
@@ -436,22 +502,38 @@ impl Host {
         };
 
         leaving(reaction.output).all(|effect| has_source(&effect, 0))
-            && next.held().all(|(effect, waits_for)| has_source(&effect, waits_for))
+            && next
+                .held()
+                .all(|(effect, waits_for)| has_source(&effect, waits_for))
     }
 
     fn crash(&self, config: &Arc<Config>, written: usize, keeps_applied: bool) -> Option<Host> {
         let in_progress = self.writing.as_ref().map_or(&[][..], Batch::writes);
         let disk = with_writes(&self.disk, in_progress.get(..written)?);
-        let applied = if keeps_applied { self.applied } else { Index(0) };
+        let applied = if keeps_applied {
+            self.applied
+        } else {
+            Index(0)
+        };
         let mut next = Host::start(config, disk, applied);
         next.leases = self.leases.after_crash();
-        next.broken.extend(next.leases.check_memory(next.driver.raft(), next.disk.promise));
+        next.broken.extend(
+            next.leases
+                .check_memory(next.driver.raft(), next.disk.promise),
+        );
 
         // With pending writes, the last step that counts is an earlier one, and its state is on the disk.
-        let before = if self.is_writing() { next.raft() } else { self.raft() };
+        let before = if self.is_writing() {
+            next.raft()
+        } else {
+            self.raft()
+        };
         let broken_rules = broken(&Step::crash(before, next.raft()));
         next.broken.extend(broken_rules);
-        next.require(next.raft().commit() <= next.disk.log.base().index, WRITES_MATCH_STATE);
+        next.require(
+            next.raft().commit() <= next.disk.log.base().index,
+            WRITES_MATCH_STATE,
+        );
         Some(next)
     }
 
@@ -460,16 +542,25 @@ impl Host {
         let is_no_compaction = |write: &&Write| !matches!(write, Write::Snapshot(_));
         let uncompacted = with_writes(&self.disk, self.pending().filter(is_no_compaction));
         let (restarted, _) = Raft::recover(self.config.clone(), (*self.disk).clone());
-        Step::crash_before_compaction(leader, &uncompacted, &restarted).broken().next().is_none()
+        Step::crash_before_compaction(leader, &uncompacted, &restarted)
+            .broken()
+            .next()
+            .is_none()
     }
 }
 
 impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Event::Input(Input::Receive { from, message }) => write!(f, "receives from {from}{message}"),
-            Event::Input(Input::Compact { through, .. }) => write!(f, "compacts its log up to {through}"),
-            Event::Input(Input::Timeout(Timer::Retry(peer))) => write!(f, "its retry timer for {peer} fires"),
+            Event::Input(Input::Receive { from, message }) => {
+                write!(f, "receives from {from}{message}")
+            }
+            Event::Input(Input::Compact { through, .. }) => {
+                write!(f, "compacts its log up to {through}")
+            }
+            Event::Input(Input::Timeout(Timer::Retry(peer))) => {
+                write!(f, "its retry timer for {peer} fires")
+            }
             Event::Input(Input::Timeout(Timer::LeaderContact)) => {
                 f.write_str("loses contact with its leader")
             }
@@ -479,7 +570,9 @@ impl fmt::Display for Event {
             Event::Input(Input::Propose(_)) => f.write_str("receives a command from a client"),
             Event::Input(Input::Read(id)) => write!(f, "receives the read {id} from a client"),
             Event::Input(Input::Reconfigure(change)) => write!(f, "is asked to {change}"),
-            Event::Input(Input::Transfer(to)) => write!(f, "is asked to transfer leadership to {to}"),
+            Event::Input(Input::Transfer(to)) => {
+                write!(f, "is asked to transfer leadership to {to}")
+            }
             Event::Input(input) => write!(f, "{input:?}"),
             Event::RestartWith(ReadMode::Lease(lease)) => {
                 write!(f, "restarts with promises of {}", lease.promise)
@@ -491,14 +584,19 @@ impl fmt::Display for Event {
             Event::Store => f.write_str("its disk stores a chunk"),
             Event::FailToStore => f.write_str("its disk fails to store a chunk"),
             Event::Crash { written, .. } => {
-                write!(f, "crashes and restarts, with {written} more records on disk")
+                write!(
+                    f,
+                    "crashes and restarts, with {written} more records on disk"
+                )
             }
         }
     }
 }
 
 fn broken(step: &Step) -> Vec<Broken> {
-    step.broken().map(|rule| (rule.name, rule.statement)).collect()
+    step.broken()
+        .map(|rule| (rule.name, rule.statement))
+        .collect()
 }
 
 fn is_leader(raft: &Raft) -> bool {
@@ -508,10 +606,17 @@ fn is_leader(raft: &Raft) -> bool {
 /// Returns whether a crash between the records of one step can leave more than a new term and vote.
 fn can_tear(writes: &[Write]) -> bool {
     // A promise is no part of the state that the rules speak of.
-    let mut records = writes.iter().filter(|write| !matches!(write, Write::Promise(_)));
+    let mut records = writes
+        .iter()
+        .filter(|write| !matches!(write, Write::Promise(_)));
     !matches!(
         [records.next(), records.next(), records.next()],
-        [_, None, _] | [Some(Write::Vote { .. }), Some(Write::Log { .. } | Write::Snapshot(_)), None]
+        [_, None, _]
+            | [
+                Some(Write::Vote { .. }),
+                Some(Write::Log { .. } | Write::Snapshot(_)),
+                None
+            ]
     )
 }
 
@@ -532,12 +637,19 @@ fn visible(effects: &Effects) -> impl Iterator<Item = Visible<'_>> {
     let messages = effects.messages().map(Visible::Message);
     let entries = effects.committed().iter().map(Visible::Entry);
     let reads = effects.reads().iter().map(Visible::Read);
-    messages.chain(effects.restored().map(Visible::Restore)).chain(entries).chain(reads)
+    messages
+        .chain(effects.restored().map(Visible::Restore))
+        .chain(entries)
+        .chain(reads)
 }
 
 /// Returns the visible effects that the driver releases. Messages with entries are left to the rules.
 fn leaving(output: &Output) -> impl Iterator<Item = Visible<'_>> {
-    let messages = output.messages.iter().filter(|sent| !has_entries(sent)).map(Visible::Message);
+    let messages = output
+        .messages
+        .iter()
+        .filter(|sent| !has_entries(sent))
+        .map(Visible::Message);
     let for_state_machine = output.apply.iter().filter_map(|apply| match apply {
         Apply::Restore(snapshot) => Some(Visible::Restore(snapshot)),
         Apply::Entry(entry) => Some(Visible::Entry(entry)),

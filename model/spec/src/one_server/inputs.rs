@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use raftlab_core::{
-    AppendResult, Body, Change, Chunk, Command, Entry, Index, Input, LogId, Membership, Message, NodeId,
-    Payload, ReadId, ReadMode, Round, Span, Term, Timer, Voters,
+    AppendResult, Body, Change, Chunk, Command, Entry, Index, Input, LogId, Membership, Message,
+    NodeId, Payload, ReadId, ReadMode, Round, Span, Term, Timer, Voters,
 };
 
 use super::Extra::{
@@ -28,7 +28,10 @@ pub(super) fn all(row: &Row) -> Vec<Event> {
     let mut events = vec![Event::Sync, Event::Store, Event::FailToStore];
     for keeps_applied in [false, true] {
         if !keeps_applied || row.has(Queue) {
-            events.extend((0..=RECORDS_MAX).map(|written| Event::Crash { written, keeps_applied }));
+            events.extend((0..=RECORDS_MAX).map(|written| Event::Crash {
+                written,
+                keeps_applied,
+            }));
         }
     }
     if row.has(Leases) {
@@ -47,7 +50,10 @@ pub(super) fn all(row: &Row) -> Vec<Event> {
             for from in servers(row).skip(1) {
                 events.push(Event::Input(Input::Receive {
                     from,
-                    message: Message { term, body: body.clone() },
+                    message: Message {
+                        term,
+                        body: body.clone(),
+                    },
                 }));
             }
         }
@@ -57,8 +63,12 @@ pub(super) fn all(row: &Row) -> Vec<Event> {
 
 /// Returns the voters, and the servers that can join.
 fn servers(row: &Row) -> impl Iterator<Item = NodeId> + use<> {
-    let spare = row.has(AnyRequest).then_some([row.voters + 1, row.voters + 2].map(NodeId));
-    row.initial_voters().chain(row.newcomer()).chain(spare.into_iter().flatten())
+    let spare = row
+        .has(AnyRequest)
+        .then_some([row.voters + 1, row.voters + 2].map(NodeId));
+    row.initial_voters()
+        .chain(row.newcomer())
+        .chain(spare.into_iter().flatten())
 }
 
 /// Returns the timeouts, and the requests of clients, operators and the host.
@@ -71,8 +81,11 @@ fn local_inputs(row: &Row) -> Vec<Input> {
         Timer::Quorum,
         Timer::Transfer,
     ];
-    let mut inputs: Vec<Input> =
-        timers.into_iter().chain(servers(row).map(Timer::Retry)).map(Input::Timeout).collect();
+    let mut inputs: Vec<Input> = timers
+        .into_iter()
+        .chain(servers(row).map(Timer::Retry))
+        .map(Input::Timeout)
+        .collect();
     inputs.push(Input::Propose(Command::new(b"x")));
 
     if row.has(PreVote) || row.has(Leases) {
@@ -83,23 +96,39 @@ fn local_inputs(row: &Row) -> Vec<Input> {
     }
     if row.has(Changes) {
         for id in servers(row) {
-            let changes =
-                [Change::AddLearner(id), Change::Promote(id), Change::Demote(id), Change::Remove(id)];
+            let changes = [
+                Change::AddLearner(id),
+                Change::Promote(id),
+                Change::Demote(id),
+                Change::Remove(id),
+            ];
             inputs.extend(changes.map(Input::Reconfigure));
         }
         let far_away = Membership::of(Voters::new([ME, NodeId(row.voters + 1)]));
         inputs.push(Input::Reconfigure(Change::To(far_away)));
     }
     if let Some(newcomer) = row.newcomer().filter(|_| row.has(Join)) {
-        let changes = [Change::AddLearner(newcomer), Change::Promote(newcomer), Change::Remove(ME)];
+        let changes = [
+            Change::AddLearner(newcomer),
+            Change::Promote(newcomer),
+            Change::Remove(ME),
+        ];
         inputs.extend(changes.map(Input::Reconfigure));
     }
     if row.has(AnyRequest) {
-        inputs.extend(all_configurations(row).into_iter().map(|to| Input::Reconfigure(Change::To(to))));
+        inputs.extend(
+            all_configurations(row)
+                .into_iter()
+                .map(|to| Input::Reconfigure(Change::To(to))),
+        );
     }
     if row.has(Snapshots) {
         for through in (1..=row.entries).map(Index) {
-            inputs.push(Input::Compact { through, length: CHUNKS, reference: reference(through) });
+            inputs.push(Input::Compact {
+                through,
+                length: CHUNKS,
+                reference: reference(through),
+            });
         }
     }
     inputs
@@ -112,7 +141,11 @@ fn all_configurations(row: &Row) -> Vec<Membership> {
         for others in all.clone() {
             let voters = Voters::new(others.voters().iter().chain([server]));
             all.push(Membership::of(voters).with_learners(others.learners()));
-            all.push(others.clone().with_learners(others.learners().chain([server])));
+            all.push(
+                others
+                    .clone()
+                    .with_learners(others.learners().chain([server])),
+            );
         }
     }
     all
@@ -144,7 +177,9 @@ fn configurations(row: &Row) -> Vec<Arc<Membership>> {
 fn bodies(row: &Row, term: Term, configs: &[Arc<Membership>]) -> Vec<Body> {
     let mut ids = vec![LogId::ZERO];
     for index in (1..=row.entries).map(Index) {
-        let earlier_terms = row.numbers(row.terms).filter(|earlier| (1..=term.0).contains(earlier));
+        let earlier_terms = row
+            .numbers(row.terms)
+            .filter(|earlier| (1..=term.0).contains(earlier));
         ids.extend(earlier_terms.map(|term| LogId::new(Term(term), index)));
     }
 
@@ -163,13 +198,21 @@ fn bodies(row: &Row, term: Term, configs: &[Arc<Membership>]) -> Vec<Body> {
     bodies.extend([true, false].map(|granted| Body::VoteReply { granted }));
     bodies.extend([Body::NewerTerm, Body::TimeoutNow]);
     for &last in &ids {
-        bodies.push(Body::RequestVote { last, transfer: false });
+        bodies.push(Body::RequestVote {
+            last,
+            transfer: false,
+        });
         if row.has(PreVote) || row.has(Leases) {
-            bodies.push(Body::RequestVote { last, transfer: true });
+            bodies.push(Body::RequestVote {
+                last,
+                transfer: true,
+            });
         }
     }
     if row.has(Changes) && term.0 == row.terms {
-        bodies.push(Body::Removed { at: LogId::new(term, Index(row.entries)) });
+        bodies.push(Body::Removed {
+            at: LogId::new(term, Index(row.entries)),
+        });
     }
 
     bodies.extend(append_replies(row, &ids));
@@ -189,11 +232,19 @@ fn append_replies(row: &Row, ids: &[LogId]) -> Vec<Body> {
     }
 
     let last_round = if row.has(Reads) { ROUNDS_MAX } else { 0 };
-    let promises = if row.has(Leases) { &[Span(0), LEASES[1].promise, LONG_PROMISE][..] } else { &[Span(0)] };
+    let promises = if row.has(Leases) {
+        &[Span(0), LEASES[1].promise, LONG_PROMISE][..]
+    } else {
+        &[Span(0)]
+    };
     let mut replies = Vec::new();
     for round in row.numbers(last_round).map(Round) {
         for &promise in promises {
-            replies.extend(answers.iter().map(|&answer| Body::AppendReply { answer, round, promise }));
+            replies.extend(answers.iter().map(|&answer| Body::AppendReply {
+                answer,
+                round,
+                promise,
+            }));
         }
     }
     replies
@@ -209,7 +260,12 @@ fn append_requests(row: &Row, ids: &[LogId], configs: &[Arc<Membership>]) -> Vec
     for &prev in ids {
         for entries in continuations(prev, ids, &payloads) {
             for commit in (0..=row.entries).map(Index) {
-                requests.push(Body::AppendEntries { prev, entries: entries.clone(), commit, round });
+                requests.push(Body::AppendEntries {
+                    prev,
+                    entries: entries.clone(),
+                    commit,
+                    round,
+                });
             }
         }
     }
@@ -229,7 +285,13 @@ fn snapshot_messages(ids: &[LogId], configs: &[Arc<Membership>]) -> Vec<Body> {
             for membership in configs {
                 for data in [&[][..], &offset.to_le_bytes()[..1]] {
                     let membership = membership.clone();
-                    let chunk = Chunk { last, membership, offset, length: CHUNKS, data: data.into() };
+                    let chunk = Chunk {
+                        last,
+                        membership,
+                        offset,
+                        length: CHUNKS,
+                        data: data.into(),
+                    };
                     messages.push(Body::InstallSnapshot(chunk));
                 }
             }
@@ -241,11 +303,25 @@ fn snapshot_messages(ids: &[LogId], configs: &[Arc<Membership>]) -> Vec<Body> {
 /// Returns all lists of entries that can follow `prev`, with at most one configuration. The last payload is not one.
 fn continuations(prev: LogId, ids: &[LogId], payloads: &[Payload]) -> Vec<Vec<Entry>> {
     let mut all = vec![Vec::new()];
-    for &id in ids.iter().filter(|id| id.index.0 == prev.index.0 + 1 && id.term >= prev.term) {
+    for &id in ids
+        .iter()
+        .filter(|id| id.index.0 == prev.index.0 + 1 && id.term >= prev.term)
+    {
         for payload in payloads {
-            let later = if *payload == Payload::Noop { payloads } else { &[Payload::Noop] };
-            let first = [Entry { id, payload: payload.clone() }];
-            all.extend(continuations(id, ids, later).iter().map(|rest| [&first, &rest[..]].concat()));
+            let later = if *payload == Payload::Noop {
+                payloads
+            } else {
+                &[Payload::Noop]
+            };
+            let first = [Entry {
+                id,
+                payload: payload.clone(),
+            }];
+            all.extend(
+                continuations(id, ids, later)
+                    .iter()
+                    .map(|rest| [&first, &rest[..]].concat()),
+            );
         }
     }
     all

@@ -3,8 +3,8 @@
 //! Like the rules for reads, they are checked and not proved. The searches of small clusters show that they make reads safe.
 
 use raftlab_core::{
-    Body, Effects, Input, Lease, LeaseState, Message, NodeId, OpenRound, Output, Raft, ReadMode, Role, Span,
-    Time, Timer,
+    Body, Effects, Input, Lease, LeaseState, Message, NodeId, OpenRound, Output, Raft, ReadMode,
+    Role, Span, Time, Timer,
 };
 
 use super::Broken;
@@ -14,10 +14,14 @@ const LEASE_WITHIN_PROMISES: Broken = (
     "lease-within-promises",
     "A lease starts with its heartbeats, and ends one drift before the promises of a majority of the current voters.",
 );
-const LEASE_IS_CURRENT: Broken =
-    ("lease-is-current", "A leader answers a read by itself only before its lease ends.");
-const TRANSFER_ENDS_LEASE: Broken =
-    ("transfer-ends-lease", "A leader that has sent TimeoutNow holds no lease for the rest of its term.");
+const LEASE_IS_CURRENT: Broken = (
+    "lease-is-current",
+    "A leader answers a read by itself only before its lease ends.",
+);
+const TRANSFER_ENDS_LEASE: Broken = (
+    "transfer-ends-lease",
+    "A leader that has sent TimeoutNow holds no lease for the rest of its term.",
+);
 const PROMISE_IS_KEPT: Broken = (
     "promise-is-kept",
     "Until its promise has expired, a server has it in memory and on disk, and helps to elect no leader.",
@@ -47,12 +51,21 @@ pub(super) struct LeaseStep<'a> {
 impl LeaseHistory {
     /// Returns the history after a crash: only the promise outlives it.
     pub fn after_crash(self) -> LeaseHistory {
-        LeaseHistory { promised: self.promised, ..LeaseHistory::default() }
+        LeaseHistory {
+            promised: self.promised,
+            ..LeaseHistory::default()
+        }
     }
 
     /// Returns the check that is broken if the server, or its disk, has forgotten a promise.
     pub fn check_memory(self, raft: &Raft, on_disk: Span) -> Option<Broken> {
-        let waits = matches!(raft.role(), Role::Follower { in_contact: true, .. });
+        let waits = matches!(
+            raft.role(),
+            Role::Follower {
+                in_contact: true,
+                ..
+            }
+        );
         let remembers = waits && raft.promise() >= self.promised && on_disk >= self.promised;
         (self.promised > Span(0) && !remembers).then_some(PROMISE_IS_KEPT)
     }
@@ -69,13 +82,16 @@ impl LeaseHistory {
 
         // A leader that asks for an election has given up its lease, so that election breaks no promise.
         let request = step.received().map(|(_, message)| &message.body);
-        let starts_election =
-            step.after.term() > step.before.term() && step.after.voted_for() == Some(step.after.id());
+        let starts_election = step.after.term() > step.before.term()
+            && step.after.voted_for() == Some(step.after.id());
         let takes_over = starts_election && request == Some(&Body::TimeoutNow);
         if takes_over || *step.input == Input::Timeout(Timer::LeaderContact) {
             self.promised = Span(0);
         }
-        let votes = step.effects.messages().any(|(_, sent)| sent.body == Body::VoteReply { granted: true });
+        let votes = step
+            .effects
+            .messages()
+            .any(|(_, sent)| sent.body == Body::VoteReply { granted: true });
         if self.promised > Span(0)
             && votes
             && !matches!(request, Some(Body::RequestVote { transfer: true, .. }))
@@ -86,7 +102,9 @@ impl LeaseHistory {
         for (_, sent) in &step.output.messages {
             match sent.body {
                 Body::AppendReply { promise, .. } => self.promised = self.promised.max(promise),
-                Body::TimeoutNow => self.has_sent_timeout_now = lease_settings(step.after).is_some(),
+                Body::TimeoutNow => {
+                    self.has_sent_timeout_now = lease_settings(step.after).is_some()
+                }
                 _ => {}
             }
         }
@@ -97,7 +115,11 @@ impl LeaseHistory {
 
         let number = |raft| open_round(raft).map(|(number, _)| number);
         if number(step.after) != number(step.before) {
-            self.round_start = if number(step.after).is_some() { step.now } else { Time(0) };
+            self.round_start = if number(step.after).is_some() {
+                step.now
+            } else {
+                Time(0)
+            };
         }
         broken
     }
@@ -105,17 +127,28 @@ impl LeaseHistory {
 
 impl LeaseStep<'_> {
     fn received(&self) -> Option<(NodeId, &Message)> {
-        if let Input::Receive { from, message } = self.input { Some((*from, message)) } else { None }
+        if let Input::Receive { from, message } = self.input {
+            Some((*from, message))
+        } else {
+            None
+        }
     }
 
     /// Returns what a peer has promised in its reply to the round with this number, in this step or before.
     fn promise_of(&self, peer: NodeId, number: u64) -> Span {
         let earlier = open_round(self.before).filter(|(open, _)| *open == number);
-        let earlier = earlier.and_then(|(_, round)| round.confirmed.get(&peer)).copied().unwrap_or_default();
+        let earlier = earlier
+            .and_then(|(_, round)| round.confirmed.get(&peer))
+            .copied()
+            .unwrap_or_default();
         match self.received() {
-            Some((from, Message { term, body: Body::AppendReply { round, promise, .. } }))
-                if from == peer && *term == self.after.term() && round.0 >= number =>
-            {
+            Some((
+                from,
+                Message {
+                    term,
+                    body: Body::AppendReply { round, promise, .. },
+                },
+            )) if from == peer && *term == self.after.term() && round.0 >= number => {
                 earlier.max(*promise)
             }
             _ => earlier,
@@ -125,7 +158,10 @@ impl LeaseStep<'_> {
     /// Returns whether the leader records only promises that were made, and its lease rests on them.
     fn lease_is_earned(&self, round_start: Time) -> bool {
         if let Some((number, round)) = open_round(self.after)
-            && round.confirmed.iter().any(|(peer, promise)| *promise > self.promise_of(*peer, number))
+            && round
+                .confirmed
+                .iter()
+                .any(|(peer, promise)| *promise > self.promise_of(*peer, number))
         {
             return false;
         }
@@ -140,12 +176,21 @@ impl LeaseStep<'_> {
         }
 
         // The drift limits the error of clocks only for as long as the leader's own setting.
-        let Some(Lease { promise: own, drift }) = lease_settings(self.after) else { return false };
-        let (number, start) =
-            open_round(self.before).map_or((u64::MAX, self.now), |(number, _)| (number, round_start));
+        let Some(Lease {
+            promise: own,
+            drift,
+        }) = lease_settings(self.after)
+        else {
+            return false;
+        };
+        let (number, start) = open_round(self.before)
+            .map_or((u64::MAX, self.now), |(number, _)| (number, round_start));
         let waits_long_enough = |voter: &&NodeId| {
-            let promise =
-                if **voter == self.after.id() { own } else { own.min(self.promise_of(**voter, number)) };
+            let promise = if **voter == self.after.id() {
+                own
+            } else {
+                own.min(self.promise_of(**voter, number))
+            };
             end.0 + drift.0 <= start.0 + promise.0
         };
         2 * voters.iter().filter(waits_long_enough).count() > voters.len()
@@ -153,24 +198,40 @@ impl LeaseStep<'_> {
 
     /// Returns whether a leader with other voters answers a read at once only during its lease.
     fn reads_within_lease(&self) -> bool {
-        let Input::Read(id) = self.input else { return true };
+        let Input::Read(id) = self.input else {
+            return true;
+        };
         let is_answered = self.effects.reads().iter().any(|read| read.id == *id);
-        !is_answered || self.now < lease_end(self.before) || latest_voters(self.after) == [self.after.id()]
+        !is_answered
+            || self.now < lease_end(self.before)
+            || latest_voters(self.after) == [self.after.id()]
     }
 }
 
 fn lease_settings(raft: &Raft) -> Option<Lease> {
-    if let ReadMode::Lease(lease) = raft.config().features().reads { Some(lease) } else { None }
+    if let ReadMode::Lease(lease) = raft.config().features().reads {
+        Some(lease)
+    } else {
+        None
+    }
 }
 
 /// Returns the time at which the server's lease ends, or 0 if it has none.
 fn lease_end(raft: &Raft) -> Time {
-    let Role::Leader { reads, .. } = raft.role() else { return Time(0) };
-    if let LeaseState::Until(end) = reads.lease { end } else { Time(0) }
+    let Role::Leader { reads, .. } = raft.role() else {
+        return Time(0);
+    };
+    if let LeaseState::Until(end) = reads.lease {
+        end
+    } else {
+        Time(0)
+    }
 }
 
 /// Returns a leader's open round of heartbeats, with its number.
 fn open_round(raft: &Raft) -> Option<(u64, &OpenRound)> {
-    let Role::Leader { reads, .. } = raft.role() else { return None };
+    let Role::Leader { reads, .. } = raft.role() else {
+        return None;
+    };
     Some((reads.round.0, reads.open.as_ref()?))
 }

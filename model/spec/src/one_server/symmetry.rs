@@ -44,20 +44,30 @@ impl Names for Order<'_> {
 pub(super) fn representative(host: &Host) -> Host {
     let names = initial_peers(host);
     let peers = by_knowledge(host, &names);
-    host.renamed(&Order { peers: &peers, names: &names })
+    host.renamed(&Order {
+        peers: &peers,
+        names: &names,
+    })
 }
 
 /// Returns the peers that can swap names with an earlier one, without any change to the server.
 pub(super) fn twins(host: &Host) -> Vec<NodeId> {
     let names = initial_peers(host);
     let peers = by_knowledge(host, &names);
-    let sorted = host.renamed(&Order { peers: &peers, names: &names });
+    let sorted = host.renamed(&Order {
+        peers: &peers,
+        names: &names,
+    });
 
     let mut twins = Vec::new();
     for position in 1..peers.len() {
         let mut swapped = peers.clone();
         swapped.swap(position - 1, position);
-        if host.renamed(&Order { peers: &swapped, names: &names }) == sorted {
+        if host.renamed(&Order {
+            peers: &swapped,
+            names: &names,
+        }) == sorted
+        {
             twins.push(peers[position]);
         }
     }
@@ -65,7 +75,12 @@ pub(super) fn twins(host: &Host) -> Vec<NodeId> {
 }
 
 fn initial_peers(host: &Host) -> Vec<NodeId> {
-    host.raft().config().initial_membership().servers().skip(1).collect()
+    host.raft()
+        .config()
+        .initial_membership()
+        .servers()
+        .skip(1)
+        .collect()
 }
 
 /// Sorts peers by what the server knows of them.
@@ -87,10 +102,16 @@ fn knowledge(host: &Host, peer: NodeId) -> Knowledge<'_> {
     Knowledge {
         progress: raft.progress(peer),
         has_replied,
-        confirmation: open_round.and_then(|open| open.confirmed.get(&peer)).copied(),
+        confirmation: open_round
+            .and_then(|open| open.confirmed.get(&peer))
+            .copied(),
         is_successor: matches!(raft.role(), Role::Leader { transfer: Some(successor), .. } if *successor == peer),
         has_votes: host.votes().map(|vote| vote == Some(peer)).collect(),
-        standings: host.configurations().into_iter().map(|config| config.standing(peer)).collect(),
+        standings: host
+            .configurations()
+            .into_iter()
+            .map(|config| config.standing(peer))
+            .collect(),
         messages: host.messages_for(peer),
     }
 }

@@ -38,7 +38,10 @@ impl<'a> Slot<'a> {
     pub(super) fn among(entries: &'a [Entry], index: u64) -> Option<Slot<'a>> {
         let position = index.checked_sub(entries.first()?.id.index.0)?;
         let entry = entries.get(usize::try_from(position).ok()?)?;
-        (entry.id.index.0 == index).then_some(Slot { term: entry.id.term.0, payload: Some(&entry.payload) })
+        (entry.id.index.0 == index).then_some(Slot {
+            term: entry.id.term.0,
+            payload: Some(&entry.payload),
+        })
     }
 
     pub(super) fn term(self) -> u64 {
@@ -47,14 +50,25 @@ impl<'a> Slot<'a> {
 
     /// Returns the configuration that the entry contains, if it contains one.
     pub(super) fn config(self) -> Option<&'a Membership> {
-        if let Some(Payload::Membership(config)) = self.payload { Some(config) } else { None }
+        if let Some(Payload::Membership(config)) = self.payload {
+            Some(config)
+        } else {
+            None
+        }
     }
 }
 
 impl<'a> LogView<'a> {
     pub fn of_server(raft: &'a Raft) -> LogView<'a> {
-        let kept = if let Role::Leader { kept, .. } = raft.role() { kept.as_deref() } else { None };
-        LogView { log: raft.log(), kept }
+        let kept = if let Role::Leader { kept, .. } = raft.role() {
+            kept.as_deref()
+        } else {
+            None
+        };
+        LogView {
+            log: raft.log(),
+            kept,
+        }
     }
 
     pub fn of_log(log: &'a Log) -> LogView<'a> {
@@ -63,7 +77,10 @@ impl<'a> LogView<'a> {
 
     /// Returns the last entry, or the end of the snapshot if there is none after it.
     pub fn last(self) -> LogId {
-        self.log.entries().last().map_or(self.log.base(), |entry| entry.id)
+        self.log
+            .entries()
+            .last()
+            .map_or(self.log.base(), |entry| entry.id)
     }
 
     /// Returns the lowest index whose term is known.
@@ -78,15 +95,25 @@ impl<'a> LogView<'a> {
             return Some(Slot::default());
         }
 
-        let log = self.kept.filter(|_| index <= self.log.base().index.0).unwrap_or(self.log);
+        let log = self
+            .kept
+            .filter(|_| index <= self.log.base().index.0)
+            .unwrap_or(self.log);
         if index == log.base().index.0 {
-            return Some(Slot { term: log.base().term.0, payload: None });
+            return Some(Slot {
+                term: log.base().term.0,
+                payload: None,
+            });
         }
         Slot::among(log.entries(), index)
     }
 
     /// Returns the latest configuration after the snapshot and up to `index`, with the index of its entry.
-    pub fn latest_config(self, index: u64, scan: Option<&ConfigScan>) -> Option<(u64, &'a Membership)> {
+    pub fn latest_config(
+        self,
+        index: u64,
+        scan: Option<&ConfigScan>,
+    ) -> Option<(u64, &'a Membership)> {
         let entries = self.log.entries();
         let entries = &entries[..entries.partition_point(|entry| entry.id.index.0 <= index)];
         let earlier = scan.and_then(|scan| scan.0.get());
@@ -107,7 +134,10 @@ impl<'a> LogView<'a> {
         if let (Some(scan), [.., before_last, last]) = (scan, entries)
             && found != Some(last.id.index.0)
         {
-            scan.0.set(Some(Scanned { from: before_last.id, found }));
+            scan.0.set(Some(Scanned {
+                from: before_last.id,
+                found,
+            }));
         }
 
         let found = found?;

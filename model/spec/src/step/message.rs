@@ -60,11 +60,28 @@ impl Default for Note<'_> {
 
 impl<'a> Note<'a> {
     pub(super) fn of_message(from: NodeId, to: NodeId, message: &'a Message) -> Note<'a> {
-        let note = Note { from: Some(from), to: Some(to), term: message.term.0, ..Note::default() };
+        let note = Note {
+            from: Some(from),
+            to: Some(to),
+            term: message.term.0,
+            ..Note::default()
+        };
         match &message.body {
-            Body::RequestVote { last, .. } => Note { kind: Kind::REQUEST, prev: *last, ..note },
-            Body::VoteReply { granted: true } => Note { kind: Kind::VOTE, ..note },
-            Body::AppendEntries { prev, entries, commit, round } => {
+            Body::RequestVote { last, .. } => Note {
+                kind: Kind::REQUEST,
+                prev: *last,
+                ..note
+            },
+            Body::VoteReply { granted: true } => Note {
+                kind: Kind::VOTE,
+                ..note
+            },
+            Body::AppendEntries {
+                prev,
+                entries,
+                commit,
+                round,
+            } => {
                 let end = prev.index.0.saturating_add(entries.len() as u64);
                 Note {
                     kind: Kind::APPEND,
@@ -76,12 +93,25 @@ impl<'a> Note<'a> {
                     ..note
                 }
             }
-            Body::AppendReply { answer: AppendResult::Accepted { matched }, round, .. } => {
-                Note { kind: Kind::ACK, end: matched.0, round: round.0, ..note }
-            }
-            Body::AppendReply { answer: AppendResult::Rejected { .. }, round, .. } => {
-                Note { kind: Kind::REJECTION, round: round.0, ..note }
-            }
+            Body::AppendReply {
+                answer: AppendResult::Accepted { matched },
+                round,
+                ..
+            } => Note {
+                kind: Kind::ACK,
+                end: matched.0,
+                round: round.0,
+                ..note
+            },
+            Body::AppendReply {
+                answer: AppendResult::Rejected { .. },
+                round,
+                ..
+            } => Note {
+                kind: Kind::REJECTION,
+                round: round.0,
+                ..note
+            },
             Body::InstallSnapshot(chunk) => note.with_chunk(chunk),
             _ => note,
         }
@@ -92,17 +122,31 @@ impl<'a> Note<'a> {
     /// The host reads the bytes that the request names, and has the core wrap them in a message. This does the same with
     /// made-up bytes. If that message differs from the request in any way, it is not a piece of any snapshot.
     pub(super) fn of_chunk_to_send(from: NodeId, request: &'a ChunkToSend) -> Note<'a> {
-        let data: Vec<u8> =
-            (0..=u8::MAX).cycle().take(usize::try_from(request.length).unwrap_or(0)).collect();
+        let data: Vec<u8> = (0..=u8::MAX)
+            .cycle()
+            .take(usize::try_from(request.length).unwrap_or(0))
+            .collect();
         let message = request.message(data[..].into());
 
         let snapshot = Description::of(&request.snapshot);
         let end = request.offset.saturating_add(request.length);
-        let requested = Piece { snapshot, start: request.offset, end, data: &data, source: None };
+        let requested = Piece {
+            snapshot,
+            start: request.offset,
+            end,
+            data: &data,
+            source: None,
+        };
         let is_as_requested = Note::of_message(from, request.to, &message).piece == requested;
 
         let source = is_as_requested.then_some(&*request.snapshot.reference);
-        let piece = Piece { snapshot, start: request.offset, end, data: &[], source };
+        let piece = Piece {
+            snapshot,
+            start: request.offset,
+            end,
+            data: &[],
+            source,
+        };
         Note {
             kind: Kind::CHUNK,
             from: Some(from),
@@ -115,16 +159,36 @@ impl<'a> Note<'a> {
 
     /// Returns a message with the same sender, receiver and term, which carries `chunk`.
     pub(super) fn with_chunk(&self, chunk: &'a Chunk) -> Note<'a> {
-        let snapshot =
-            Description { last: chunk.last, config: Some(&chunk.membership), length: chunk.length };
+        let snapshot = Description {
+            last: chunk.last,
+            config: Some(&chunk.membership),
+            length: chunk.length,
+        };
         let end = chunk.offset.saturating_add(chunk.data.len() as u64);
-        let piece = Piece { snapshot, start: chunk.offset, end, data: &chunk.data, source: None };
-        Note { kind: Kind::CHUNK, from: self.from, to: self.to, term: self.term, piece, ..Note::default() }
+        let piece = Piece {
+            snapshot,
+            start: chunk.offset,
+            end,
+            data: &chunk.data,
+            source: None,
+        };
+        Note {
+            kind: Kind::CHUNK,
+            from: self.from,
+            to: self.to,
+            term: self.term,
+            piece,
+            ..Note::default()
+        }
     }
 }
 
 impl<'a> Description<'a> {
     pub(super) fn of(snapshot: &'a Snapshot) -> Description<'a> {
-        Description { last: snapshot.last, config: Some(&snapshot.membership), length: snapshot.length }
+        Description {
+            last: snapshot.last,
+            config: Some(&snapshot.membership),
+            length: snapshot.length,
+        }
     }
 }

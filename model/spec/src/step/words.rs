@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use raftlab_core::{
-    Effects, Input, LeaseState, LogId, Membership, NodeId, OpenRound, Raft, ReadAt, ReadId, ReadMode, Reads,
-    Role, Snapshot, Stored,
+    Effects, Input, LeaseState, LogId, Membership, NodeId, OpenRound, Raft, ReadAt, ReadId,
+    ReadMode, Reads, Role, Snapshot, Stored,
 };
 
 use super::log::Slot;
@@ -109,9 +109,17 @@ impl<'step, 'a> Words for &'step Step<'a> {
     }
 
     fn matched_after(self) -> impl Iterator<Item = Option<NodeId>> {
-        let peers =
-            if let Role::Leader { peers, .. } = self.after.role() { Some(peers.keys()) } else { None };
-        let servers = peers.into_iter().flatten().copied().chain([self.after.id()]).map(Some);
+        let peers = if let Role::Leader { peers, .. } = self.after.role() {
+            Some(peers.keys())
+        } else {
+            None
+        };
+        let servers = peers
+            .into_iter()
+            .flatten()
+            .copied()
+            .chain([self.after.id()])
+            .map(Some);
         servers.filter(|server| match_index(self.after, *server) != 0)
     }
 
@@ -124,8 +132,13 @@ impl<'step, 'a> Words for &'step Step<'a> {
     }
 
     fn saved_index(self) -> u64 {
-        let Cause::Input(Input::Persisted(saved), _) = self.cause else { return 0 };
-        saved.last_entry().filter(|last| last.term == self.after.term()).map_or(0, |last| last.index.0)
+        let Cause::Input(Input::Persisted(saved), _) = self.cause else {
+            return 0;
+        };
+        saved
+            .last_entry()
+            .filter(|last| last.term == self.after.term())
+            .map_or(0, |last| last.index.0)
     }
 
     // Configurations.
@@ -135,7 +148,10 @@ impl<'step, 'a> Words for &'step Step<'a> {
     }
 
     fn config_after(self) -> Self::Config {
-        match self.log_after.latest_config(self.last_index_after(), self.scan) {
+        match self
+            .log_after
+            .latest_config(self.last_index_after(), self.scan)
+        {
             Some((_, config)) => Some(config),
             None => self.snapshot_after().config,
         }
@@ -164,7 +180,10 @@ impl<'step, 'a> Words for &'step Step<'a> {
     }
 
     fn voters(self, config: Self::Config) -> impl Iterator<Item = Option<NodeId>> {
-        config.into_iter().flat_map(|config| config.voters().iter()).map(Some)
+        config
+            .into_iter()
+            .flat_map(|config| config.voters().iter())
+            .map(Some)
     }
 
     fn adjacent(self, old: Self::Config, new: Self::Config) -> bool {
@@ -222,15 +241,22 @@ impl<'step, 'a> Words for &'step Step<'a> {
     // The state machine.
 
     fn applied(self) -> impl Iterator<Item = u64> {
-        self.effects().into_iter().flat_map(Effects::committed).map(|entry| entry.id.index.0)
+        self.effects()
+            .into_iter()
+            .flat_map(Effects::committed)
+            .map(|entry| entry.id.index.0)
     }
 
     fn applied_entry(self, index: u64) -> Slot<'a> {
-        self.seen(self.effects().and_then(|effects| Slot::among(effects.committed(), index)))
+        self.seen(
+            self.effects()
+                .and_then(|effects| Slot::among(effects.committed(), index)),
+        )
     }
 
     fn restores(self) -> bool {
-        self.effects().is_some_and(|effects| effects.restored().is_some())
+        self.effects()
+            .is_some_and(|effects| effects.restored().is_some())
     }
 
     fn restored_bytes(self) -> Self::Bytes {
@@ -290,11 +316,19 @@ impl<'step, 'a> Words for &'step Step<'a> {
     }
 
     fn taken_index(self) -> u64 {
-        if let Cause::Input(Input::Compact { through, .. }, _) = self.cause { through.0 } else { 0 }
+        if let Cause::Input(Input::Compact { through, .. }, _) = self.cause {
+            through.0
+        } else {
+            0
+        }
     }
 
     fn taken_length(self) -> u64 {
-        if let Cause::Input(Input::Compact { length, .. }, _) = self.cause { *length } else { 0 }
+        if let Cause::Input(Input::Compact { length, .. }, _) = self.cause {
+            *length
+        } else {
+            0
+        }
     }
 
     fn taken_bytes(self) -> Self::Bytes {
@@ -311,24 +345,36 @@ impl<'step, 'a> Words for &'step Step<'a> {
 
     fn stored_chunk(self) -> Self::Message {
         // The rules know of at most one chunk in a step.
-        let only_chunk = if let [chunk] = &self.stored[..] { Some(Some(chunk)) } else { None };
+        let only_chunk = if let [chunk] = &self.stored[..] {
+            Some(Some(chunk))
+        } else {
+            None
+        };
         self.seen(only_chunk).unwrap_or(&self.received)
     }
 
     fn incoming_index(self) -> u64 {
-        self.before.incoming().map_or(0, |incoming| incoming.last.index.0)
+        self.before
+            .incoming()
+            .map_or(0, |incoming| incoming.last.index.0)
     }
 
     fn incoming_index_after(self) -> u64 {
-        self.after.incoming().map_or(0, |incoming| incoming.last.index.0)
+        self.after
+            .incoming()
+            .map_or(0, |incoming| incoming.last.index.0)
     }
 
     fn incoming_length(self) -> u64 {
-        self.before.incoming().map_or(0, |incoming| incoming.received)
+        self.before
+            .incoming()
+            .map_or(0, |incoming| incoming.received)
     }
 
     fn incoming_length_after(self) -> u64 {
-        self.after.incoming().map_or(0, |incoming| incoming.received)
+        self.after
+            .incoming()
+            .map_or(0, |incoming| incoming.received)
     }
 
     fn is_whole(self) -> bool {
@@ -399,7 +445,8 @@ impl<'step, 'a> Words for &'step Step<'a> {
 
     fn has_lease(self) -> bool {
         let uses_leases = matches!(self.before.config().features().reads, ReadMode::Lease(_));
-        uses_leases && reads(self.before).is_some_and(|reads| matches!(reads.lease, LeaseState::Until(_)))
+        uses_leases
+            && reads(self.before).is_some_and(|reads| matches!(reads.lease, LeaseState::Until(_)))
     }
 }
 
@@ -434,16 +481,30 @@ fn role(raft: &Raft) -> rule::Role {
 }
 
 fn votes(raft: &Raft) -> impl Iterator<Item = Option<NodeId>> {
-    let votes = if let Role::Candidate { votes } = raft.role() { Some(votes) } else { None };
+    let votes = if let Role::Candidate { votes } = raft.role() {
+        Some(votes)
+    } else {
+        None
+    };
     votes.into_iter().flatten().copied().map(Some)
 }
 
 fn match_index(raft: &Raft, server: Option<NodeId>) -> u64 {
-    let (Role::Leader { own_match, peers, .. }, Some(server)) = (raft.role(), server) else { return 0 };
+    let (
+        Role::Leader {
+            own_match, peers, ..
+        },
+        Some(server),
+    ) = (raft.role(), server)
+    else {
+        return 0;
+    };
     if server == raft.id() {
         own_match.0
     } else {
-        peers.get(&server).map_or(0, |progress| progress.match_index.0)
+        peers
+            .get(&server)
+            .map_or(0, |progress| progress.match_index.0)
     }
 }
 
@@ -453,8 +514,11 @@ fn snapshot(raft: &Raft) -> Option<&Snapshot> {
 
 /// Describes a snapshot. No snapshot counts as an empty one, with the configuration that `raft` has started with.
 fn description<'a>(snapshot: Option<&'a Snapshot>, raft: &'a Raft) -> Description<'a> {
-    let empty =
-        Description { last: LogId::default(), config: Some(raft.config().initial_membership()), length: 0 };
+    let empty = Description {
+        last: LogId::default(),
+        config: Some(raft.config().initial_membership()),
+        length: 0,
+    };
     snapshot.map_or(empty, Description::of)
 }
 
@@ -463,7 +527,11 @@ fn bytes(snapshot: Option<&Snapshot>) -> Option<&[u8]> {
 }
 
 fn reads(raft: &Raft) -> Option<&Reads> {
-    if let Role::Leader { reads, .. } = raft.role() { Some(reads) } else { None }
+    if let Role::Leader { reads, .. } = raft.role() {
+        Some(reads)
+    } else {
+        None
+    }
 }
 
 fn open_round(raft: &Raft) -> Option<&OpenRound> {
@@ -471,20 +539,34 @@ fn open_round(raft: &Raft) -> Option<&OpenRound> {
 }
 
 fn confirmed(raft: &Raft) -> impl Iterator<Item = Option<NodeId>> {
-    open_round(raft).into_iter().flat_map(|open| open.confirmed.keys()).copied().map(Some)
+    open_round(raft)
+        .into_iter()
+        .flat_map(|open| open.confirmed.keys())
+        .copied()
+        .map(Some)
 }
 
 fn in_round(raft: &Raft) -> impl Iterator<Item = ReadAt> {
-    open_round(raft)
-        .into_iter()
-        .flat_map(|open| open.reads.iter().map(|&id| ReadAt { id, index: open.index }))
+    open_round(raft).into_iter().flat_map(|open| {
+        open.reads.iter().map(|&id| ReadAt {
+            id,
+            index: open.index,
+        })
+    })
 }
 
 fn logged(raft: &Raft) -> impl Iterator<Item = ReadAt> {
-    reads(raft).into_iter().flat_map(|reads| &reads.logged).copied()
+    reads(raft)
+        .into_iter()
+        .flat_map(|reads| &reads.logged)
+        .copied()
 }
 
 /// Returns the index of a read, or 0 if it is not among `reads`. If it is there twice, the lower index counts.
 fn lowest_index(reads: impl Iterator<Item = ReadAt>, id: ReadId) -> u64 {
-    reads.filter(|read| read.id == id).map(|read| read.index.0).min().unwrap_or(0)
+    reads
+        .filter(|read| read.id == id)
+        .map(|read| read.index.0)
+        .min()
+        .unwrap_or(0)
 }

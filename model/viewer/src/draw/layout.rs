@@ -79,7 +79,8 @@ impl<'a> Layout<'a> {
         // Room for the widest note on either side of a lane.
         let widest = changes.iter().flatten().map(Note::width).max().unwrap_or(0);
         let side = widest.max(text_width("follower @0")) + 2 * BESIDE;
-        let first = LABEL + px(LABEL_CHARS * CHAR_TENTHS / 10) + MARGIN + if count > 1 { side } else { 20 };
+        let first =
+            LABEL + px(LABEL_CHARS * CHAR_TENTHS / 10) + MARGIN + if count > 1 { side } else { 20 };
         // With two lanes, notes are on the outside, and the space between the lanes only needs room for arrow labels.
         let pitch = if count == 2 { 180 } else { side.max(170) };
         let lanes: Vec<_> = (0..count).map(|lane| first + px(lane) * pitch).collect();
@@ -87,22 +88,43 @@ impl<'a> Layout<'a> {
         let title = wrap(&stream.title, chars_in(width - 2 * MARGIN, 15));
         let legend = MARGIN + 12 + px(title.len()) * 22;
         let top = legend + 48;
-        let notes = initial(stream).into_iter().enumerate().map(|(lane, server)| {
-            let (is_left, log) = (lane == 0 && count > 1, Some(server).filter(|_| !server.log.is_empty()));
-            Note {
-                lane,
-                is_left,
-                y: top + 12,
-                lines: vec![standing(server, &stream.servers[lane])],
-                dropped: None,
-                log,
-            }
-        });
+        let notes = initial(stream)
+            .into_iter()
+            .enumerate()
+            .map(|(lane, server)| {
+                let (is_left, log) = (
+                    lane == 0 && count > 1,
+                    Some(server).filter(|_| !server.log.is_empty()),
+                );
+                Note {
+                    lane,
+                    is_left,
+                    y: top + 12,
+                    lines: vec![standing(server, &stream.servers[lane])],
+                    dropped: None,
+                    log,
+                }
+            });
         let notes: Vec<_> = notes.collect();
         let bottom = notes.iter().map(Note::bottom).fold(top + 16, i32::max) + 8;
         let (messages, rows) = (messages(stream), Vec::new());
-        let mut layout = Layout { stream, messages, width, title, legend, top, lanes, rows, notes, bottom };
-        let delivered = stream.events.iter().filter_map(|event| event.delivered).collect();
+        let mut layout = Layout {
+            stream,
+            messages,
+            width,
+            title,
+            legend,
+            top,
+            lanes,
+            rows,
+            notes,
+            bottom,
+        };
+        let delivered = stream
+            .events
+            .iter()
+            .filter_map(|event| event.delivered)
+            .collect();
         for (frame, note) in frames.into_iter().zip(changes) {
             layout.add_row(frame, note, &delivered);
         }
@@ -111,17 +133,25 @@ impl<'a> Layout<'a> {
 
     /// Returns the horizontal center of a server's lane.
     pub fn x_of(&self, server: &str) -> i32 {
-        self.stream.servers.iter().position(|name| name == server).map_or(0, |lane| self.lanes[lane])
+        self.stream
+            .servers
+            .iter()
+            .position(|name| name == server)
+            .map_or(0, |lane| self.lanes[lane])
     }
 
     /// Adds a row below the others. `delivered` has the ids of all messages that ever arrive.
     fn add_row(&mut self, frame: Frame<'a>, note: Option<Note<'a>>, delivered: &BTreeSet<u64>) {
         let (event, top, y) = (frame.event, self.bottom, self.bottom + 16);
         let label = wrap(frame.label(), LABEL_CHARS);
-        let reasons: Vec<_> =
-            event.decisions.iter().flat_map(|reason| wrap(reason, LABEL_CHARS - 2)).collect();
-        let side =
-            |server: &str| usize::from(self.x_of(server) < frame.lane.map_or(0, |lane| self.lanes[lane]));
+        let reasons: Vec<_> = event
+            .decisions
+            .iter()
+            .flat_map(|reason| wrap(reason, LABEL_CHARS - 2))
+            .collect();
+        let side = |server: &str| {
+            usize::from(self.x_of(server) < frame.lane.map_or(0, |lane| self.lanes[lane]))
+        };
         let (mut leaving, mut lost) = ([0; 2], [Vec::new(), Vec::new()]);
         for message in &event.sent {
             if delivered.contains(&message.id) {
@@ -130,14 +160,17 @@ impl<'a> Layout<'a> {
                 lost[side(&message.to)].push(message);
             }
         }
-        let arrival =
-            event.delivered.and_then(|id| self.messages.get(&id)).map(|(_, message)| side(&message.from));
+        let arrival = event
+            .delivered
+            .and_then(|id| self.messages.get(&id))
+            .map(|(_, message)| side(&message.from));
         let text_height = LEADING * px(label.len() - 1 + reasons.len()) + 10;
         self.bottom = y + text_height.max(stub_depth(lost[0].len().max(lost[1].len())) + 6);
         if let Some(mut note) = note {
             // The note goes on the side with fewer arrows, which is the outer side for the first and the last server.
             let arrows = |side: usize| (leaving[side], lost[side].len(), arrival == Some(side));
-            note.is_left = note.lane + 1 < self.lanes.len() && (note.lane == 0 || arrows(1) < arrows(0));
+            note.is_left =
+                note.lane + 1 < self.lanes.len() && (note.lane == 0 || arrows(1) < arrows(0));
             note.y = match arrows(usize::from(note.is_left)) {
                 (_, 0, false) => y + 4,
                 (_, 0, true) => y + 16,
@@ -146,7 +179,15 @@ impl<'a> Layout<'a> {
             self.bottom = self.bottom.max(note.bottom() + 6);
             self.notes.push(note);
         }
-        self.rows.push(Row { frame, top, y, bottom: self.bottom, label, reasons, lost });
+        self.rows.push(Row {
+            frame,
+            top,
+            y,
+            bottom: self.bottom,
+            label,
+            reasons,
+            lost,
+        });
     }
 }
 
@@ -162,18 +203,33 @@ impl<'a> Note<'a> {
             (!crashes && was.commit != is.commit).then(|| format!("commit {}", is.commit)),
             (waiting > 0 && waiting != was.unsynced.len()).then(|| format!("{waiting} not synced")),
         ];
-        let is_kept = |entry: &LogEntry| is.log.iter().any(|kept| kept.to_string() == entry.to_string());
-        let dropped = match was.log.iter().filter(|entry| !is_kept(entry)).collect::<Vec<_>>()[..] {
+        let is_kept = |entry: &LogEntry| {
+            is.log
+                .iter()
+                .any(|kept| kept.to_string() == entry.to_string())
+        };
+        let dropped = match was
+            .log
+            .iter()
+            .filter(|entry| !is_kept(entry))
+            .collect::<Vec<_>>()[..]
+        {
             [] => None,
             [only] => Some(format!("dropped {only}")),
-            [first, .., last] => {
-                Some(format!("dropped {}@{} to {}@{}", first.index, first.term, last.index, last.term))
-            }
+            [first, .., last] => Some(format!(
+                "dropped {}@{} to {}@{}",
+                first.index, first.term, last.index, last.term
+            )),
         };
         let has_changed = crashes || (&was.log, was.commit) != (&is.log, is.commit);
         let log = (has_changed && !is.log.is_empty()).then_some(is);
-        let note =
-            Note { lane, lines: lines.into_iter().flatten().collect(), dropped, log, ..Note::default() };
+        let note = Note {
+            lane,
+            lines: lines.into_iter().flatten().collect(),
+            dropped,
+            log,
+            ..Note::default()
+        };
         (note.width() > 0).then_some(note)
     }
 
@@ -187,8 +243,14 @@ impl<'a> Note<'a> {
     }
 
     fn width(&self) -> i32 {
-        let log = self.log.map_or(0, |server| px(server.log.len().min(SLOTS_MAX)) * SLOT_PITCH + 16);
-        self.lines.iter().chain(&self.dropped).map(|line| text_width(line)).fold(log, i32::max)
+        let log = self.log.map_or(0, |server| {
+            px(server.log.len().min(SLOTS_MAX)) * SLOT_PITCH + 16
+        });
+        self.lines
+            .iter()
+            .chain(&self.dropped)
+            .map(|line| text_width(line))
+            .fold(log, i32::max)
     }
 }
 

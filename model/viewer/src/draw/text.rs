@@ -24,54 +24,122 @@ struct Row<'a> {
 /// Returns the stream as text with at most `width` columns, unless a single state is wider.
 pub fn text(stream: &Stream, width: usize) -> String {
     let frames = frames(stream);
-    let cells = initial(stream).into_iter().map(|server| Some(cell(server))).collect();
-    let start = Row { step: 0, event: "start", cells, because: &[] };
-    let rows: Vec<_> = [start].into_iter().chain(frames.iter().map(Row::new)).collect();
+    let cells = initial(stream)
+        .into_iter()
+        .map(|server| Some(cell(server)))
+        .collect();
+    let start = Row {
+        step: 0,
+        event: "start",
+        cells,
+        because: &[],
+    };
+    let rows: Vec<_> = [start]
+        .into_iter()
+        .chain(frames.iter().map(Row::new))
+        .collect();
 
-    let longest_cell =
-        |lane: usize| rows.iter().filter_map(|row| Some(row.cells[lane].as_ref()?.chars().count())).max();
-    let widths: Vec<_> = (0..stream.servers.len()).map(|lane| longest_cell(lane).unwrap_or(0)).collect();
+    let longest_cell = |lane: usize| {
+        rows.iter()
+            .filter_map(|row| Some(row.cells[lane].as_ref()?.chars().count()))
+            .max()
+    };
+    let widths: Vec<_> = (0..stream.servers.len())
+        .map(|lane| longest_cell(lane).unwrap_or(0))
+        .collect();
     let rest = STEP + widths.iter().map(|width| width + 2).sum::<usize>();
-    let longest = rows.iter().map(|row| row.event.chars().count()).max().unwrap_or(0);
+    let longest = rows
+        .iter()
+        .map(|row| row.event.chars().count())
+        .max()
+        .unwrap_or(0);
     let event_width = longest.min(width.saturating_sub(rest).max(EVENT_MIN));
     let has_columns = rest + event_width <= width;
     let columns = |event: &str, cells: Vec<&str>| -> String {
-        let cells = cells.iter().zip(&widths).map(|(cell, width)| format!("  {cell:width$}"));
-        [format!("{event:event_width$}")].into_iter().chain(cells.filter(|_| has_columns)).collect()
+        let cells = cells
+            .iter()
+            .zip(&widths)
+            .map(|(cell, width)| format!("  {cell:width$}"));
+        [format!("{event:event_width$}")]
+            .into_iter()
+            .chain(cells.filter(|_| has_columns))
+            .collect()
     };
 
     let mut lines = Vec::new();
     if !stream.title.is_empty() {
-        lines.extend(wrap(&stream.title, width).into_iter().chain([String::new()]));
+        lines.extend(
+            wrap(&stream.title, width)
+                .into_iter()
+                .chain([String::new()]),
+        );
     }
-    lines.push(format!(" step  {}", columns("event", stream.servers.iter().map(String::as_str).collect())));
-    for Row { step, event, cells, because } in &rows {
-        let mut event = wrap(event, if has_columns { event_width } else { width.saturating_sub(STEP) });
-        event[0] = columns(&event[0], cells.iter().map(|cell| cell.as_deref().unwrap_or("·")).collect());
+    lines.push(format!(
+        " step  {}",
+        columns("event", stream.servers.iter().map(String::as_str).collect())
+    ));
+    for Row {
+        step,
+        event,
+        cells,
+        because,
+    } in &rows
+    {
+        let mut event = wrap(
+            event,
+            if has_columns {
+                event_width
+            } else {
+                width.saturating_sub(STEP)
+            },
+        );
+        event[0] = columns(
+            &event[0],
+            cells
+                .iter()
+                .map(|cell| cell.as_deref().unwrap_or("·"))
+                .collect(),
+        );
         lines.extend(hanging(&format!("{step:>4}   "), event));
         if !has_columns {
             let changed = stream.servers.iter().zip(cells);
             lines.extend(
-                changed.filter_map(|(name, cell)| Some(format!("         {name}  {}", cell.as_ref()?))),
+                changed.filter_map(|(name, cell)| {
+                    Some(format!("         {name}  {}", cell.as_ref()?))
+                }),
             );
         }
         for reason in *because {
-            lines.extend(hanging("         because ", wrap(reason, width.saturating_sub(STEP + 10))));
+            lines.extend(hanging(
+                "         because ",
+                wrap(reason, width.saturating_sub(STEP + 10)),
+            ));
         }
     }
     if let Some(ending) = &stream.ending {
         lines.push(String::new());
         lines.extend(hanging("     ✗  ", wrap(ending, width.saturating_sub(8))));
     }
-    lines.iter().flat_map(|line| [line.trim_end(), "\n"]).collect()
+    lines
+        .iter()
+        .flat_map(|line| [line.trim_end(), "\n"])
+        .collect()
 }
 
 impl<'a> Row<'a> {
     fn new(frame: &'a Frame) -> Row<'a> {
-        let cells = frame.before.iter().zip(&frame.after).enumerate().map(|(lane, (before, after))| {
-            let crashed = frame.crashes(lane).then(|| format!("✗ {}", survived(after)));
-            crashed.or(Some(cell(after)).filter(|now| *now != cell(before)))
-        });
+        let cells =
+            frame
+                .before
+                .iter()
+                .zip(&frame.after)
+                .enumerate()
+                .map(|(lane, (before, after))| {
+                    let crashed = frame
+                        .crashes(lane)
+                        .then(|| format!("✗ {}", survived(after)));
+                    crashed.or(Some(cell(after)).filter(|now| *now != cell(before)))
+                });
         Row {
             step: frame.event.at,
             event: frame.label(),
@@ -83,10 +151,19 @@ impl<'a> Row<'a> {
 
 /// Describes a server, without empty parts: `F 1 vote=n2 [1@1] commit=1`.
 fn cell(server: &ServerState) -> String {
-    let ServerState { role, term, vote, commit, unsynced, .. } = server;
+    let ServerState {
+        role,
+        term,
+        vote,
+        commit,
+        unsynced,
+        ..
+    } = server;
     let parts = [
         Some(format!("{} {term}", role.name()[..1].to_uppercase())),
-        vote.as_ref().filter(|_| *role != Role::Leader).map(|vote| format!("vote={vote}")),
+        vote.as_ref()
+            .filter(|_| *role != Role::Leader)
+            .map(|vote| format!("vote={vote}")),
         (!server.log.is_empty()).then(|| log(server)),
         (*commit > 0).then(|| format!("commit={commit}")),
         (!unsynced.is_empty()).then(|| format!("unsynced={}", unsynced.len())),

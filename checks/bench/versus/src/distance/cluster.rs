@@ -30,8 +30,7 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Flags of etcd besides names and addresses. The quota admits a large store. Without compaction, etcd would keep
 /// every overwritten value, which raftlab does not.
-const ETCD_FLAGS: &str =
-    "--quota-backend-bytes 8589934592 --auto-compaction-mode periodic --auto-compaction-retention 10s";
+const ETCD_FLAGS: &str = "--quota-backend-bytes 8589934592 --auto-compaction-mode periodic --auto-compaction-retention 10s";
 
 /// Running servers. When this is dropped, they are killed, and their data and network are removed.
 pub struct Cluster {
@@ -55,16 +54,35 @@ pub struct Status {
 impl Cluster {
     /// Starts the voters: in namespaces with these links, or else on loopback.
     pub fn start(flags: &Flags, system: System, links: Option<Links>) -> Result<Cluster> {
-        let network = links.map(|links| Network::create(VOTERS, links)).transpose()?;
-        let program =
-            if system == System::Etcd { "etcd".into() } else { std::path::absolute(&flags.server)? };
+        let network = links
+            .map(|links| Network::create(VOTERS, links))
+            .transpose()?;
+        let program = if system == System::Etcd {
+            "etcd".into()
+        } else {
+            std::path::absolute(&flags.server)?
+        };
         let dir = flags.dir.join("distance");
         let _ = fs::remove_dir_all(dir.join("data"));
         fs::create_dir_all(dir.join("data"))?;
-        let mut cluster = Cluster { system, network, program, dir, servers: Vec::new() };
-        let mut key =
-            File::options().write(true).create_new(true).mode(0o600).open(cluster.dir.join("data/key"))?;
-        write!(key, "{:032x}{:032x}", fastrand::u128(..), fastrand::u128(..))?;
+        let mut cluster = Cluster {
+            system,
+            network,
+            program,
+            dir,
+            servers: Vec::new(),
+        };
+        let mut key = File::options()
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .open(cluster.dir.join("data/key"))?;
+        write!(
+            key,
+            "{:032x}{:032x}",
+            fastrand::u128(..),
+            fastrand::u128(..)
+        )?;
         (0..VOTERS).try_for_each(|_| cluster.start_server())?;
         Ok(cluster)
     }
@@ -73,12 +91,15 @@ impl Cluster {
     pub fn start_server(&mut self) -> Result<()> {
         let server = self.servers.len();
         let (number, peer, client) = (server + 1, self.peer(server), self.client(server));
-        let members: Vec<_> =
-            (0..VOTERS.max(number)).map(|at| format!("n{}={}", at + 1, self.peer(at))).collect();
+        let members: Vec<_> = (0..VOTERS.max(number))
+            .map(|at| format!("n{}={}", at + 1, self.peer(at)))
+            .collect();
         let (members, own_flags) = match self.system {
             System::Raftlab => (
                 &members[..VOTERS],
-                format!("--listen-peer {peer} --listen-http {client} --insecure --cluster-key-file data/key"),
+                format!(
+                    "--listen-peer {peer} --listen-http {client} --insecure --cluster-key-file data/key"
+                ),
             ),
             System::Etcd => (
                 &members[..],
@@ -96,11 +117,28 @@ impl Cluster {
             command.args(["ip", "netns", "exec", &network::namespace(server)]);
         }
         command.arg(&self.program).args(own_flags.split(' '));
-        command.args(["--name", &format!("n{number}"), "--data-dir", &format!("data/n{number}")]);
-        command.args(["--initial-cluster", &members.join(","), "--initial-cluster-state", state]);
-        let log = File::create(self.dir.join(format!("{}-n{number}.log", self.system.name())))?;
-        command.current_dir(&self.dir).stdout(log.try_clone()?).stderr(log);
-        self.servers.push(command.spawn().context("cannot run `setpriv`")?);
+        command.args([
+            "--name",
+            &format!("n{number}"),
+            "--data-dir",
+            &format!("data/n{number}"),
+        ]);
+        command.args([
+            "--initial-cluster",
+            &members.join(","),
+            "--initial-cluster-state",
+            state,
+        ]);
+        let log = File::create(
+            self.dir
+                .join(format!("{}-n{number}.log", self.system.name())),
+        )?;
+        command
+            .current_dir(&self.dir)
+            .stdout(log.try_clone()?)
+            .stderr(log);
+        self.servers
+            .push(command.spawn().context("cannot run `setpriv`")?);
         Ok(())
     }
 
@@ -119,7 +157,10 @@ impl Cluster {
                 "POST /v1/members",
                 json!({"op": "add-learner", "server": name, "peer": peer, "http": client}),
             ),
-            System::Etcd => ("POST /v3/cluster/member/add", json!({"peerURLs": [peer], "isLearner": true})),
+            System::Etcd => (
+                "POST /v3/cluster/member/add",
+                json!({"peerURLs": [peer], "isLearner": true}),
+            ),
         };
         http(leader, request, &body.to_string()).await
     }
@@ -150,26 +191,43 @@ impl Cluster {
     pub async fn status(&self, server: usize) -> Result<Status> {
         let (request, body, fields) = match self.system {
             System::Raftlab => ("GET /status", "", ["term", "commit", "applied"]),
-            System::Etcd => {
-                ("POST /v3/maintenance/status", "{}", ["raftTerm", "raftIndex", "raftAppliedIndex"])
-            }
+            System::Etcd => (
+                "POST /v3/maintenance/status",
+                "{}",
+                ["raftTerm", "raftIndex", "raftAppliedIndex"],
+            ),
         };
         let status = http(self.client(server), request, body).await?;
         // etcd writes numbers as strings, and omits zeros.
-        let [term, commit, applied] =
-            fields.map(|field| status[field].to_string().trim_matches('"').parse().unwrap_or(0));
+        let [term, commit, applied] = fields.map(|field| {
+            status[field]
+                .to_string()
+                .trim_matches('"')
+                .parse()
+                .unwrap_or(0)
+        });
         let is_leader = match self.system {
             System::Raftlab => status["role"] == "leader",
             System::Etcd => status["leader"] == status["header"]["member_id"],
         };
-        Ok(Status { is_leader, term, commit, applied })
+        Ok(Status {
+            is_leader,
+            term,
+            commit,
+            applied,
+        })
     }
 
     /// Returns the number after `label` in a file of a server's directory in `/proc`.
     pub fn process_counter(&self, server: usize, file: &str, label: &str) -> Result<u64> {
         let text = fs::read_to_string(format!("/proc/{}/{file}", self.servers[server].id()))?;
-        let number = text.split_whitespace().skip_while(|word| *word != label).nth(1);
-        Ok(number.with_context(|| format!("n{} has exited", server + 1))?.parse()?)
+        let number = text
+            .split_whitespace()
+            .skip_while(|word| *word != label)
+            .nth(1);
+        Ok(number
+            .with_context(|| format!("n{} has exited", server + 1))?
+            .parse()?)
     }
 
     /// Returns a server's address for clients.
@@ -179,15 +237,25 @@ impl Cluster {
 
     /// Returns a server's address for peers, as its system writes it.
     fn peer(&self, server: usize) -> String {
-        let scheme = if self.system == System::Etcd { "http://" } else { "" };
+        let scheme = if self.system == System::Etcd {
+            "http://"
+        } else {
+            ""
+        };
         format!("{scheme}{}", self.addresses(server)[0])
     }
 
     fn addresses(&self, server: usize) -> [SocketAddr; 2] {
-        let [peer, client] =
-            if self.network.is_some() { network::addresses(server) } else { [Ipv4Addr::LOCALHOST; 2] };
+        let [peer, client] = if self.network.is_some() {
+            network::addresses(server)
+        } else {
+            [Ipv4Addr::LOCALHOST; 2]
+        };
         let offset = u16::try_from(server).expect("a cluster is small");
-        [(peer, 27411 + offset).into(), (client, 27511 + offset).into()]
+        [
+            (peer, 27411 + offset).into(),
+            (client, 27511 + offset).into(),
+        ]
     }
 }
 
@@ -202,7 +270,10 @@ impl Drop for Cluster {
 pub async fn retry<T>(attempt: impl AsyncFn() -> Result<T>) -> Result<T> {
     let deadline = Instant::now() + RETRY_TIMEOUT;
     loop {
-        match timeout_at(deadline, attempt()).await.context("a server does not respond")? {
+        match timeout_at(deadline, attempt())
+            .await
+            .context("a server does not respond")?
+        {
             Err(_) if Instant::now() + 10 * POLL_INTERVAL < deadline => sleep(POLL_INTERVAL).await,
             result => return result,
         }
@@ -212,14 +283,22 @@ pub async fn retry<T>(attempt: impl AsyncFn() -> Result<T>) -> Result<T> {
 /// Sends a request such as `GET /status`, and returns the JSON of the response. With HTTP/1.0, the body is never
 /// chunked, and ends with the connection.
 async fn http(server: SocketAddr, request: &str, body: &str) -> Result<Value> {
-    let headers =
-        format!("Host: {server}\r\nContent-Type: application/json\r\nContent-Length: {}", body.len());
-    let mut stream =
-        TcpStream::connect(server).await.with_context(|| format!("cannot connect to {server}"))?;
-    stream.write_all(format!("{request} HTTP/1.0\r\n{headers}\r\n\r\n{body}").as_bytes()).await?;
+    let headers = format!(
+        "Host: {server}\r\nContent-Type: application/json\r\nContent-Length: {}",
+        body.len()
+    );
+    let mut stream = TcpStream::connect(server)
+        .await
+        .with_context(|| format!("cannot connect to {server}"))?;
+    stream
+        .write_all(format!("{request} HTTP/1.0\r\n{headers}\r\n\r\n{body}").as_bytes())
+        .await?;
     let mut response = String::new();
     stream.read_to_string(&mut response).await?;
     let (head, body) = response.split_once("\r\n\r\n").unwrap_or_default();
-    ensure!(head.split(' ').nth(1) == Some("200"), "{request} failed on {server}: {body}");
+    ensure!(
+        head.split(' ').nth(1) == Some("200"),
+        "{request} failed on {server}: {body}"
+    );
     Ok(serde_json::from_str(body)?)
 }

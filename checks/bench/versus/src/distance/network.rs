@@ -26,8 +26,14 @@ impl Network {
     /// Creates the namespaces, and connects them.
     pub fn create(servers: usize, links: Links) -> Result<Network> {
         let namespaces: Vec<_> = (0..servers).map(Namespace).collect();
-        let devices = namespaces.iter().map(Namespace::create).collect::<Result<_>>()?;
-        Ok(Network { router: Router::start(devices, links)?, _namespaces: namespaces })
+        let devices = namespaces
+            .iter()
+            .map(Namespace::create)
+            .collect::<Result<_>>()?;
+        Ok(Network {
+            router: Router::start(devices, links)?,
+            _namespaces: namespaces,
+        })
     }
 }
 
@@ -39,7 +45,10 @@ pub fn namespace(server: usize) -> String {
 /// Returns a server's addresses for peers and for clients.
 pub fn addresses(server: usize) -> [Ipv4Addr; 2] {
     let number = u8::try_from(server + 1).expect("a cluster is small");
-    [Ipv4Addr::new(198, 18, 0, number), Ipv4Addr::new(198, 19, number, 2)]
+    [
+        Ipv4Addr::new(198, 18, 0, number),
+        Ipv4Addr::new(198, 19, number, 2),
+    ]
 }
 
 impl Namespace {
@@ -48,8 +57,14 @@ impl Namespace {
         // A benchmark that was killed with SIGKILL leaves its namespaces behind.
         self.remove();
         let (name, [peer, client]) = (namespace(self.0), addresses(self.0));
-        let (tun, outer) = (format!("{name}-tun"), Ipv4Addr::from_bits(client.to_bits() - 1));
-        let device = DeviceBuilder::new().name(&tun).build_sync().context("cannot create a TUN device")?;
+        let (tun, outer) = (
+            format!("{name}-tun"),
+            Ipv4Addr::from_bits(client.to_bits() - 1),
+        );
+        let device = DeviceBuilder::new()
+            .name(&tun)
+            .build_sync()
+            .context("cannot create a TUN device")?;
         device.set_nonblocking(true)?;
         for command in [
             format!("netns add {name}"),
@@ -82,7 +97,14 @@ impl Drop for Namespace {
 }
 
 fn ip(arguments: &str) -> Result<()> {
-    let output = Command::new("ip").args(arguments.split(' ')).output().context("cannot run `ip`")?;
-    ensure!(output.status.success(), "ip {arguments}: {}", String::from_utf8_lossy(&output.stderr).trim());
+    let output = Command::new("ip")
+        .args(arguments.split(' '))
+        .output()
+        .context("cannot run `ip`")?;
+    ensure!(
+        output.status.success(),
+        "ip {arguments}: {}",
+        String::from_utf8_lossy(&output.stderr).trim()
+    );
     Ok(())
 }

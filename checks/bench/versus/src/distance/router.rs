@@ -52,7 +52,10 @@ impl Router {
         let thread = std::thread::spawn(move || {
             forward(&devices, links, &counters, &stopped).expect("the devices outlive the router");
         });
-        Ok(Router { sent, thread: Some((thread, stop)) })
+        Ok(Router {
+            sent,
+            thread: Some((thread, stop)),
+        })
     }
 
     /// Returns the number of IP bytes that a server has sent to the others.
@@ -71,14 +74,23 @@ impl Drop for Router {
 }
 
 /// Forwards packets until the other end of `stopped` is closed.
-fn forward(devices: &[SyncDevice], links: Links, sent: &[AtomicU64], stopped: &PipeReader) -> Result<()> {
+fn forward(
+    devices: &[SyncDevice],
+    links: Links,
+    sent: &[AtomicU64],
+    stopped: &PipeReader,
+) -> Result<()> {
     let files = devices.iter().map(AsFd::as_fd).chain([stopped.as_fd()]);
-    let mut files: Vec<_> = files.map(|file| PollFd::new(file, PollFlags::POLLIN)).collect();
+    let mut files: Vec<_> = files
+        .map(|file| PollFd::new(file, PollFlags::POLLIN))
+        .collect();
     // All delayed links have the same delay, so one queue is in the order of delivery.
     let mut delayed = VecDeque::<(Instant, usize, Vec<u8>)>::new();
     let (mut buffer, mut rng) = ([0; MTU as usize], fastrand::Rng::with_seed(1));
     while files[devices.len()].any() != Some(true) {
-        let timeout = delayed.front().map(|(due, ..)| due.saturating_duration_since(Instant::now()).into());
+        let timeout = delayed
+            .front()
+            .map(|(due, ..)| due.saturating_duration_since(Instant::now()).into());
         match ppoll(&mut files, timeout, None) {
             Err(nix::Error::EINTR) => continue,
             result => result?,
@@ -89,7 +101,9 @@ fn forward(devices: &[SyncDevice], links: Links, sent: &[AtomicU64], stopped: &P
                     Err(error) if error.kind() == ErrorKind::WouldBlock => break,
                     length => &buffer[..length?],
                 };
-                let Some(to) = destination(packet).filter(|&to| to < devices.len()) else { continue };
+                let Some(to) = destination(packet).filter(|&to| to < devices.len()) else {
+                    continue;
+                };
                 sent[from].fetch_add(packet.len() as u64, Ordering::Relaxed);
                 if links == Links::Distant || [from, to].map(Links::OneDistant).contains(&links) {
                     delayed.push_back((Instant::now() + DELAY, to, packet.to_vec()));
@@ -109,5 +123,7 @@ fn forward(devices: &[SyncDevice], links: Links, sent: &[AtomicU64], stopped: &P
 /// Returns the index of the server that an IPv4 packet is for. Byte 19 is the last one of the destination address.
 fn destination(packet: &[u8]) -> Option<usize> {
     let is_ipv4 = packet.first()? >> 4 == 4;
-    usize::from(*packet.get(19)?).checked_sub(1).filter(|_| is_ipv4)
+    usize::from(*packet.get(19)?)
+        .checked_sub(1)
+        .filter(|_| is_ipv4)
 }

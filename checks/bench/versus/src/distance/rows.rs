@@ -82,8 +82,8 @@ impl Results {
         println!("| row | raftlab | etcd | goal | met? |\n|---|--:|--:|---|---|");
         for (row, title, places, goal) in ROWS {
             if self.0.iter().any(|(measured, ..)| *measured == row) {
-                let [ours, theirs] =
-                    [System::Raftlab, System::Etcd].map(|system| cell(row, self.median(row, system), places));
+                let [ours, theirs] = [System::Raftlab, System::Etcd]
+                    .map(|system| cell(row, self.median(row, system), places));
                 let (goal, met) = self.check(row, goal, store_mb);
                 let met = met.map_or("-", |met| if met { "yes" } else { "**no**" });
                 let title = title.replace("{size}", &store_mb.to_string());
@@ -94,10 +94,15 @@ impl Results {
 
     /// Returns a goal in words, and whether it is met. There is no verdict if a value is missing.
     fn check(&self, row: Row, goal: Goal, store_mb: u64) -> (String, Option<bool>) {
-        let (ours, etcd) = (self.median(row, System::Raftlab), self.median(row, System::Etcd));
+        let (ours, etcd) = (
+            self.median(row, System::Raftlab),
+            self.median(row, System::Etcd),
+        );
         let (text, limit, holds): (_, _, fn(&f64, &f64) -> bool) = match goal {
             Goal::None => return ("-".into(), None),
-            Goal::TimesEtcd(factor) => (format!("at least {factor} × etcd"), factor * etcd, f64::ge),
+            Goal::TimesEtcd(factor) => {
+                (format!("at least {factor} × etcd"), factor * etcd, f64::ge)
+            }
             Goal::AtMost(limit) => (format!("at most {limit}"), limit, f64::le),
             Goal::Below(limit) => (format!("below {limit}"), limit, f64::lt),
             Goal::HalfOfLossless => (
@@ -107,16 +112,26 @@ impl Results {
             ),
             Goal::Progress => ("progress".into(), 0.0, f64::gt),
             Goal::Zero => ("none".into(), 0.0, f64::le),
-            Goal::BelowTimesData(factor) => {
-                (format!("below {factor} × the data"), factor * float(store_mb), f64::lt)
-            }
+            Goal::BelowTimesData(factor) => (
+                format!("below {factor} × the data"),
+                factor * float(store_mb),
+                f64::lt,
+            ),
             Goal::NoSlowerThanEtcd => ("no slower than etcd".into(), etcd, f64::le),
         };
-        (text, (!ours.is_nan() && !limit.is_nan()).then(|| ours.is_finite() && holds(&ours, &limit)))
+        (
+            text,
+            (!ours.is_nan() && !limit.is_nan()).then(|| ours.is_finite() && holds(&ours, &limit)),
+        )
     }
 
     fn median(&self, row: Row, system: System) -> f64 {
-        median(self.0.iter().filter(|result| (result.0, result.1) == (row, system)).map(|result| result.2))
+        median(
+            self.0
+                .iter()
+                .filter(|result| (result.0, result.1) == (row, system))
+                .map(|result| result.2),
+        )
     }
 }
 

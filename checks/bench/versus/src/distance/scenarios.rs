@@ -72,16 +72,26 @@ impl Run<'_> {
     }
 
     async fn distance(&mut self) -> Result<()> {
-        let mut best =
-            self.throughput(Links::Distant, plan(512, SMALL), SHARED_CONNECTIONS).await?.per_second;
+        let mut best = self
+            .throughput(Links::Distant, plan(512, SMALL), SHARED_CONNECTIONS)
+            .await?
+            .per_second;
         if self.system == System::Etcd {
             // etcd's clients may also have a connection each. The better result counts.
-            best = best.max(self.throughput(Links::Distant, plan(512, SMALL), 512).await?.per_second);
+            best = best.max(
+                self.throughput(Links::Distant, plan(512, SMALL), 512)
+                    .await?
+                    .per_second,
+            );
         }
         self.record(Row::ManyClients, best);
-        let large = self.throughput(Links::Distant, plan(64, LARGE), SHARED_CONNECTIONS).await?;
+        let large = self
+            .throughput(Links::Distant, plan(64, LARGE), SHARED_CONNECTIONS)
+            .await?;
         self.record(Row::LargeValues, large.per_second);
-        let small = self.throughput(Links::Distant, plan(64, SMALL), SHARED_CONNECTIONS).await?;
+        let small = self
+            .throughput(Links::Distant, plan(64, SMALL), SHARED_CONNECTIONS)
+            .await?;
         self.record(Row::SmallValues, small.per_second);
         self.record(Row::BytesSent, small.bytes_per_write / float(SMALL as u64));
         Ok(())
@@ -89,7 +99,10 @@ impl Run<'_> {
 
     async fn far(&mut self) -> Result<()> {
         let (mut cluster, leader) = self.cluster_with_distant_follower().await?;
-        let plan = Plan { rate: Some(250), ..plan(32, LARGE) };
+        let plan = Plan {
+            rate: Some(250),
+            ..plan(32, LARGE)
+        };
         let writes = Writes::start(&cluster, &plan, SHARED_CONNECTIONS).await?;
         let (start, mut lag) = (Instant::now(), 0);
         while start.elapsed() < self.duration() {
@@ -98,10 +111,16 @@ impl Run<'_> {
             lag = lag.max(ahead.commit.saturating_sub(behind.commit));
             sleep(POLL_INTERVAL).await;
         }
-        eprintln!("  {:.0} writes/s", float(writes.count()) / start.elapsed().as_secs_f64());
+        eprintln!(
+            "  {:.0} writes/s",
+            float(writes.count()) / start.elapsed().as_secs_f64()
+        );
         self.record(Row::Lag, float(lag));
 
-        ensure!(cluster.leader().await? == leader, "the leader changed before its follower was killed");
+        ensure!(
+            cluster.leader().await? == leader,
+            "the leader changed before its follower was killed"
+        );
         writes.reset();
         // The near servers have the indexes 0 and 1.
         cluster.kill(1 - leader);
@@ -110,16 +129,30 @@ impl Run<'_> {
             sleep(POLL_INTERVAL).await;
         }
         let gap = writes.longest_gap();
-        self.record(Row::Outage, if gap < OUTAGE_MAX { gap.as_secs_f64() } else { f64::INFINITY });
+        self.record(
+            Row::Outage,
+            if gap < OUTAGE_MAX {
+                gap.as_secs_f64()
+            } else {
+                f64::INFINITY
+            },
+        );
         Ok(())
     }
 
     async fn loss(&mut self) -> Result<()> {
-        for (row, links) in [(Row::WithoutLoss, Links::Near), (Row::WithLoss, Links::Lossy)] {
-            let small = self.throughput(links, plan(64, SMALL), SHARED_CONNECTIONS).await?;
+        for (row, links) in [
+            (Row::WithoutLoss, Links::Near),
+            (Row::WithLoss, Links::Lossy),
+        ] {
+            let small = self
+                .throughput(links, plan(64, SMALL), SHARED_CONNECTIONS)
+                .await?;
             self.record(row, small.per_second);
         }
-        let large = self.throughput(Links::Lossy, plan(64, LARGE), SHARED_CONNECTIONS).await?;
+        let large = self
+            .throughput(Links::Lossy, plan(64, LARGE), SHARED_CONNECTIONS)
+            .await?;
         self.record(Row::LargeWithLoss, large.per_second);
         self.record(Row::LossElections, large.elections);
         Ok(())
@@ -127,8 +160,11 @@ impl Run<'_> {
 
     async fn store(&mut self) -> Result<()> {
         let mut cluster = Cluster::start(self.flags, self.system, None)?;
-        let plan =
-            Plan { keys: (self.flags.store_mb << 20) / LARGE as u64, rate: Some(1000), ..plan(16, LARGE) };
+        let plan = Plan {
+            keys: (self.flags.store_mb << 20) / LARGE as u64,
+            rate: Some(1000),
+            ..plan(16, LARGE)
+        };
         writes::fill(&cluster, &plan, LARGE).await?;
         let (term, leader) = (cluster.term().await?, cluster.leader().await?);
         let writes = Writes::start(&cluster, &plan, SHARED_CONNECTIONS).await?;
@@ -138,19 +174,35 @@ impl Run<'_> {
             sleep(POLL_INTERVAL).await;
         }
         let new_bytes = writes.count() * LARGE as u64;
-        eprintln!("  overwrote {} MB in {:.1?}", new_bytes >> 20, start.elapsed());
+        eprintln!(
+            "  overwrote {} MB in {:.1?}",
+            new_bytes >> 20,
+            start.elapsed()
+        );
         self.record(Row::StoreGap, writes.longest_gap().as_secs_f64());
-        self.record(Row::DiskBytes, float(disk_bytes()? - disk_before) / float(new_bytes));
-        let peak_kb =
-            |peak: u64, server| cluster.process_counter(server, "status", "VmHWM:").map(|kb| peak.max(kb));
-        self.record(Row::Memory, float((0..VOTERS).try_fold(0, peak_kb)?) / 1024.0);
+        self.record(
+            Row::DiskBytes,
+            float(disk_bytes()? - disk_before) / float(new_bytes),
+        );
+        let peak_kb = |peak: u64, server| {
+            cluster
+                .process_counter(server, "status", "VmHWM:")
+                .map(|kb| peak.max(kb))
+        };
+        self.record(
+            Row::Memory,
+            float((0..VOTERS).try_fold(0, peak_kb)?) / 1024.0,
+        );
         self.record(Row::StoreElections, float(cluster.term().await? - term));
 
         retry(async || cluster.add_learner().await).await?;
         let start = Instant::now();
         cluster.start_server()?;
         let joined = timeout(JOIN_MAX, async { while !has_caught_up(&cluster).await {} }).await;
-        self.record(Row::Join, joined.map_or(f64::INFINITY, |()| start.elapsed().as_secs_f64()));
+        self.record(
+            Row::Join,
+            joined.map_or(f64::INFINITY, |()| start.elapsed().as_secs_f64()),
+        );
         Ok(())
     }
 
@@ -158,7 +210,12 @@ impl Run<'_> {
     async fn throughput(&self, links: Links, plan: Plan, connections: usize) -> Result<Throughput> {
         let cluster = Cluster::start(self.flags, self.system, Some(links))?;
         let (leader, term) = (cluster.leader().await?, cluster.term().await?);
-        let sent = || cluster.network.as_ref().map_or(0, |network| network.router.sent_bytes(leader));
+        let sent = || {
+            cluster
+                .network
+                .as_ref()
+                .map_or(0, |network| network.router.sent_bytes(leader))
+        };
         let writes = Writes::start(&cluster, &plan, connections).await?;
         let (start, sent_before) = (Instant::now(), sent());
         sleep(self.duration()).await;
@@ -166,7 +223,11 @@ impl Run<'_> {
         let per_second = count / start.elapsed().as_secs_f64();
         let bytes_per_write = float(sent() - sent_before) / count / float(VOTERS as u64 - 1);
         drop(writes);
-        Ok(Throughput { per_second, bytes_per_write, elections: float(cluster.term().await? - term) })
+        Ok(Throughput {
+            per_second,
+            bytes_per_write,
+            elections: float(cluster.term().await? - term),
+        })
     }
 
     /// Starts clusters until a near server wins the first election. Returns that cluster and its leader.

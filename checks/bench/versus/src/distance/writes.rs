@@ -38,13 +38,25 @@ struct Acknowledged {
 /// Returns a plan of writes to 10,000 keys, without a limit on the rate.
 pub fn plan(clients: u64, value_bytes: usize) -> Plan {
     let (mix, reads) = (Mix::Puts, (0, 1));
-    Plan { clients: 0..clients, keys: 10_000, key_prefix: "k", reads, mix, value_bytes, rate: None, seed: 1 }
+    Plan {
+        clients: 0..clients,
+        keys: 10_000,
+        key_prefix: "k",
+        reads,
+        mix,
+        value_bytes,
+        rate: None,
+        seed: 1,
+    }
 }
 
 /// Writes a value to every key of `plan`, as fast as possible.
 pub async fn fill(cluster: &Cluster, plan: &Plan, value_bytes: usize) -> Result<()> {
     let leader = [cluster.client(cluster.leader().await?)];
-    let clients = cluster.system.connect(&leader, plan, SHARED_CONNECTIONS).await?;
+    let clients = cluster
+        .system
+        .connect(&leader, plan, SHARED_CONNECTIONS)
+        .await?;
     let (step, mut tasks) = (clients.len(), JoinSet::new());
     for (first, mut client) in (0..).zip(clients) {
         let (plan, put) = (plan.clone(), Action::Put(".".repeat(value_bytes)));
@@ -56,7 +68,10 @@ pub async fn fill(cluster: &Cluster, plan: &Plan, value_bytes: usize) -> Result<
             }
         });
     }
-    timeout(FILL_TIMEOUT, tasks.join_all()).await.map(drop).context("cannot fill the store")
+    timeout(FILL_TIMEOUT, tasks.join_all())
+        .await
+        .map(drop)
+        .context("cannot fill the store")
 }
 
 impl Writes {
@@ -70,8 +85,14 @@ impl Writes {
             }
         };
         let leader = [cluster.client(cluster.leader().await?)];
-        let running = cluster.system.start(&leader, plan, Limits::default(), connections, record).await?;
-        let writes = Writes { acknowledged, _running: running };
+        let running = cluster
+            .system
+            .start(&leader, plan, Limits::default(), connections, record)
+            .await?;
+        let writes = Writes {
+            acknowledged,
+            _running: running,
+        };
         sleep(WARM_UP).await;
         writes.reset();
         Ok(writes)
@@ -105,7 +126,11 @@ impl Writes {
 
 impl Acknowledged {
     fn new() -> Acknowledged {
-        Acknowledged { count: 0, last: Instant::now(), longest_gap: Duration::ZERO }
+        Acknowledged {
+            count: 0,
+            last: Instant::now(),
+            longest_gap: Duration::ZERO,
+        }
     }
 
     fn add(&mut self) {

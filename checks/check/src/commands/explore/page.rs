@@ -32,12 +32,25 @@ const STYLE: &str = "
 pub fn files() -> io::Result<BTreeMap<&'static str, String>> {
     let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
     spawn(move || catch_panic(|| drop(Empty.checker().serve(address))));
-    let listens = |_| TcpStream::connect(address).inspect_err(|_| sleep(Duration::from_millis(10))).is_ok();
+    let listens = |_| {
+        TcpStream::connect(address)
+            .inspect_err(|_| sleep(Duration::from_millis(10)))
+            .is_ok()
+    };
     if !(0..1000).any(listens) {
         return Err(io::ErrorKind::TimedOut.into());
     }
-    let styled = |path, file: String| if path == "/app.css" { file + STYLE } else { file };
-    let files = FILES.into_iter().map(|path| Ok((path, styled(path, get(address, path)?)))).collect();
+    let styled = |path, file: String| {
+        if path == "/app.css" {
+            file + STYLE
+        } else {
+            file
+        }
+    };
+    let files = FILES
+        .into_iter()
+        .map(|path| Ok((path, styled(path, get(address, path)?))))
+        .collect();
     // This request ends the server, so it may get no response.
     let _ = get(address, "/.states");
     files
@@ -48,7 +61,9 @@ fn get(address: SocketAddr, path: &str) -> io::Result<String> {
     // In HTTP/1.0, the body has no chunks, and ends with the connection.
     write!(server, "GET {path} HTTP/1.0\r\n\r\n")?;
     server.read_to_string(&mut response)?;
-    let (_, body) = response.split_once("\r\n\r\n").ok_or(io::ErrorKind::InvalidData)?;
+    let (_, body) = response
+        .split_once("\r\n\r\n")
+        .ok_or(io::ErrorKind::InvalidData)?;
     Ok(body.to_string())
 }
 

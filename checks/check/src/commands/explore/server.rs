@@ -77,15 +77,20 @@ impl Explorer {
     ///
     /// If the address cannot be used.
     pub fn bind(address: &str) -> Result<Explorer, Failure> {
-        let failed =
-            |error: &dyn std::fmt::Display| Failure::io(format!("cannot start the Explorer: {error}"));
+        let failed = |error: &dyn std::fmt::Display| {
+            Failure::io(format!("cannot start the Explorer: {error}"))
+        };
         let listener = TcpListener::bind(address).map_err(|error| {
             Failure::io(format!(
                 "cannot listen on {address}: {error}; try another port, such as --addr 127.0.0.1:3001"
             ))
         })?;
         Ok(Explorer {
-            hosts: address.rsplit_once(':').map(|(host, _)| host.to_string()).into_iter().collect(),
+            hosts: address
+                .rsplit_once(':')
+                .map(|(host, _)| host.to_string())
+                .into_iter()
+                .collect(),
             address: listener.local_addr().map_err(|error| failed(&error))?,
             server: Server::from_listener(listener, None).map_err(|error| failed(&error))?,
             commands: None,
@@ -101,9 +106,16 @@ impl Explorer {
     /// Answers requests until `stop` is set. Without requests, it notices that after [`Limits::absence`].
     pub fn serve(&self, model: &RaftModel, limits: Limits, stop: &AtomicBool) {
         // A line for each property would fill the screen. Those that are violated get their own.
-        let names: Vec<_> = model.setup().judged().map(|property| property.name).collect();
-        let all =
-            if let [name] = names[..] { name.to_string() } else { format!("all {} properties", names.len()) };
+        let names: Vec<_> = model
+            .setup()
+            .judged()
+            .map(|property| property.name)
+            .collect();
+        let all = if let [name] = names[..] {
+            name.to_string()
+        } else {
+            format!("all {} properties", names.len())
+        };
         let status = Status {
             model: model.setup().bounds.to_string(),
             properties: vec![(Expectation::Always, all, None)],
@@ -134,8 +146,9 @@ impl Explorer {
                         let successors = url
                             .strip_prefix("/.states")
                             .and_then(|path| steps(model, path, &properties, self.commands));
-                        let body =
-                            successors.map(|json| json.to_string()).or_else(|| self.files.get(url).cloned());
+                        let body = successors
+                            .map(|json| json.to_string())
+                            .or_else(|| self.files.get(url).cloned());
                         body.map_or((404, String::new()), |body| (200, body))
                     }
                 };
@@ -147,12 +160,19 @@ impl Explorer {
 
     fn is_foreign(&self, request: &Request) -> bool {
         let header = |name: &str| {
-            request.headers().iter().find(|header| header.field.as_str().as_str().eq_ignore_ascii_case(name))
+            request
+                .headers()
+                .iter()
+                .find(|header| header.field.as_str().as_str().eq_ignore_ascii_case(name))
         };
         // The web lab opens the page from another port. The page alone reveals nothing, and starts nothing.
         let opens_page = |name: &str| request.url() == "/" && name == "sec-fetch-site";
         foreign(
-            |name| header(name).filter(|_| !opens_page(name)).map(|header| header.value.as_str()),
+            |name| {
+                header(name)
+                    .filter(|_| !opens_page(name))
+                    .map(|header| header.value.as_str())
+            },
             &self.hosts,
         )
         .is_some()
@@ -160,27 +180,43 @@ impl Explorer {
 }
 
 /// Returns the steps that are possible after a [path](browse::path), or `None` if the path is not possible.
-fn steps(model: &RaftModel, path: &str, properties: &Value, commands: Option<Commands>) -> Option<Value> {
+fn steps(
+    model: &RaftModel,
+    path: &str,
+    properties: &Value,
+    commands: Option<Commands>,
+) -> Option<Value> {
     let execution = browse::follow(model, path)?;
-    let plain = Commands { stream: |execution, violated| execution.stream("", violated), text: |text| text };
+    let plain = Commands {
+        stream: |execution, violated| execution.stream("", violated),
+        text: |text| text,
+    };
     let Commands { stream, text } = commands.unwrap_or(plain);
     let option = |place: usize, execution: &Execution| {
         let mut safety = Property::all().filter(|property| !property.is_liveness());
-        let svg =
-            draw::svg(&stream(execution, safety.find(|property| execution.violation(property).is_some())));
+        let svg = draw::svg(&stream(
+            execution,
+            safety.find(|property| execution.violation(property).is_some()),
+        ));
         json!({"actionIndex": place, "state": text(format!("{:#?}", execution.last())), "svg": svg, "properties": properties})
     };
     if path.split('/').all(str::is_empty) {
         return Some(json!([option(0, &execution)]));
     }
-    let steps = model.next_steps(execution.last()).into_iter().enumerate().map(|(place, (action, _))| {
-        let mut next = execution.clone();
-        let label = next.push(model, action)?.label.clone();
-        let mut step = option(place, &next);
-        (step["action"], step["outcome"]) =
-            (text(label).into(), text(next.record(execution.steps.len()).join("\n")).into());
-        Some(step)
-    });
+    let steps = model
+        .next_steps(execution.last())
+        .into_iter()
+        .enumerate()
+        .map(|(place, (action, _))| {
+            let mut next = execution.clone();
+            let label = next.push(model, action)?.label.clone();
+            let mut step = option(place, &next);
+            (step["action"], step["outcome"]) = (
+                text(label).into(),
+                text(next.record(execution.steps.len()).join("\n")).into(),
+            );
+            Some(step)
+        });
     steps.collect()
 }
 
@@ -191,9 +227,15 @@ fn search(model: &RaftModel, limits: Limits, is_closed: &AtomicBool, status: &Mu
         (status.state_count, status.unique_state_count) = (progress.generated, progress.states);
         (status.max_depth, status.recent_path) = (progress.depth, "searching".into());
     };
-    let explorer = explore(model).threads(1).symmetry(false).interrupt(is_closed).on_progress(show);
-    let result =
-        explorer.timeout(limits.time).max_memory(limits.bytes.try_into().unwrap_or(usize::MAX)).run();
+    let explorer = explore(model)
+        .threads(1)
+        .symmetry(false)
+        .interrupt(is_closed)
+        .on_progress(show);
+    let result = explorer
+        .timeout(limits.time)
+        .max_memory(limits.bytes.try_into().unwrap_or(usize::MAX))
+        .run();
     let result = result.inspect(|report| show(&report.progress));
     let mut status = status.lock();
     status.is_searching = false;

@@ -36,25 +36,44 @@ impl Process {
     /// Starts a program. The first word is its name.
     pub fn spawn(words: &[String]) -> io::Result<Process> {
         let mut command = Command::new(&words[0]);
-        command.args(&words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command
+            .args(&words[1..])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
         // Otherwise Ctrl-C would reach the program, and look like a crash.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
         let (mut child, (sender, lines)) = (command.spawn()?, sync_channel(QUEUED_LINES_MAX));
-        forward(child.stderr.take().expect("a pipe"), sender.clone(), Line::Debug);
-        forward(child.stdout.take().expect("a pipe"), sender, |line| {
-            match line.trim_start().strip_prefix('{') {
+        forward(
+            child.stderr.take().expect("a pipe"),
+            sender.clone(),
+            Line::Debug,
+        );
+        forward(
+            child.stdout.take().expect("a pipe"),
+            sender,
+            |line| match line.trim_start().strip_prefix('{') {
                 Some(rest) if rest.trim_start().starts_with(['"', '}']) => Line::Answer(line),
                 _ => Line::Debug(line),
-            }
-        });
-        Ok(Process { child, lines, printed: VecDeque::new() })
+            },
+        );
+        Ok(Process {
+            child,
+            lines,
+            printed: VecDeque::new(),
+        })
     }
 
     /// Sends requests. If the program has ended, [`Process::answer`] reports it.
     pub fn send(&mut self, lines: &str) {
         self.printed.clear();
-        let _ = self.child.stdin.as_mut().expect("a pipe").write_all(lines.as_bytes());
+        let _ = self
+            .child
+            .stdin
+            .as_mut()
+            .expect("a pipe")
+            .write_all(lines.as_bytes());
     }
 
     /// Returns the next answer.
@@ -72,13 +91,18 @@ impl Process {
                     _ => std::thread::sleep(Duration::from_millis(1)),
                 },
             }
-            self.printed.drain(..self.printed.len().saturating_sub(PRINTED_LINES_MAX));
+            self.printed
+                .drain(..self.printed.len().saturating_sub(PRINTED_LINES_MAX));
         }
         // The code that hangs may run in a child of the program, as with `go run`.
-        let _ = Command::new("kill").args(["-KILL", "--", &format!("-{}", self.child.id())]).output();
-        let advice =
-            "Answer with a JSON object on one line, and flush it. If it is only slow, raise --answer-timeout";
-        Err(Fault::Fatal(format!("did not answer within {timeout:?}. {advice}.{}", self.printed())))
+        let _ = Command::new("kill")
+            .args(["-KILL", "--", &format!("-{}", self.child.id())])
+            .output();
+        let advice = "Answer with a JSON object on one line, and flush it. If it is only slow, raise --answer-timeout";
+        Err(Fault::Fatal(format!(
+            "did not answer within {timeout:?}. {advice}.{}",
+            self.printed()
+        )))
     }
 
     fn printed(&mut self) -> String {

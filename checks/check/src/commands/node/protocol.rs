@@ -85,20 +85,34 @@ impl View {
     /// Parses an answer. The order of its fields does not matter.
     pub fn parse(line: &str) -> serde_json::Result<View> {
         let fields: BTreeMap<String, Value> = serde_json::from_str(line)?;
-        let fields = fields.into_iter().map(|(name, value)| (name, value.to_string())).collect();
-        Ok(View { fields, ..serde_json::from_str(line)? })
+        let fields = fields
+            .into_iter()
+            .map(|(name, value)| (name, value.to_string()))
+            .collect();
+        Ok(View {
+            fields,
+            ..serde_json::from_str(line)?
+        })
     }
 
     /// Returns the fields that the properties read.
     pub fn raft(&self) -> RaftState {
-        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_string);
+        let text = |value: &Value| {
+            value
+                .as_str()
+                .map_or_else(|| value.to_string(), str::to_string)
+        };
         RaftState {
             role: self.role,
             term: self.term.into(),
             vote: self.vote.filter(|id| *id > 0),
             leader: self.leader.filter(|id| *id > 0),
             snapshot: self.snapshot.into(),
-            log: self.log.iter().map(|(term, value)| Entry::new(*term, text(value))).collect(),
+            log: self
+                .log
+                .iter()
+                .map(|(term, value)| Entry::new(*term, text(value)))
+                .collect(),
             commit: self.commit.into(),
             progress: self.progress.clone(),
         }
@@ -108,8 +122,12 @@ impl View {
 impl Debug for Message {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         f.write_str(&self.kind)?;
-        self.term.iter().try_for_each(|term| write!(f, " term={term}"))?;
-        self.fields.iter().try_for_each(|(name, value)| write!(f, " {name}={value}"))
+        self.term
+            .iter()
+            .try_for_each(|term| write!(f, " term={term}"))?;
+        self.fields
+            .iter()
+            .try_for_each(|(name, value)| write!(f, " {name}={value}"))
     }
 }
 
@@ -119,7 +137,10 @@ impl Debug for Input {
     }
 }
 
-#[expect(clippy::missing_fields_in_debug, reason = "`fields` has all others as text")]
+#[expect(
+    clippy::missing_fields_in_debug,
+    reason = "`fields` has all others as text"
+)]
 impl Debug for View {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let mut view = f.debug_struct("View");

@@ -61,13 +61,28 @@ impl Program {
     /// Prepares the program of `args`. Processes start when they are needed.
     pub fn new(args: &NodeArgs) -> Arc<Program> {
         let sessions = (0..args.servers).map(|_| Mutex::default()).collect();
-        Arc::new(Program { args: args.clone(), sessions, failure: OnceLock::new() })
+        Arc::new(Program {
+            args: args.clone(),
+            sessions,
+            failure: OnceLock::new(),
+        })
     }
 
     /// Starts the node with this id.
     pub fn start(self: &Arc<Self>, id: u64) -> Remote {
-        let last = self.step(id, None, Request::Start { id, nodes: (1..=self.args.servers).collect() });
-        Remote { program: Arc::clone(self), id, last }
+        let last = self.step(
+            id,
+            None,
+            Request::Start {
+                id,
+                nodes: (1..=self.args.servers).collect(),
+            },
+        );
+        Remote {
+            program: Arc::clone(self),
+            id,
+            last,
+        }
     }
 
     /// Returns the names of all inputs that a view has offered.
@@ -75,7 +90,11 @@ impl Program {
         let mut names = BTreeSet::new();
         for session in self.sessions.iter().map(Mutex::lock) {
             names.extend(
-                session.views.values().flat_map(|view| &view.inputs).map(|input| input.name().into()),
+                session
+                    .views
+                    .values()
+                    .flat_map(|view| &view.inputs)
+                    .map(|input| input.name().into()),
             );
         }
         names
@@ -85,18 +104,29 @@ impl Program {
     fn step(&self, id: u64, parent: Option<&Arc<Step>>, request: Request) -> Arc<Step> {
         let mut session = self.sessions[usize::try_from(id - 1).expect("at most 15")].lock();
         let key = (parent.map(|parent| parent.number), request);
-        let known = session.steps.get(&key).cloned().or_else(|| self.failure.get().cloned().map(Err));
+        let known = session
+            .steps
+            .get(&key)
+            .cloned()
+            .or_else(|| self.failure.get().cloned().map(Err));
         let step = known.unwrap_or_else(|| {
-            let mut past: Vec<_> = std::iter::successors(parent, |step| step.parent.as_ref()).collect();
+            let mut past: Vec<_> =
+                std::iter::successors(parent, |step| step.parent.as_ref()).collect();
             past.reverse();
-            let mut exchange = Exchange { args: &self.args, past, request: line(&key.1), at: 0 };
+            let mut exchange = Exchange {
+                args: &self.args,
+                past,
+                request: line(&key.1),
+                at: 0,
+            };
             let step = exchange.run(&mut session).map_err(|fault| match fault {
                 Fault::Exit(why) if parent.is_some() && exchange.at == exchange.past.len() => {
                     format!("the program {why}")
                 }
-                Fault::Exit(why) | Fault::Fatal(why) => {
-                    self.failure.get_or_init(|| exchange.explain(id, &why)).clone()
-                }
+                Fault::Exit(why) | Fault::Fatal(why) => self
+                    .failure
+                    .get_or_init(|| exchange.explain(id, &why))
+                    .clone(),
             });
             session.steps.insert(key, step.clone());
             step
@@ -119,20 +149,35 @@ impl Exchange<'_> {
     /// Takes the step. If the view changes, takes it twice and compares the results.
     fn run(&mut self, session: &mut Session) -> Result<Arc<Step>, Fault> {
         let step = self.run_once(session)?;
-        if step.parent.as_ref().is_none_or(|parent| parent.view != step.view) {
+        if step
+            .parent
+            .as_ref()
+            .is_none_or(|parent| parent.view != step.view)
+        {
             let again = self.run_once(session)?;
             self.compare(&step, &again.answer)?;
             if again.view != step.view {
-                return Err(differs(&format!("{:?}", step.view), &format!("{:?}", again.view)));
+                return Err(differs(
+                    &format!("{:?}", step.view),
+                    &format!("{:?}", again.view),
+                ));
             }
         }
         Ok(Arc::new(step))
     }
 
     fn run_once(&mut self, session: &mut Session) -> Result<Step, Fault> {
-        let (NodeArgs { program, servers, answer_timeout, .. }, parent) =
-            (self.args, self.past.last().copied());
-        let not_started = |error| Fault::Fatal(format!("`{}` cannot be started: {error}", program[0]));
+        let (
+            NodeArgs {
+                program,
+                servers,
+                answer_timeout,
+                ..
+            },
+            parent,
+        ) = (self.args, self.past.last().copied());
+        let not_started =
+            |error| Fault::Fatal(format!("`{}` cannot be started: {error}", program[0]));
         let (mut process, first) = match session.running.take() {
             Some((process, last)) if parent.is_some_and(|step| step.number == last) => {
                 (process, self.past.len())
@@ -141,7 +186,12 @@ impl Exchange<'_> {
             None => (Process::spawn(program).map_err(not_started)?, 0),
         };
         let new = self.request.clone() + &line(&Request::View);
-        let requests: Vec<&str> = self.past.iter().map(|step| &*step.request).chain([&*new]).collect();
+        let requests: Vec<&str> = self
+            .past
+            .iter()
+            .map(|step| &*step.request)
+            .chain([&*new])
+            .collect();
         let mut answer = String::new();
         for at in first..requests.len() {
             self.at = at;
@@ -149,7 +199,9 @@ impl Exchange<'_> {
                 process.send(&requests[at..requests.len().min(at + BATCH_MAX)].concat());
             }
             answer = process.answer(*answer_timeout)?;
-            self.past.get(at).map_or(Ok(()), |step| self.compare(step, &answer))?;
+            self.past
+                .get(at)
+                .map_or(Ok(()), |step| self.compare(step, &answer))?;
         }
         let sent = Sent::parse(&answer, *servers).map_err(|why| invalid("answer", &answer, why))?;
         let text = process.answer(*answer_timeout)?;
@@ -159,21 +211,38 @@ impl Exchange<'_> {
         }
         let (number, view) = (session.steps.len(), Arc::clone(&session.views[&text]));
         session.running = Some((process, number));
-        Ok(Step { number, parent: parent.cloned(), request: self.request.clone(), answer, sent, view })
+        Ok(Step {
+            number,
+            parent: parent.cloned(),
+            request: self.request.clone(),
+            answer,
+            sent,
+            view,
+        })
     }
 
     /// Fails if an answer has other messages than the step had the first time.
     fn compare(&self, step: &Step, answer: &str) -> Result<(), Fault> {
-        let is_same =
-            answer == step.answer || Sent::parse(answer, self.args.servers).as_ref() == Ok(&step.sent);
-        if is_same { Ok(()) } else { Err(differs(&step.answer, answer)) }
+        let is_same = answer == step.answer
+            || Sent::parse(answer, self.args.servers).as_ref() == Ok(&step.sent);
+        if is_same {
+            Ok(())
+        } else {
+            Err(differs(&step.answer, answer))
+        }
     }
 
     /// Returns the error for a fault in the current step.
     fn explain(&self, id: u64, why: &str) -> String {
-        let mut text =
-            format!("in step {} of n{id}, the program {why}\nThe requests to n{id} were:", self.at + 1);
-        let requests = self.past.iter().map(|step| &step.request).chain([&self.request]);
+        let mut text = format!(
+            "in step {} of n{id}, the program {why}\nThe requests to n{id} were:",
+            self.at + 1
+        );
+        let requests = self
+            .past
+            .iter()
+            .map(|step| &step.request)
+            .chain([&self.request]);
         for (number, request) in (1..=self.at + 1).zip(requests) {
             let _ = write!(text, "\n{number:4}  {}", request.trim_end());
         }
@@ -186,12 +255,16 @@ fn line(request: &Request) -> String {
 }
 
 fn invalid(what: &str, line: &str, why: impl std::fmt::Display) -> Fault {
-    Fault::Fatal(format!("gave an invalid {what}: {why}\n  {line}\nSee checks/check/NODE.md for the format."))
+    Fault::Fatal(format!(
+        "gave an invalid {what}: {why}\n  {line}\nSee checks/check/NODE.md for the format."
+    ))
 }
 
 fn differs(first: &str, second: &str) -> Fault {
     let advice = "Use no clock and no random numbers, sort sets, and let `start` reset everything.";
-    Fault::Fatal(format!("answered differently the second time:\n  {first}\n  {second}\n{advice}"))
+    Fault::Fatal(format!(
+        "answered differently the second time:\n  {first}\n  {second}\n{advice}"
+    ))
 }
 
 impl Remote {
@@ -210,7 +283,9 @@ impl Node for Remote {
     }
 
     fn input(&mut self, input: &Input) {
-        self.ask(Request::Input { input: input.clone() });
+        self.ask(Request::Input {
+            input: input.clone(),
+        });
     }
 
     fn restart(mut self) -> Remote {
@@ -241,6 +316,10 @@ impl Raft for Remote {
     }
 
     fn newer_term(term: u64) -> Option<Arc<Message>> {
-        Some(Arc::new(Message { kind: "NewerTerm".into(), term: Some(term), fields: BTreeMap::new() }))
+        Some(Arc::new(Message {
+            kind: "NewerTerm".into(),
+            term: Some(term),
+            fields: BTreeMap::new(),
+        }))
     }
 }

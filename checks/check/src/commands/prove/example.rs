@@ -8,8 +8,7 @@ const SERVERS: [&str; 3] = ["n1", "n2", "n3"];
 const MESSAGES: [&str; 2] = ["INPUT", "OUTPUT"];
 const INDEXES: [usize; 3] = [1, 2, 3];
 
-const KEY: &str =
-    "2@1=x5 is entry 2, of term 1, with the command x5; {n1 n2} are voters; b1 names the bytes of a snapshot";
+const KEY: &str = "2@1=x5 is entry 2, of term 1, with the command x5; {n1 n2} are voters; b1 names the bytes of a snapshot";
 
 /// Values by the expressions of [`wanted`]. `true` is 1.
 pub(super) struct Values<'a> {
@@ -38,7 +37,10 @@ pub(super) fn wanted() -> Vec<String> {
     let mut all = of_step.map(String::from).to_vec();
     all.extend(snapshot_fields("saved"));
     for index in INDEXES {
-        all.extend([format!("applied({index})"), format!("appliedEntry({index})")]);
+        all.extend([
+            format!("applied({index})"),
+            format!("appliedEntry({index})"),
+        ]);
     }
 
     for server in SERVERS {
@@ -69,39 +71,71 @@ pub(super) fn wanted() -> Vec<String> {
 
 /// Returns the expressions that describe a server. With a `prime`, they describe it after the step.
 fn server_fields(server: &str, prime: &str) -> Vec<String> {
-    let variables = ["Role", "Term", "Vote", "Commit", "Bytes", "IncomingIndex", "IncomingLength"];
-    let mut fields = variables.map(|variable| format!("{variable}{prime}({server})")).to_vec();
+    let variables = [
+        "Role",
+        "Term",
+        "Vote",
+        "Commit",
+        "Bytes",
+        "IncomingIndex",
+        "IncomingLength",
+    ];
+    let mut fields = variables
+        .map(|variable| format!("{variable}{prime}({server})"))
+        .to_vec();
     fields.extend(snapshot_fields(&format!("Snapshot{prime}({server})")));
 
     for peer in SERVERS {
-        fields.extend(["Votes", "Match"].map(|variable| format!("{variable}{prime}({server}, {peer})")));
+        fields.extend(
+            ["Votes", "Match"].map(|variable| format!("{variable}{prime}({server}, {peer})")),
+        );
     }
     for index in INDEXES {
         let entry = format!("Log{prime}({server}, {index})");
-        fields.extend(["entryTerm", "isConfig", "configIn"].map(|field| format!("{field}({entry})")));
+        fields
+            .extend(["entryTerm", "isConfig", "configIn"].map(|field| format!("{field}({entry})")));
         fields.push(entry);
     }
     fields
 }
 
 fn snapshot_fields(snapshot: &str) -> [String; 4] {
-    ["lastIncludedIndex", "lastIncludedTerm", "configOf", "lengthOf"]
-        .map(|field| format!("{field}({snapshot})"))
+    [
+        "lastIncludedIndex",
+        "lastIncludedTerm",
+        "configOf",
+        "lengthOf",
+    ]
+    .map(|field| format!("{field}({snapshot})"))
 }
 
 impl Values<'_> {
     /// Returns the servers before the step, what happens, and the server that acts after it.
     pub fn lines(&self) -> Vec<String> {
         let me = server_name(self.number("me"));
-        let mut lines =
-            SERVERS.map(|server| format!("before  {server} {}", self.server(server, ""))).to_vec();
+        let mut lines = SERVERS
+            .map(|server| format!("before  {server} {}", self.server(server, "")))
+            .to_vec();
 
-        lines.extend(self.message("INPUT").map(|message| format!("input   {message}")));
-        lines.extend(self.events().into_iter().map(|event| format!("step    {me} {event}")));
+        lines.extend(
+            self.message("INPUT")
+                .map(|message| format!("input   {message}")),
+        );
+        lines.extend(
+            self.events()
+                .into_iter()
+                .map(|event| format!("step    {me} {event}")),
+        );
         lines.push(format!("after   {me} {}", self.server("me", "'")));
 
-        for message in MESSAGES.into_iter().filter(|message| self.holds(&format!("sent({message})"))) {
-            lines.extend(self.message(message).map(|message| format!("sent    {message}")));
+        for message in MESSAGES
+            .into_iter()
+            .filter(|message| self.holds(&format!("sent({message})")))
+        {
+            lines.extend(
+                self.message(message)
+                    .map(|message| format!("sent    {message}")),
+            );
         }
         lines.push(format!("key     {KEY}"));
         lines
@@ -110,11 +144,17 @@ impl Values<'_> {
     /// Describes what the states before and after the step do not show.
     fn events(&self) -> Vec<String> {
         let mut events = Vec::new();
-        let saved = format!("{} in b{}", self.snapshot("saved"), self.number("savedBytes"));
+        let saved = format!(
+            "{} in b{}",
+            self.snapshot("saved"),
+            self.number("savedBytes")
+        );
         if self.holds("crashes") {
             events.push(format!("crashes, and its disk has the snapshot {saved}"));
         } else if self.holds("isWhole") {
-            events.push(format!("hears from its host that it has stored the snapshot {saved}"));
+            events.push(format!(
+                "hears from its host that it has stored the snapshot {saved}"
+            ));
         }
         if self.holds("compacts") {
             let index = self.number("takenIndex");
@@ -124,23 +164,39 @@ impl Values<'_> {
             ));
         }
         if self.holds("storesChunk") {
-            let misfit = if self.holds("fits") { "" } else { ", which does not continue its file" };
-            events.push(format!("stores the chunk {}{misfit}", self.chunk("storedChunk")));
+            let misfit = if self.holds("fits") {
+                ""
+            } else {
+                ", which does not continue its file"
+            };
+            events.push(format!(
+                "stores the chunk {}{misfit}",
+                self.chunk("storedChunk")
+            ));
         }
         if self.holds("completes") {
-            events.push(format!("saves its file, which contains b{}", self.number("file")));
+            events.push(format!(
+                "saves its file, which contains b{}",
+                self.number("file")
+            ));
         }
         if self.holds("installs") {
             events.push("installs a snapshot".into());
         }
         if self.holds("restores") {
-            events.push(format!("restores its state machine from b{}", self.number("restoredBytes")));
+            events.push(format!(
+                "restores its state machine from b{}",
+                self.number("restoredBytes")
+            ));
         }
 
-        for index in INDEXES.into_iter().filter(|index| self.holds(&format!("applied({index})"))) {
+        for index in INDEXES
+            .into_iter()
+            .filter(|index| self.holds(&format!("applied({index})")))
+        {
             let entry = self.number(&format!("appliedEntry({index})"));
-            let is_committed =
-                index <= self.number("Commit'(me)") && entry == self.number(&format!("Log'(me, {index})"));
+            let is_committed = index <= self.number("Commit'(me)")
+                && entry == self.number(&format!("Log'(me, {index})"));
             if !is_committed {
                 events.push(format!("applies x{entry} at index {index}"));
             }
@@ -150,8 +206,9 @@ impl Values<'_> {
 
     fn server(&self, server: &str, prime: &str) -> String {
         let value = |variable: &str| self.number(&format!("{variable}{prime}({server})"));
-        let of_peers =
-            |variable: &str| SERVERS.map(|peer| self.number(&format!("{variable}{prime}({server}, {peer})")));
+        let of_peers = |variable: &str| {
+            SERVERS.map(|peer| self.number(&format!("{variable}{prime}({server}, {peer})")))
+        };
         let role = self.listed("Role", value("Role"));
         let entries: Vec<String> = INDEXES
             .into_iter()
@@ -166,14 +223,21 @@ impl Values<'_> {
             format!("log [{}]", entries.join(" ")),
         ];
         match role {
-            "CANDIDATE" => parts.push(format!("{} of 3 votes", of_peers("Votes").iter().sum::<usize>())),
+            "CANDIDATE" => parts.push(format!(
+                "{} of 3 votes",
+                of_peers("Votes").iter().sum::<usize>()
+            )),
             "LEADER" => parts.push(format!("matchIndex {:?}", of_peers("Match"))),
             _ => {}
         }
 
         let snapshot = format!("Snapshot{prime}({server})");
         if self.number(&format!("lastIncludedIndex({snapshot})")) > 0 || value("Bytes") > 0 {
-            parts.push(format!("snapshot {} in b{}", self.snapshot(&snapshot), value("Bytes")));
+            parts.push(format!(
+                "snapshot {} in b{}",
+                self.snapshot(&snapshot),
+                value("Bytes")
+            ));
         }
         if value("IncomingIndex") > 0 {
             parts.push(format!(
@@ -193,19 +257,29 @@ impl Values<'_> {
         }
 
         let field = |name: &str| self.number(&format!("{name}({entry})"));
-        let content = if field("isConfig") == 1 { voters(field("configIn")) } else { format!("x{command}") };
+        let content = if field("isConfig") == 1 {
+            voters(field("configIn"))
+        } else {
+            format!("x{command}")
+        };
         Some(format!("{index}@{}={content}", field("entryTerm")))
     }
 
     fn snapshot(&self, snapshot: &str) -> String {
-        let [index, term, config, length] = snapshot_fields(snapshot).map(|field| self.number(&field));
+        let [index, term, config, length] =
+            snapshot_fields(snapshot).map(|field| self.number(&field));
         format!("to {index}@{term} {} of {length} bytes", voters(config))
     }
 
     fn chunk(&self, message: &str) -> String {
         let field = |name: &str| self.number(&format!("{name}({message})"));
         let snapshot = self.snapshot(&format!("snapshotOf({message})"));
-        format!("{}..{} of b{}, {snapshot}", field("chunkStart"), field("chunkEnd"), field("bytesOf"))
+        format!(
+            "{}..{} of b{}, {snapshot}",
+            field("chunkStart"),
+            field("chunkEnd"),
+            field("bytesOf")
+        )
     }
 
     /// Describes a message, or returns `None` if it does not matter to the proof.
@@ -216,7 +290,11 @@ impl Values<'_> {
             "REQUEST" => format!("RequestVote last={prev}"),
             "VOTE" => "VoteReply granted".to_string(),
             "APPEND" => {
-                format!("AppendEntries prev={prev} up to {} commit={}", field("end"), field("leaderCommit"))
+                format!(
+                    "AppendEntries prev={prev} up to {} commit={}",
+                    field("end"),
+                    field("leaderCommit")
+                )
             }
             "ACK" => format!("AppendReply accepted to {}", field("end")),
             "CHUNK" => format!("InstallSnapshot {}", self.chunk(message)),
@@ -225,7 +303,10 @@ impl Values<'_> {
 
         let sender = server_name(field("sender"));
         let receiver = server_name(field("receiver"));
-        Some(format!("{sender} → {receiver} in term {}: {body}", field("termOf")))
+        Some(format!(
+            "{sender} → {receiver} in term {}: {body}",
+            field("termOf")
+        ))
     }
 
     fn number(&self, expression: &str) -> usize {
@@ -238,16 +319,25 @@ impl Values<'_> {
 
     /// Returns the name of a type's value. The bits of the small instance also allow values that have none.
     fn listed(&self, ty: &str, position: usize) -> &str {
-        self.specification.types[ty].get(position).map_or("OTHER", String::as_str)
+        self.specification.types[ty]
+            .get(position)
+            .map_or("OTHER", String::as_str)
     }
 }
 
 fn server_name(server: usize) -> String {
-    if server == 0 { "nobody".into() } else { format!("n{server}") }
+    if server == 0 {
+        "nobody".into()
+    } else {
+        format!("n{server}")
+    }
 }
 
 /// Describes a configuration of the small instance, which has one bit for each voter.
 fn voters(config: usize) -> String {
-    let names: Vec<&str> = (0..3).filter(|bit| config >> bit & 1 == 1).map(|bit| SERVERS[bit]).collect();
+    let names: Vec<&str> = (0..3)
+        .filter(|bit| config >> bit & 1 == 1)
+        .map(|bit| SERVERS[bit])
+        .collect();
     format!("{{{}}}", names.join(" "))
 }

@@ -40,24 +40,48 @@ pub fn recognize(client: &Client) -> Result<Option<System>, Problem> {
     }
     // Vault comes before the others: it refuses every path that it does not know.
     for (system, api) in SYSTEMS.apis.iter().rev() {
-        let Some((path, starts)) = &api.probe else { continue };
+        let Some((path, starts)) = &api.probe else {
+            continue;
+        };
         let (status, body) = client.send(path, None)?;
-        if starts.iter().any(|start| format!("{status} {body}").starts_with(start)) {
+        if starts
+            .iter()
+            .any(|start| format!("{status} {body}").starts_with(start))
+        {
             return Ok(Some(*system));
         }
     }
-    let unknown =
-        Problem::status(status, "/metrics", if status == 200 { "no metrics of Raft" } else { &page });
-    client.json("/api/v1/query?query=1", None).map(|_| None).or(Err(unknown))
+    let unknown = Problem::status(
+        status,
+        "/metrics",
+        if status == 200 {
+            "no metrics of Raft"
+        } else {
+            &page
+        },
+    );
+    client
+        .json("/api/v1/query?query=1", None)
+        .map(|_| None)
+        .or(Err(unknown))
 }
 
 /// Gives a client the token for its system. etcd hands one out for a name and a password.
-pub fn log_in(client: &mut Client, system: System, credentials: Credentials) -> Result<(), Problem> {
+pub fn log_in(
+    client: &mut Client,
+    system: System,
+    credentials: Credentials,
+) -> Result<(), Problem> {
     let mut token = credentials.token;
-    if let Some(user) = credentials.user.filter(|_| api(system).variables.contains_key("user")) {
+    if let Some(user) = credentials
+        .user
+        .filter(|_| api(system).variables.contains_key("user"))
+    {
         let (name, password) = user.split_once(':').unwrap_or((&user, ""));
         let body = json!({"name": name, "password": password});
-        token = client.json("/v3/auth/authenticate", Some(&body))?["token"].as_str().map(str::to_string);
+        token = client.json("/v3/auth/authenticate", Some(&body))?["token"]
+            .as_str()
+            .map(str::to_string);
     }
     client.header = api(system).header.clone().zip(token);
     Ok(())
@@ -73,20 +97,40 @@ fn rows(client: &Client, list: &'static List) -> Result<Vec<Row>, Problem> {
     let items: Vec<&Value> = match list.each.as_ref().map(|each| answer.pointer(each)) {
         None => vec![&answer],
         Some(Some(Value::Object(items))) => items.values().collect(),
-        Some(items) => items.and_then(Value::as_array).into_iter().flatten().collect(),
+        Some(items) => items
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten()
+            .collect(),
     };
     let field = |item: &Value, name: &'static str, at: &str| {
         let value = item.pointer(at).filter(|value| !value.is_null())?;
-        let text = value.as_str().map_or_else(|| value.to_string(), str::to_string);
-        Some((name, if name.ends_with("peer") { authority(&text).to_string() } else { text }))
+        let text = value
+            .as_str()
+            .map_or_else(|| value.to_string(), str::to_string);
+        Some((
+            name,
+            if name.ends_with("peer") {
+                authority(&text).to_string()
+            } else {
+                text
+            },
+        ))
     };
-    let row = |item| list.fields.iter().filter_map(|(name, at)| field(item, name, at)).collect();
+    let row = |item| {
+        list.fields
+            .iter()
+            .filter_map(|(name, at)| field(item, name, at))
+            .collect()
+    };
     Ok(items.into_iter().map(row).collect())
 }
 
 /// Returns what a server says of itself apart from its metrics. `member_id` is how the list of members knows it.
 pub fn status(client: &Client, system: System) -> Result<Sample, Problem> {
-    let Some(list) = &api(system).status else { return Ok(Sample::default()) };
+    let Some(list) = &api(system).status else {
+        return Ok(Sample::default());
+    };
     let mut row = rows(client, list)?.remove(0);
     // An agent that is no server has no role.
     let role = row.get("role").map(|role| match role.as_str() {
@@ -94,9 +138,17 @@ pub fn status(client: &Client, system: System) -> Result<Sample, Problem> {
         _ if row.get("leader").is_none_or(String::is_empty) => Role::PreCandidate,
         _ => Role::Follower,
     });
-    let member_id = row.remove("id").or(row.remove("leader-peer").filter(|_| role == Some(Role::Leader)));
+    let member_id = row.remove("id").or(row
+        .remove("leader-peer")
+        .filter(|_| role == Some(Role::Leader)));
     let number = |name| row.get(name)?.parse().ok();
-    Ok(Sample { role, term: number("term"), commit: number("commit"), member_id, ..Sample::default() })
+    Ok(Sample {
+        role,
+        term: number("term"),
+        commit: number("commit"),
+        member_id,
+        ..Sample::default()
+    })
 }
 
 /// Returns the members of a server's cluster.
@@ -105,33 +157,70 @@ pub fn members(client: &Client, system: System) -> Result<Vec<Member>, Problem> 
     // A learner that has not started yet is missed by nobody.
     all.retain(|row| row.contains_key("name") || !row.contains_key("learner"));
     // An address that several members advertise, such as that of a load balancer, leads to none of them for sure.
-    let urls: Vec<String> = all.iter().filter_map(|row| row.get("url").cloned()).collect();
+    let urls: Vec<String> = all
+        .iter()
+        .filter_map(|row| row.get("url").cloned())
+        .collect();
     for row in &mut all {
-        row.retain(|name, value| *name != "url" || urls.iter().filter(|url| *url == value).count() == 1);
+        row.retain(|name, value| {
+            *name != "url" || urls.iter().filter(|url| *url == value).count() == 1
+        });
     }
     // Only a leader answers the other lists.
-    for more in api(system).members[1..].iter().flat_map(|list| rows(client, list)).flatten() {
-        let same = all.iter_mut().filter(|row| row.get("peer") == more.get("peer"));
+    for more in api(system).members[1..]
+        .iter()
+        .flat_map(|list| rows(client, list))
+        .flatten()
+    {
+        let same = all
+            .iter_mut()
+            .filter(|row| row.get("peer") == more.get("peer"));
         same.for_each(|row| row.extend(more.clone()));
     }
     // Autopilot removes a dead server within a minute, and then calls the cluster healthy. That looks just like a removal
     // by an operator, but few operators stop at two servers.
     let gossip = api(system).gossip.iter().filter(|_| all.len() < 3);
-    let gossip: Vec<Row> = gossip.flat_map(|list| rows(client, list)).flatten().collect();
+    let gossip: Vec<Row> = gossip
+        .flat_map(|list| rows(client, list))
+        .flatten()
+        .collect();
     let is_member = |node: &&Row| all.iter().any(|row| row.get("id") == node.get("id"));
-    let region = gossip.iter().find(is_member).and_then(|node| node.get("region"));
+    let region = gossip
+        .iter()
+        .find(is_member)
+        .and_then(|node| node.get("region"));
     let is_server = |node: &&Row| node.contains_key("raft") && node.get("region") == region;
-    let is_gone = |node: &&Row| node.get("state").is_some_and(|state| state != "1" && state != "alive");
-    let fault = Some(("server-down", "it has failed or left, and the other servers tolerate no failure"));
-    let dropped = gossip.iter().filter(is_server).filter(is_gone).filter(|node| !is_member(node));
-    Ok(all.iter().map(member).chain(dropped.map(|node| Member { fault, ..member(node) })).collect())
+    let is_gone = |node: &&Row| {
+        node.get("state")
+            .is_some_and(|state| state != "1" && state != "alive")
+    };
+    let fault = Some((
+        "server-down",
+        "it has failed or left, and the other servers tolerate no failure",
+    ));
+    let dropped = gossip
+        .iter()
+        .filter(is_server)
+        .filter(is_gone)
+        .filter(|node| !is_member(node));
+    Ok(all
+        .iter()
+        .map(member)
+        .chain(dropped.map(|node| Member {
+            fault,
+            ..member(node)
+        }))
+        .collect())
 }
 
 fn member(row: &Row) -> Member {
     let field = |name: &str| row.get(name).cloned();
     // etcd lists IDs as decimal numbers, and writes them in hexadecimal everywhere else.
     let id = field("id").or_else(|| Some(format!("{:x}", field("number")?.parse::<u64>().ok()?)));
-    let (id, name) = (id.unwrap_or_default(), field("name").filter(|name| name != "(unknown)"));
+    let (id, name) = (
+        id.unwrap_or_default(),
+        field("name").filter(|name| name != "(unknown)"),
+    );
     let is_stale = name.is_none();
     let urls = field("urls").and_then(|urls| serde_json::from_str(&urls).ok());
     let lacks_vote = field("voter").is_some_and(|voter| voter == "false" || voter == "non-voter");
@@ -143,6 +232,9 @@ fn member(row: &Row) -> Member {
         is_learner: lacks_vote || field("learner").is_some_and(|learner| learner == "true"),
         url: field("url"),
         is_reached: field("healthy").map(|healthy| healthy == "true"),
-        fault: is_stale.then_some(("stale-voters", "it is a member, but the cluster knows no such server")),
+        fault: is_stale.then_some((
+            "stale-voters",
+            "it is a member, but the cluster knows no such server",
+        )),
     }
 }

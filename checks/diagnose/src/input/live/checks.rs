@@ -16,7 +16,8 @@ use crate::systems::api;
 /// Time since the last message, in milliseconds, up to which a server has contact with another.
 const CONTACT_MS: u64 = 3000;
 
-const ONLY_JSON: &str = "more than ten seconds of metrics: turn on Prometheus' format under `telemetry`";
+const ONLY_JSON: &str =
+    "more than ten seconds of metrics: turn on Prometheus' format under `telemetry`";
 
 /// The results of the checks of running servers.
 #[derive(Clone, Debug, Default)]
@@ -35,34 +36,70 @@ pub struct Checks {
 
 impl Input {
     /// Adds the samples of the watched servers, and what their checks and the list of members show.
-    pub(super) fn add_checks(&mut self, servers: Vec<Endpoint>, members: Result<Vec<Member>, Problem>) {
-        let mut checks = Checks { has_members: members.is_ok(), ..Checks::default() };
-        let unlisted = |why| format!("no list of members: {why}{}", advice(&servers[0], self.system, why));
+    pub(super) fn add_checks(
+        &mut self,
+        servers: Vec<Endpoint>,
+        members: Result<Vec<Member>, Problem>,
+    ) {
+        let mut checks = Checks {
+            has_members: members.is_ok(),
+            ..Checks::default()
+        };
+        let unlisted = |why| {
+            format!(
+                "no list of members: {why}{}",
+                advice(&servers[0], self.system, why)
+            )
+        };
         checks.open.extend(members.as_ref().err().map(unlisted));
         let all = members.unwrap_or_default();
         checks.members = all.len();
-        let judge =
-            |member: &Member| Member { is_reached: contact(member, &servers, &all), ..member.clone() };
+        let judge = |member: &Member| Member {
+            is_reached: contact(member, &servers, &all),
+            ..member.clone()
+        };
         let members: Vec<Member> = all.iter().map(judge).collect();
         for member in &members {
-            self.add_member(member, servers.iter().find(|server| server.is(member)), &mut checks);
+            self.add_member(
+                member,
+                servers.iter().find(|server| server.is(member)),
+                &mut checks,
+            );
         }
         let is_complete = checks.open.is_empty() && checks.failed.is_empty();
+        checks.passed.extend(
+            is_complete.then(|| format!("every member is accounted for ({})", members.len())),
+        );
+        let passed = servers
+            .iter()
+            .filter(|one| one.answers() && one.seen.refusals.is_empty());
+        let passed =
+            passed.filter(|one| one.seen.fault.is_none() && one.client.server_errors().is_empty());
+        let passed = listed(passed.map(Endpoint::name));
         checks
             .passed
-            .extend(is_complete.then(|| format!("every member is accounted for ({})", members.len())));
-        let passed = servers.iter().filter(|one| one.answers() && one.seen.refusals.is_empty());
-        let passed = passed.filter(|one| one.seen.fault.is_none() && one.client.server_errors().is_empty());
-        let passed = listed(passed.map(Endpoint::name));
-        checks.passed.extend((!passed.is_empty()).then(|| format!("{passed}: own health check passed")));
-        if let Some(revision) = self.cluster.revision.filter(|_| self.cluster.agrees() && members.len() > 1) {
-            checks.passed.push(format!("all members have the same data at revision {revision}"));
+            .extend((!passed.is_empty()).then(|| format!("{passed}: own health check passed")));
+        if let Some(revision) = self
+            .cluster
+            .revision
+            .filter(|_| self.cluster.agrees() && members.len() > 1)
+        {
+            checks.passed.push(format!(
+                "all members have the same data at revision {revision}"
+            ));
         }
-        checks
-            .failed
-            .extend(self.cluster.differs().then(|| "reads depend on the member that answers".into()));
+        checks.failed.extend(
+            self.cluster
+                .differs()
+                .then(|| "reads depend on the member that answers".into()),
+        );
         self.add_leader(&servers, members.len(), &mut checks);
-        self.missing.extend(servers.iter().any(|one| one.seen.has_only_json).then(|| ONLY_JSON.into()));
+        self.missing.extend(
+            servers
+                .iter()
+                .any(|one| one.seen.has_only_json)
+                .then(|| ONLY_JSON.into()),
+        );
         for mut server in servers {
             let member = members.iter().find(|member| server.is(member));
             self.add_health(&server, member.is_some(), &mut checks);
@@ -72,9 +109,21 @@ impl Input {
         self.checks = Some(checks);
     }
 
-    pub(super) fn add_finding(&mut self, cause: &'static str, weight: i32, server: &str, text: &str) {
+    pub(super) fn add_finding(
+        &mut self,
+        cause: &'static str,
+        weight: i32,
+        server: &str,
+        text: &str,
+    ) {
         let (server, text) = (server.to_string(), text.to_string());
-        self.findings.push(Finding { cause, server, weight, text, is_cumulative: false });
+        self.findings.push(Finding {
+            cause,
+            server,
+            weight,
+            text,
+            is_cumulative: false,
+        });
     }
 
     fn add_health(&mut self, server: &Endpoint, is_member: bool, checks: &mut Checks) {
@@ -83,43 +132,72 @@ impl Input {
             let text = format!("{name}: {problem}{}", advice(server, self.system, problem));
             // A member that was found may refuse a client without credentials. Its health check must not time out.
             let is_needed = server.is_named || server.seen.refusals.iter().any(Problem::is_silence);
-            if is_needed { &mut checks.open } else { &mut self.missing }.push(text);
+            if is_needed {
+                &mut checks.open
+            } else {
+                &mut self.missing
+            }
+            .push(text);
             if *problem == Problem::Expired {
                 self.add_finding("certificate-expired", DECISIVE, &name, &problem.to_string());
             }
         }
         let Some(check) = server.seen.fault else {
             let error = server.client.server_errors().values().next().cloned();
-            let silence = server.seen.refusals.iter().find(|problem| problem.is_silence());
-            checks.failed.extend(error.map(|error| format!("{name} answers with {error}")));
-            checks.failed.extend(silence.map(|_| format!("{name} does not answer its own health check")));
+            let silence = server
+                .seen
+                .refusals
+                .iter()
+                .find(|problem| problem.is_silence());
+            checks
+                .failed
+                .extend(error.map(|error| format!("{name} answers with {error}")));
+            checks
+                .failed
+                .extend(silence.map(|_| format!("{name} does not answer its own health check")));
             return;
         };
-        checks.failed.push(format!("{name} fails its own health check"));
+        checks
+            .failed
+            .push(format!("{name} fails its own health check"));
         if let Some((cause, text)) = check.cause.as_deref().zip(check.say.as_ref()) {
             // A member that looks new has lost its data. To initialize it would found a second cluster.
-            let cause = if is_member && cause == "not-bootstrapped" { "data-lost" } else { cause };
+            let cause = if is_member && cause == "not-bootstrapped" {
+                "data-lost"
+            } else {
+                cause
+            };
             self.add_finding(cause, DECISIVE, &name, text);
         }
     }
 
     fn add_member(&mut self, member: &Member, server: Option<&Endpoint>, checks: &mut Checks) {
         let name = server.map_or(member.name.clone(), Endpoint::name);
-        self.names
-            .extend([&member.id, &member.peer, &member.name].map(|alias| (alias.clone(), name.clone())));
+        self.names.extend(
+            [&member.id, &member.peer, &member.name].map(|alias| (alias.clone(), name.clone())),
+        );
         let hangs = server.is_some_and(|server| server.seen.silence == Some(Problem::Hangs));
         let (cause, text) = match (member.fault, member.is_reached) {
             (Some(fault), _) => fault,
             (_, Some(true)) => return,
-            (_, Some(false)) if hangs => ("server-paused", "it accepts connections, but answers nothing"),
+            (_, Some(false)) if hangs => (
+                "server-paused",
+                "it accepts connections, but answers nothing",
+            ),
             (_, Some(false)) if !server.is_some_and(Endpoint::answers) => {
                 ("server-down", "the other members have no contact with it")
             }
             // It may be catching up, or its own check says what is wrong.
             (_, Some(false)) => {
-                return checks.failed.push(format!("the member {name} answers, but its cluster misses it"));
+                return checks.failed.push(format!(
+                    "the member {name} answers, but its cluster misses it"
+                ));
             }
-            (_, None) => return checks.open.push(format!("no leader counts the member {name} as healthy")),
+            (_, None) => {
+                return checks
+                    .open
+                    .push(format!("no leader counts the member {name} as healthy"));
+            }
         };
         checks.failed.push(format!("the member {name} is missing"));
         self.add_finding(cause, DECISIVE, &name, text);
@@ -127,28 +205,47 @@ impl Input {
 
     /// Notes if no server has a leader. If they are too few to elect one, the majority is lost.
     fn add_leader(&mut self, servers: &[Endpoint], members: usize, checks: &mut Checks) {
-        let roles: Vec<Role> = servers.iter().filter_map(|server| server.last()?.role).collect();
+        let roles: Vec<Role> = servers
+            .iter()
+            .filter_map(|server| server.last()?.role)
+            .collect();
         // An agent that is no server has no role, but its health check asks for the leader.
-        let misses = |server: &Endpoint| server.seen.fault.is_some_and(|check| check.cause.is_none());
-        let has_leader = roles.iter().any(|role| matches!(role, Role::Leader | Role::Follower));
+        let misses =
+            |server: &Endpoint| server.seen.fault.is_some_and(|check| check.cause.is_none());
+        let has_leader = roles
+            .iter()
+            .any(|role| matches!(role, Role::Leader | Role::Follower));
         if !has_leader && (!roles.is_empty() || servers.iter().any(misses)) {
-            checks.failed.push("no server that answers has a leader".into());
+            checks
+                .failed
+                .push("no server that answers has a leader".into());
             let is_majority = members > 0 && roles.len() * 2 > members;
             let weight = if is_majority { STRONG } else { DECISIVE };
-            let text = format!("no server has a leader; servers that answered with a role: {}", roles.len());
+            let text = format!(
+                "no server has a leader; servers that answered with a role: {}",
+                roles.len()
+            );
             self.add_finding("majority-lost", weight, "", &text);
         }
     }
 
     fn add_samples(&mut self, server: Endpoint, members: &[Member]) {
         let (name, count) = (server.name(), server.seen.samples.len());
-        self.read.extend((count > 0).then(|| format!("{name}: {count} scrapes")));
+        self.read
+            .extend((count > 0).then(|| format!("{name}: {count} scrapes")));
         // etcd keeps the metrics of members that were removed.
-        let is_member =
-            |peer: &PeerSample| members.is_empty() || members.iter().any(|one| one.id == peer.server);
+        let is_member = |peer: &PeerSample| {
+            members.is_empty() || members.iter().any(|one| one.id == peer.server)
+        };
         for mut sample in server.seen.samples {
-            sample.peers.iter_mut().for_each(|peers| peers.retain(is_member));
-            self.samples.push(Sample { server: name.clone(), ..sample });
+            sample
+                .peers
+                .iter_mut()
+                .for_each(|peers| peers.retain(is_member));
+            self.samples.push(Sample {
+                server: name.clone(),
+                ..sample
+            });
         }
         self.add_gauges(u64::MAX, name, server.seen.gauges);
     }
@@ -158,17 +255,21 @@ impl Input {
 pub fn advice(server: &Endpoint, system: Option<System>, problem: &Problem) -> String {
     let wrong_address = ". Pass the address for clients. If the servers are down, pass their logs";
     let (Some(system), Problem::Status(status @ 400..=404, ..)) = (system, problem) else {
-        let is_lost = system.is_none() && matches!(problem, Problem::Unreachable(_) | Problem::Status(..));
+        let is_lost =
+            system.is_none() && matches!(problem, Problem::Unreachable(_) | Problem::Status(..));
         return if is_lost { wrong_address } else { "" }.into();
     };
-    let withheld =
-        match (server.client.header.is_some() || *status == 404, server.is_named, server.is_guessed) {
-            (false, false, _) => return ". It got no credentials, because you did not name it".into(),
-            (false, _, true) => {
-                ". If your settings expect TLS, a token is sent only with http:// in the address"
-            }
-            _ => "",
-        };
+    let withheld = match (
+        server.client.header.is_some() || *status == 404,
+        server.is_named,
+        server.is_guessed,
+    ) {
+        (false, false, _) => return ". It got no credentials, because you did not name it".into(),
+        (false, _, true) => {
+            ". If your settings expect TLS, a token is sent only with http:// in the address"
+        }
+        _ => "",
+    };
     format!(". {}{withheld}", api(system).refused)
 }
 
@@ -176,25 +277,51 @@ pub fn advice(server: &Endpoint, system: Option<System>, problem: &Problem) -> S
 pub fn contact(member: &Member, servers: &[Endpoint], members: &[Member]) -> Option<bool> {
     if let Some(is_reached) = member.is_reached {
         // Autopilot needs up to a minute to notice a death. A closed port is no proof if all are closed to this machine.
-        let answers = servers.iter().any(|server| server.is(member) && server.answers());
-        let is_closed = || !accepts(&member.peer) && members.iter().any(|other| accepts(&other.peer));
+        let answers = servers
+            .iter()
+            .any(|server| server.is(member) && server.answers());
+        let is_closed =
+            || !accepts(&member.peer) && members.iter().any(|other| accepts(&other.peer));
         return Some(is_reached && (answers || !is_closed()));
     }
     // Otherwise the metrics about peers tell: those of the leader, if there is one.
-    let leader = servers.iter().find(|server| server.last().is_some_and(Sample::is_leader));
-    let is_near =
-        |peer: &PeerSample| peer.is_connected.or(peer.heard_ms.map(|ms| ms < CONTACT_MS)) == Some(true);
+    let leader = servers
+        .iter()
+        .find(|server| server.last().is_some_and(Sample::is_leader));
+    let is_near = |peer: &PeerSample| {
+        peer.is_connected
+            .or(peer.heard_ms.map(|ms| ms < CONTACT_MS))
+            == Some(true)
+    };
     let view = |server: &Endpoint| {
-        let peers = server.last()?.peers.as_ref().filter(|peers| !peers.is_empty() || members.len() == 1)?;
-        Some(server.is(member) || peers.iter().any(|peer| peer.server == member.id && is_near(peer)))
+        let peers = server
+            .last()?
+            .peers
+            .as_ref()
+            .filter(|peers| !peers.is_empty() || members.len() == 1)?;
+        Some(
+            server.is(member)
+                || peers
+                    .iter()
+                    .any(|peer| peer.server == member.id && is_near(peer)),
+        )
     };
     leader.map_or_else(|| servers.iter().filter_map(view).max(), view)
 }
 
 /// Drops the silence at the end of a server's samples, unless it means that a member is missing.
 fn settle(server: &mut Endpoint, member: Option<&Member>, is_complete: bool, checks: &mut Checks) {
-    let Some(problem) = &server.seen.silence else { return };
-    let (name, answered) = (server.name(), server.seen.samples.iter().rposition(|sample| sample.reachable));
+    let Some(problem) = &server.seen.silence else {
+        return;
+    };
+    let (name, answered) = (
+        server.name(),
+        server
+            .seen
+            .samples
+            .iter()
+            .rposition(|sample| sample.reachable),
+    );
     match member.map(|member| (member.is_reached, &member.url)) {
         // If it has answered, it may have just died: the cluster notices that later than a scrape does.
         Some((Some(true), _)) if answered.is_none() => {
@@ -206,5 +333,8 @@ fn settle(server: &mut Endpoint, member: Option<&Member>, is_complete: bool, che
         None if is_complete => checks.strangers.extend(server.is_named.then_some(name)),
         _ => return,
     }
-    server.seen.samples.truncate(answered.map_or(0, |last| last + 1));
+    server
+        .seen
+        .samples
+        .truncate(answered.map_or(0, |last| last + 1));
 }

@@ -66,7 +66,12 @@ pub struct Client {
 struct Fixed(Uri);
 
 impl Resolver for Fixed {
-    fn resolve(&self, _: &Uri, config: &Config, until: NextTimeout) -> Result<ResolvedSocketAddrs, Error> {
+    fn resolve(
+        &self,
+        _: &Uri,
+        config: &Config,
+        until: NextTimeout,
+    ) -> Result<ResolvedSocketAddrs, Error> {
         DefaultResolver::default().resolve(&self.0, config, until)
     }
 }
@@ -74,17 +79,41 @@ impl Resolver for Fixed {
 impl Client {
     /// Creates a client without a token. The path of the URL is ignored.
     pub fn new(url: &str, tls: &Credentials, timeout: Duration) -> Result<Client, Failure> {
-        let scheme = if url.starts_with("https://") { "https" } else { "http" }.to_string();
-        let address = authority(url).rsplit('@').next().unwrap_or_default().to_string();
-        let wrong = |error| Failure::data(format!("{address}: not a file, and no address: {error}"));
+        let scheme = if url.starts_with("https://") {
+            "https"
+        } else {
+            "http"
+        }
+        .to_string();
+        let address = authority(url)
+            .rsplit('@')
+            .next()
+            .unwrap_or_default()
+            .to_string();
+        let wrong =
+            |error| Failure::data(format!("{address}: not a file, and no address: {error}"));
         let resolver = Fixed(format!("{scheme}://{address}").parse().map_err(wrong)?);
         let name = tls.server_name.as_deref().filter(|_| scheme == "https");
         let base = format!("{scheme}://{}", name.unwrap_or(authority(url)));
-        let config = Agent::config_builder().http_status_as_error(false).max_redirects(0).proxy(None);
-        let config = if scheme == "https" { config.tls_config(tls_config(tls)?) } else { config };
+        let config = Agent::config_builder()
+            .http_status_as_error(false)
+            .max_redirects(0)
+            .proxy(None);
+        let config = if scheme == "https" {
+            config.tls_config(tls_config(tls)?)
+        } else {
+            config
+        };
         let config = config.timeout_global(Some(timeout)).build();
         let agent = Agent::with_parts(config, DefaultConnector::new(), resolver);
-        Ok(Client { agent, scheme, address, base, header: None, server_errors: Mutex::default() })
+        Ok(Client {
+            agent,
+            scheme,
+            address,
+            base,
+            header: None,
+            server_errors: Mutex::default(),
+        })
     }
 
     /// Sends a GET, or a POST if there is a body. Returns the status and the body of the answer.
@@ -93,7 +122,12 @@ impl Client {
     }
 
     /// Returns the JSON of a successful answer to a request with any method. etcd has a GET with a body.
-    pub fn json_by(&self, method: &str, path: &str, body: Option<&Value>) -> Result<Value, Problem> {
+    pub fn json_by(
+        &self,
+        method: &str,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<Value, Problem> {
         let (status, text) = self.send_by(method, path, body)?;
         serde_json::from_str(&text)
             .ok()
@@ -101,16 +135,30 @@ impl Client {
             .ok_or_else(|| Problem::status(status, path, &text))
     }
 
-    fn send_by(&self, method: &str, path: &str, body: Option<&Value>) -> Result<(u16, String), Problem> {
-        let request = Request::builder().method(method).uri(format!("{}{path}", self.base));
-        let request = self.header.iter().fold(request, |request, (name, value)| request.header(name, value));
+    fn send_by(
+        &self,
+        method: &str,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<(u16, String), Problem> {
+        let request = Request::builder()
+            .method(method)
+            .uri(format!("{}{path}", self.base));
+        let request = self.header.iter().fold(request, |request, (name, value)| {
+            request.header(name, value)
+        });
         let exchange = || {
             let mut answer = match body {
                 Some(body) => self.agent.run(request.body(body.to_string())?)?,
                 None => self.agent.run(request.body(())?)?,
             };
-            let body = answer.body_mut().with_config().limit(ANSWER_BYTES_MAX).lossy_utf8(true);
-            body.read_to_string().map(|text| (answer.status().as_u16(), text))
+            let body = answer
+                .body_mut()
+                .with_config()
+                .limit(ANSWER_BYTES_MAX)
+                .lossy_utf8(true);
+            body.read_to_string()
+                .map(|text| (answer.status().as_u16(), text))
         };
         let (status, text) = exchange().map_err(|error| self.problem(&error))?;
         self.note_status(status, path, &text);
@@ -129,13 +177,19 @@ impl Client {
     }
 
     pub fn server_errors(&self) -> MutexGuard<'_, BTreeMap<String, Problem>> {
-        self.server_errors.lock().unwrap_or_else(PoisonError::into_inner)
+        self.server_errors
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the body of a successful answer.
     pub fn text(&self, path: &str) -> Result<String, Problem> {
         let (status, text) = self.send(path, None)?;
-        if status == 200 { Ok(text) } else { Err(Problem::status(status, path, &text)) }
+        if status == 200 {
+            Ok(text)
+        } else {
+            Err(Problem::status(status, path, &text))
+        }
     }
 
     /// Returns an answer in JSON. Health checks give one with the status of an error, too.
@@ -143,25 +197,33 @@ impl Client {
         let (status, text) = self.send(path, body)?;
         let is_check = path.ends_with("health") && status > 404;
         let is_answer = |json: &Value| status == 200 || is_check && json.get("errors").is_none();
-        serde_json::from_str(&text).ok().filter(is_answer).ok_or_else(|| Problem::status(status, path, &text))
+        serde_json::from_str(&text)
+            .ok()
+            .filter(is_answer)
+            .ok_or_else(|| Problem::status(status, path, &text))
     }
 
     fn problem(&self, error: &Error) -> Problem {
         let (tls, kind) = match error {
             Error::Rustls(tls) => (Some(tls), None),
-            Error::Io(io) => (io.get_ref().and_then(|inner| inner.downcast_ref()), Some(io.kind())),
+            Error::Io(io) => (
+                io.get_ref().and_then(|inner| inner.downcast_ref()),
+                Some(io.kind()),
+            ),
             _ => (None, None),
         };
-        let advise = |advice| Problem::Tls(tls.map(ToString::to_string).unwrap_or_default(), advice);
+        let advise =
+            |advice| Problem::Tls(tls.map(ToString::to_string).unwrap_or_default(), advice);
         match (tls, kind) {
             (Some(InvalidCertificate(Expired | ExpiredContext { .. })), _) => Problem::Expired,
             (Some(InvalidCertificate(NotValidForName | NotValidForNameContext { .. })), _) => {
                 advise(NAME_ADVICE)
             }
-            (Some(InvalidCertificate(_)), _) => advise("Pass the authority that signed it with --cacert"),
-            (Some(InvalidMessage(_)), _) | (_, Some(BrokenPipe | ConnectionReset | UnexpectedEof)) => {
-                Problem::Closes
+            (Some(InvalidCertificate(_)), _) => {
+                advise("Pass the authority that signed it with --cacert")
             }
+            (Some(InvalidMessage(_)), _)
+            | (_, Some(BrokenPipe | ConnectionReset | UnexpectedEof)) => Problem::Closes,
             (Some(_), _) => advise("Pass a valid client certificate with --cert and --key"),
             _ if matches!(error, Error::Protocol(_)) => Problem::Closes,
             _ if matches!(error, Error::Timeout(_)) && accepts(&self.address) => Problem::Hangs,
@@ -175,25 +237,38 @@ impl Client {
 
 impl Problem {
     pub fn status(status: u16, path: &str, text: &str) -> Problem {
-        Problem::Status(status, path.into(), shorten(text.trim(), 200).replace('\n', " "))
+        Problem::Status(
+            status,
+            path.into(),
+            shorten(text.trim(), 200).replace('\n', " "),
+        )
     }
 
     /// Returns whether the server reports a failure of its own. Some versions refuse access with such a status, too.
     pub fn is_server_error(&self) -> bool {
-        let Problem::Status(500 | 502.., _, text) = self else { return false };
+        let Problem::Status(500 | 502.., _, text) = self else {
+            return false;
+        };
         let text = text.to_lowercase();
-        !["permission denied", "acl not found", "auth: "].iter().any(|refusal| text.contains(refusal))
+        !["permission denied", "acl not found", "auth: "]
+            .iter()
+            .any(|refusal| text.contains(refusal))
     }
 
     /// Returns whether a server answers like this for a moment while it starts, or while leadership moves.
     fn may_pass(&self) -> bool {
-        let Problem::Status(status, _, text) = self else { return false };
+        let Problem::Status(status, _, text) = self else {
+            return false;
+        };
         *status == 503 || text.contains("sealed") || is_about_contact(text)
     }
 
     /// Returns whether the problem may be that the server is down or paused, and not one of access.
     pub fn is_silence(&self) -> bool {
-        matches!(self, Problem::Unreachable(_) | Problem::Hangs | Problem::Closes)
+        matches!(
+            self,
+            Problem::Unreachable(_) | Problem::Hangs | Problem::Closes
+        )
     }
 }
 
@@ -206,24 +281,47 @@ pub fn accepts(address: &str) -> bool {
 /// Returns the `host:port` of a URL, after its `user:password@` if it has that.
 pub fn authority(url: &str) -> &str {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
-    let host = rest.split("/api/").next().and_then(|start| start.rfind('@')).unwrap_or(0);
-    &rest[..rest[host..].find('/').map_or(rest.len(), |path| host + path)]
+    let host = rest
+        .split("/api/")
+        .next()
+        .and_then(|start| start.rfind('@'))
+        .unwrap_or(0);
+    &rest[..rest[host..]
+        .find('/')
+        .map_or(rest.len(), |path| host + path)]
 }
 
-fn tls_config(Credentials { cacert, cert, key, .. }: &Credentials) -> Result<TlsConfig, Failure> {
+fn tls_config(
+    Credentials {
+        cacert, cert, key, ..
+    }: &Credentials,
+) -> Result<TlsConfig, Failure> {
     let of_machine = || {
         let trusted = rustls_native_certs::load_native_certs().certs;
-        Ok(trusted.iter().map(|der| Certificate::from_der(der).to_owned()).collect())
+        Ok(trusted
+            .iter()
+            .map(|der| Certificate::from_der(der).to_owned())
+            .collect())
     };
-    let roots = RootCerts::new_with_certs(&cacert.as_deref().map_or_else(of_machine, certificates)?);
+    let roots =
+        RootCerts::new_with_certs(&cacert.as_deref().map_or_else(of_machine, certificates)?);
     let client = match (cert, key) {
         (Some(cert), Some(key)) => {
-            let no_key = |_| Failure::data(format!("{}: no key in PEM without a password", key.display()));
+            let no_key = |_| {
+                Failure::data(format!(
+                    "{}: no key in PEM without a password",
+                    key.display()
+                ))
+            };
             let key = PrivateKey::from_pem(&fs_err::read(key)?).map_err(no_key)?;
             Some(ClientCert::new_with_certs(&certificates(cert)?, key))
         }
         (None, None) => None,
-        _ => return Err(Failure::usage("a client certificate needs its key: pass both --cert and --key")),
+        _ => {
+            return Err(Failure::usage(
+                "a client certificate needs its key: pass both --cert and --key",
+            ));
+        }
     };
     // The other provider has post-quantum key exchange, but takes minutes to compile.
     #[expect(deprecated, reason = "a short build")]
@@ -233,8 +331,17 @@ fn tls_config(Credentials { cacert, cert, key, .. }: &Credentials) -> Result<Tls
 }
 
 fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, Failure> {
-    let certificate = |item| if let PemItem::Certificate(one) = item { Some(one) } else { None };
-    let all: Vec<_> = ureq::tls::parse_pem(&fs_err::read(path)?).flatten().filter_map(certificate).collect();
+    let certificate = |item| {
+        if let PemItem::Certificate(one) = item {
+            Some(one)
+        } else {
+            None
+        }
+    };
+    let all: Vec<_> = ureq::tls::parse_pem(&fs_err::read(path)?)
+        .flatten()
+        .filter_map(certificate)
+        .collect();
     let none = || Failure::data(format!("{}: no certificate in PEM", path.display()));
     if all.is_empty() { Err(none()) } else { Ok(all) }
 }

@@ -57,41 +57,67 @@ pub struct Credentials {
 impl Options {
     /// Returns the value of the variable that a system's tool has for a purpose.
     fn variable(&self, system: System, purpose: &str) -> Option<String> {
-        self.variables.get(api(system).variables.get(purpose)?).filter(|value| !value.is_empty()).cloned()
+        self.variables
+            .get(api(system).variables.get(purpose)?)
+            .filter(|value| !value.is_empty())
+            .cloned()
     }
 
     /// Returns the addresses in the variable of the one tool that has any.
     pub(crate) fn addresses(&self) -> Result<Vec<String>, Failure> {
-        let set: Vec<_> =
-            System::ALL.into_iter().filter_map(|system| self.variable(system, "address")).collect();
-        let names = listed(SYSTEMS.apis.values().filter_map(|api| api.variables.get("address")));
-        let advice =
-            format!("pass a server's address, a log, or - for standard input; or set just one of {names}");
-        if set.len() == 1 { Ok(set) } else { Err(Failure::usage(advice)) }
+        let set: Vec<_> = System::ALL
+            .into_iter()
+            .filter_map(|system| self.variable(system, "address"))
+            .collect();
+        let names = listed(
+            SYSTEMS
+                .apis
+                .values()
+                .filter_map(|api| api.variables.get("address")),
+        );
+        let advice = format!(
+            "pass a server's address, a log, or - for standard input; or set just one of {names}"
+        );
+        if set.len() == 1 {
+            Ok(set)
+        } else {
+            Err(Failure::usage(advice))
+        }
     }
 
     /// Returns the credentials for a system.
     pub(crate) fn credentials(&self, system: System) -> Credentials {
-        let (given, variable) = (self.credentials.clone(), |purpose| self.variable(system, purpose));
+        let (given, variable) = (self.credentials.clone(), |purpose| {
+            self.variable(system, purpose)
+        });
         let file = variable("token-file").or(variable("home").map(|home| home + "/.vault-token"));
         let saved = || Some(fs_err::read_to_string(file?).ok()?.trim().to_string());
-        let password = variable("password").map(|password| format!(":{password}")).unwrap_or_default();
+        let password = variable("password")
+            .map(|password| format!(":{password}"))
+            .unwrap_or_default();
         Credentials {
             cacert: given.cacert.or(variable("cacert").map(PathBuf::from)),
             cert: given.cert.or(variable("cert").map(PathBuf::from)),
             key: given.key.or(variable("key").map(PathBuf::from)),
             server_name: given.server_name.or(variable("server-name")),
             token: given.token.or(variable("token")).or_else(saved),
-            user: given
-                .user
-                .or(variable("user"))
-                .map(|user| if user.contains(':') { user } else { user + &password }),
+            user: given.user.or(variable("user")).map(|user| {
+                if user.contains(':') {
+                    user
+                } else {
+                    user + &password
+                }
+            }),
         }
     }
 
     /// Returns the settings for TLS that may fit a server of unknown kind, those with files first.
     pub(crate) fn for_tls(&self) -> Vec<Credentials> {
-        let tls = |system| Credentials { token: None, user: None, ..self.credentials(system) };
+        let tls = |system| Credentials {
+            token: None,
+            user: None,
+            ..self.credentials(system)
+        };
         let mut all = System::ALL.map(tls).to_vec();
         all.sort_by_key(|tls| tls.cacert.is_none() && tls.cert.is_none());
         all.dedup();
@@ -107,8 +133,13 @@ impl Options {
     /// Returns all tokens and passwords that a server could repeat in an answer or in its log.
     pub(crate) fn secrets(&self) -> Vec<String> {
         let password = |user: Option<String>| Some(user?.split_once(':')?.1.to_string());
-        let all =
-            System::ALL.map(|system| self.credentials(system)).map(|one| [one.token, password(one.user)]);
-        all.into_iter().flatten().flatten().filter(|word| word.len() >= SECRET_BYTES_MIN).collect()
+        let all = System::ALL
+            .map(|system| self.credentials(system))
+            .map(|one| [one.token, password(one.user)]);
+        all.into_iter()
+            .flatten()
+            .flatten()
+            .filter(|word| word.len() >= SECRET_BYTES_MIN)
+            .collect()
     }
 }

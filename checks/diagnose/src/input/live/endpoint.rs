@@ -55,7 +55,14 @@ impl Endpoint {
         seen.note(system.clone());
         // Most of those requests were meant for other systems.
         client.server_errors().clear();
-        Ok(Endpoint { client, tls, is_named, is_guessed: !url.contains("://"), system, seen })
+        Ok(Endpoint {
+            client,
+            tls,
+            is_named,
+            is_guessed: !url.contains("://"),
+            system,
+            seen,
+        })
     }
 
     /// Finds out how to talk to an address that the user named.
@@ -63,7 +70,11 @@ impl Endpoint {
     /// TLS is tried first: plain HTTP at a TLS port would leave an error in the very log that is diagnosed.
     pub fn find(address: &str, options: &Options) -> Result<Endpoint, Failure> {
         let has_scheme = address.contains("://");
-        let url = if has_scheme { address.to_string() } else { format!("https://{address}") };
+        let url = if has_scheme {
+            address.to_string()
+        } else {
+            format!("https://{address}")
+        };
         let mut rejected = None;
         for tls in options.for_tls() {
             let found = Endpoint::new(&url, tls, true)?;
@@ -80,9 +91,14 @@ impl Endpoint {
     /// Logs in, if credentials may go to this server, and learns its ID.
     pub fn enter(&mut self, system: System, options: &Options) {
         let is_verified = self.client.scheme == "https" && self.tls.cacert.is_some();
-        let is_trusted = is_verified || self.is_named && !(self.is_guessed && options.expects_tls(system));
+        let is_trusted =
+            is_verified || self.is_named && !(self.is_guessed && options.expects_tls(system));
         if is_trusted && self.is_open() {
-            self.seen.note(api::log_in(&mut self.client, system, options.credentials(system)));
+            self.seen.note(api::log_in(
+                &mut self.client,
+                system,
+                options.credentials(system),
+            ));
         }
         if self.is_named && self.system.is_ok() {
             // A server of raftlab has a name, and no other ID.
@@ -96,10 +112,19 @@ impl Endpoint {
         let profile = system.profile();
         while self.is_open() {
             let asked = start.elapsed();
-            let answer =
-                self.scrape(system).map(|one| Sample { at_us: start_us + micros(start.elapsed()), ..one });
-            let hangs = self.seen.silence.as_ref().map(|problem| *problem == Problem::Hangs);
-            let silent = Sample { hangs, ..Sample::silent(start_us + micros(asked), String::new()) };
+            let answer = self.scrape(system).map(|one| Sample {
+                at_us: start_us + micros(start.elapsed()),
+                ..one
+            });
+            let hangs = self
+                .seen
+                .silence
+                .as_ref()
+                .map(|problem| *problem == Problem::Hangs);
+            let silent = Sample {
+                hangs,
+                ..Sample::silent(start_us + micros(asked), String::new())
+            };
             self.seen.samples.extend(answer.or(hangs.map(|_| silent)));
             if start.elapsed() >= options.watch {
                 break;
@@ -111,16 +136,21 @@ impl Endpoint {
         }
         let (client, seen) = (&self.client, &mut self.seen);
         let fault = api(system).health.iter().find(|check| {
-            let answer =
-                api::ask(client, &check.path).inspect_err(|problem| seen.refusals.push(problem.clone()));
+            let answer = api::ask(client, &check.path)
+                .inspect_err(|problem| seen.refusals.push(problem.clone()));
             answer.is_ok_and(|json| {
-                json.pointer(&check.at).is_some_and(|it| it.to_string().contains(&check.fault))
+                json.pointer(&check.at)
+                    .is_some_and(|it| it.to_string().contains(&check.fault))
             })
         });
         seen.fault = fault;
         if seen.has_only_json {
-            let metrics = client.json(profile.metrics_path.trim_end_matches("?format=prometheus"), None);
-            seen.gauges = gauges::findings(&Page::of(&gauges::of_json(&metrics.unwrap_or_default())));
+            let metrics = client.json(
+                profile.metrics_path.trim_end_matches("?format=prometheus"),
+                None,
+            );
+            seen.gauges =
+                gauges::findings(&Page::of(&gauges::of_json(&metrics.unwrap_or_default())));
         }
     }
 
@@ -130,8 +160,11 @@ impl Endpoint {
         // A sealed Vault has no status, and its health check says why. A standby refers to the leader for metrics.
         let is_mute = |problem: &Problem| matches!(problem, Problem::Status(307 | 500 | 503, ..));
         let status = api::status(client, system);
-        let status =
-            seen.note(if status.as_ref().is_err_and(is_mute) { Ok(Sample::default()) } else { status })?;
+        let status = seen.note(if status.as_ref().is_err_and(is_mute) {
+            Ok(Sample::default())
+        } else {
+            status
+        })?;
         let page = match (!seen.has_only_json).then(|| client.text(profile.metrics_path)) {
             // HashiCorp's servers have Prometheus' format only if it is turned on.
             None | Some(Err(Problem::Status(400 | 415, ..))) => None,
@@ -159,7 +192,11 @@ impl Endpoint {
 
     /// Returns false once TLS has failed. Every further attempt would only add an error to the server's log.
     pub fn is_open(&self) -> bool {
-        !self.seen.refusals.iter().any(|problem| matches!(problem, Problem::Tls(..) | Problem::Expired))
+        !self
+            .seen
+            .refusals
+            .iter()
+            .any(|problem| matches!(problem, Problem::Tls(..) | Problem::Expired))
     }
 
     /// Returns the latest sample, if the server answered.
@@ -174,7 +211,8 @@ impl Endpoint {
     /// Returns the name that the server gives itself, or else its address.
     pub fn name(&self) -> String {
         let own = self.seen.samples.iter().find(|sample| sample.reachable);
-        own.map_or(&self.client.address, |sample| &sample.server).clone()
+        own.map_or(&self.client.address, |sample| &sample.server)
+            .clone()
     }
 
     pub fn url(&self) -> String {
@@ -182,17 +220,27 @@ impl Endpoint {
     }
 
     pub fn is(&self, member: &Member) -> bool {
-        self.seen.id.as_ref().is_some_and(|id| *id == member.id || *id == member.peer)
+        self.seen
+            .id
+            .as_ref()
+            .is_some_and(|id| *id == member.id || *id == member.peer)
     }
 }
 
 impl Seen {
     /// Notes how a request went. Returns its value, an empty one if it was refused, and `None` without an answer.
     fn note<T: Default>(&mut self, result: Result<T, Problem>) -> Option<T> {
-        self.silence = result.as_ref().err().filter(|problem| problem.is_silence()).cloned();
-        let Err(problem) = result else { return result.ok() };
+        self.silence = result
+            .as_ref()
+            .err()
+            .filter(|problem| problem.is_silence())
+            .cloned();
+        let Err(problem) = result else {
+            return result.ok();
+        };
         let is_answer = matches!(problem, Problem::Status(..));
-        self.refusals.extend(Some(problem).filter(|new| !new.is_silence() && !self.refusals.contains(new)));
+        self.refusals
+            .extend(Some(problem).filter(|new| !new.is_silence() && !self.refusals.contains(new)));
         is_answer.then(T::default)
     }
 }

@@ -39,42 +39,69 @@ pub fn warnings(server: &Endpoint, member: Option<&Member>) -> (Vec<Warning>, bo
     let has_tls = server.client.scheme == "https";
     let for_clients = has_tls.then(|| expiry_at(&server.client.address)).flatten();
 
-    let peer_url = member.and_then(|member| member.peer_urls.iter().find(|url| url.starts_with("https://")));
+    let peer_url = member.and_then(|member| {
+        member
+            .peer_urls
+            .iter()
+            .find(|url| url.starts_with("https://"))
+    });
     let may_ask = member.is_some_and(|member| accepts_as_peer(member, &server.tls));
-    let for_peers = peer_url.filter(|_| may_ask).and_then(|url| expiry_at(authority(url)));
+    let for_peers = peer_url
+        .filter(|_| may_ask)
+        .and_then(|url| expiry_at(authority(url)));
     if !has_tls && for_peers.is_none() {
         return (Vec::new(), peer_url.is_some());
     }
 
     let mut expiries = vec![(server.name(), "the certificate".to_string(), for_clients)];
     if for_peers != for_clients {
-        expiries.push((server.name(), "the certificate for peers".to_string(), for_peers));
+        expiries.push((
+            server.name(),
+            "the certificate for peers".to_string(),
+            for_peers,
+        ));
     }
     if let Some(path) = &server.tls.cacert {
         // While an authority is replaced, the file has both the old and the new one.
         let latest = expiries_of(&read(path)).max();
-        expiries.push((String::new(), format!("the authority in {}", path.display()), latest));
+        expiries.push((
+            String::new(),
+            format!("the authority in {}", path.display()),
+            latest,
+        ));
     }
     if let Some(path) = &server.tls.cert {
         let earliest = expiries_of(&read(path)).min();
-        expiries.push((String::new(), format!("the client certificate {}", path.display()), earliest));
+        expiries.push((
+            String::new(),
+            format!("the client certificate {}", path.display()),
+            earliest,
+        ));
     }
 
     let limit = Timestamp::now() + NOTICE;
     let warn = |(server, what, expiry): (String, String, Option<Timestamp>)| {
         let date = expiry.filter(|expiry| *expiry < limit)?.strftime("%F %R");
-        Some(Warning { server, text: format!("{what} expires on {date} UTC, so renew it") })
+        Some(Warning {
+            server,
+            text: format!("{what} expires on {date} UTC, so renew it"),
+        })
     };
     expiries.sort_by_key(|(.., expiry)| *expiry);
-    (expiries.into_iter().filter_map(warn).collect(), for_peers.is_none())
+    (
+        expiries.into_iter().filter_map(warn).collect(),
+        for_peers.is_none(),
+    )
 }
 
 /// Returns whether the port for peers may accept our certificate. If not, an attempt would only add an error to its log.
 fn accepts_as_peer(member: &Member, tls: &Credentials) -> bool {
     let setup = &member.setup;
-    let authorities = setup.flag("trusted-ca-file").zip(setup.flag("peer-trusted-ca-file"));
-    let has_other_authority =
-        setup.supervisor == Supervisor::K3s || authorities.is_some_and(|(clients, peers)| clients != peers);
+    let authorities = setup
+        .flag("trusted-ca-file")
+        .zip(setup.flag("peer-trusted-ca-file"));
+    let has_other_authority = setup.supervisor == Supervisor::K3s
+        || authorities.is_some_and(|(clients, peers)| clients != peers);
     tls.cacert.is_some()
         && tls.cert.is_some()
         && !has_other_authority
@@ -82,7 +109,11 @@ fn accepts_as_peer(member: &Member, tls: &Credentials) -> bool {
 }
 
 fn read(path: &Path) -> Vec<CertificateDer<'static>> {
-    CertificateDer::pem_file_iter(path).into_iter().flatten().flatten().collect()
+    CertificateDer::pem_file_iter(path)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .collect()
 }
 
 fn expiries_of(certificates: &[CertificateDer<'_>]) -> impl Iterator<Item = Timestamp> {
@@ -96,12 +127,19 @@ fn expiries_of(certificates: &[CertificateDer<'_>]) -> impl Iterator<Item = Time
 
 /// Returns the verified chain of a server. The HTTP client does not show it, so this makes a connection of its own.
 fn presented(address: &str, tls: &Credentials) -> Option<Vec<CertificateDer<'static>>> {
-    let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
+    let host = address
+        .rsplit_once(':')
+        .map_or(address, |(host, _)| host)
+        .trim_matches(['[', ']']);
     let name = ServerName::try_from(tls.server_name.as_deref().unwrap_or(host).to_string()).ok()?;
     let mut connection = ClientConnection::new(Arc::new(config(tls)?), name).ok()?;
 
-    let mut sockets = address.to_socket_addrs().or_else(|_| (host, 443).to_socket_addrs()).ok()?;
-    let mut stream = sockets.find_map(|socket| TcpStream::connect_timeout(&socket, TIMEOUT).ok())?;
+    let mut sockets = address
+        .to_socket_addrs()
+        .or_else(|_| (host, 443).to_socket_addrs())
+        .ok()?;
+    let mut stream =
+        sockets.find_map(|socket| TcpStream::connect_timeout(&socket, TIMEOUT).ok())?;
     stream.set_read_timeout(Some(TIMEOUT)).ok()?;
     connection.complete_io(&mut stream).ok()?;
     let chain = connection.peer_certificates()?.to_vec();
@@ -110,23 +148,31 @@ fn presented(address: &str, tls: &Credentials) -> Option<Vec<CertificateDer<'sta
     let request = format!("GET /version HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
     let mut exchange = rustls::Stream::new(&mut connection, &mut stream);
     let _ = exchange.write_all(request.as_bytes());
-    let _ = std::io::copy(&mut std::io::Read::take(exchange, 4096), &mut std::io::sink());
+    let _ = std::io::copy(
+        &mut std::io::Read::take(exchange, 4096),
+        &mut std::io::sink(),
+    );
     Some(chain)
 }
 
 fn config(tls: &Credentials) -> Option<ClientConfig> {
-    let trusted = tls.cacert.as_deref().map_or_else(|| rustls_native_certs::load_native_certs().certs, read);
+    let trusted = tls
+        .cacert
+        .as_deref()
+        .map_or_else(|| rustls_native_certs::load_native_certs().certs, read);
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(trusted);
 
     #[expect(deprecated, reason = "the same provider as the HTTP client's")]
     let provider = rustls::crypto::ring::default_provider().into();
-    let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().ok()?;
+    let builder = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .ok()?;
     let builder = builder.with_root_certificates(roots);
     match tls.cert.as_ref().zip(tls.key.as_ref()) {
-        Some((cert, key)) => {
-            builder.with_client_auth_cert(read(cert), PrivateKeyDer::from_pem_file(key).ok()?).ok()
-        }
+        Some((cert, key)) => builder
+            .with_client_auth_cert(read(cert), PrivateKeyDer::from_pem_file(key).ok()?)
+            .ok(),
         None => Some(builder.with_no_client_auth()),
     }
 }

@@ -33,7 +33,8 @@ const ATTEMPT_PAUSE: Duration = Duration::from_millis(100);
 const REST_ATTEMPTS: usize = 100;
 const REST_PAUSE: Duration = Duration::from_millis(10);
 
-const OTHER_COMPACTION: &str = "its compact revision differs. Diagnose again after the next compaction";
+const OTHER_COMPACTION: &str =
+    "its compact revision differs. Diagnose again after the next compaction";
 const NO_ANSWER: &str = "no answer. If it runs, pass its address for clients, too";
 
 /// The revision that stands for a member's latest one.
@@ -69,7 +70,8 @@ impl Input {
     /// Compares the data of all members that answer, and adds what that shows.
     pub(super) fn compare_data(&mut self, servers: &[Endpoint], skips_hashes: bool) {
         let mut sources = sources(&self.cluster, servers);
-        self.cluster.has_corrupt_alarm = sources.iter().any(|source| source.status.has_corrupt_alarm);
+        self.cluster.has_corrupt_alarm =
+            sources.iter().any(|source| source.status.has_corrupt_alarm);
         self.cluster.skips_hashes = skips_hashes;
         self.cluster.revision = sources.iter().map(|source| source.status.revision).min();
 
@@ -86,7 +88,12 @@ impl Input {
         };
         self.add_comparison();
 
-        let missing = listed(self.cluster.listed().filter(|it| it.digest.is_none()).map(|it| &it.name));
+        let missing = listed(
+            self.cluster
+                .listed()
+                .filter(|it| it.digest.is_none())
+                .map(|it| &it.name),
+        );
         let why = problem.unwrap_or(NO_ANSWER.into());
         self.cluster.uncompared =
             (!missing.is_empty()).then(|| format!("the data of {missing} was not compared: {why}"));
@@ -101,9 +108,15 @@ impl Input {
         }
         if cluster.has_corrupt_alarm {
             let (cause, text) = if cluster.agrees() {
-                ("stale-alarm", "the alarm CORRUPT is raised, but all members have the same hash")
+                (
+                    "stale-alarm",
+                    "the alarm CORRUPT is raised, but all members have the same hash",
+                )
             } else {
-                ("data-differs", "the alarm CORRUPT is raised. Every member shows it, whichever is damaged")
+                (
+                    "data-differs",
+                    "the alarm CORRUPT is raised. Every member shows it, whichever is damaged",
+                )
             };
             findings.push((cause, DECISIVE, String::new(), text.to_string()));
         }
@@ -127,13 +140,23 @@ fn differences(cluster: &Cluster) -> Vec<(String, String)> {
             None => listed(names),
         };
         let groups: Vec<String> = cluster.by_digest().into_iter().map(describe).collect();
-        return vec![(String::new(), format!("no majority has the same data: {}", groups.join(" | ")))];
+        return vec![(
+            String::new(),
+            format!("no majority has the same data: {}", groups.join(" | ")),
+        )];
     };
 
-    let majority = listed(cluster.listed().filter(|it| it.digest == Some(common)).map(|it| &it.name));
+    let majority = listed(
+        cluster
+            .listed()
+            .filter(|it| it.digest == Some(common))
+            .map(|it| &it.name),
+    );
     let mut differences = Vec::new();
     for member in cluster.listed() {
-        let Some(digest) = member.digest.filter(|digest| *digest != common) else { continue };
+        let Some(digest) = member.digest.filter(|digest| *digest != common) else {
+            continue;
+        };
         let text = match digest.last_revision.zip(common.last_revision) {
             Some((last, others)) if last != others => {
                 format!(
@@ -142,11 +165,21 @@ fn differences(cluster: &Cluster) -> Vec<(String, String)> {
                 )
             }
             _ => {
-                format!("the hash of {} at revision {revision} differs from that of {majority}", member.name)
+                format!(
+                    "the hash of {} at revision {revision} differs from that of {majority}",
+                    member.name
+                )
             }
         };
         let is_blamed = member.has_good_data == Some(false);
-        differences.push((if is_blamed { member.alias.clone() } else { String::new() }, text));
+        differences.push((
+            if is_blamed {
+                member.alias.clone()
+            } else {
+                String::new()
+            },
+            text,
+        ));
     }
     differences
 }
@@ -155,9 +188,16 @@ fn differences(cluster: &Cluster) -> Vec<(String, String)> {
 fn sources<'a>(cluster: &Cluster, servers: &'a [Endpoint]) -> Vec<Source<'a>> {
     let source = |member: &Member| {
         let id = member.id.clone()?;
-        let server = servers.iter().find(|server| server.answers() && Some(server.url()) == member.url)?;
+        let server = servers
+            .iter()
+            .find(|server| server.answers() && Some(server.url()) == member.url)?;
         let status = status(server, &id)?;
-        Some(Source { id, member: member.clone(), server, status })
+        Some(Source {
+            id,
+            member: member.clone(),
+            server,
+            status,
+        })
     };
     cluster.members.iter().filter_map(source).collect()
 }
@@ -188,16 +228,31 @@ fn compare(cluster: &mut Cluster, sources: &mut [Source<'_>]) -> Option<String> 
 
         // A member refuses to hash up to its compact revision by number, although that may be its latest one.
         let lowest = sources.iter().map(|source| source.status.revision).min()?;
-        let are_level = sources.iter().all(|source| source.status.revision == lowest);
-        let revision = if are_level && attempt % 2 == 0 { LATEST } else { lowest };
+        let are_level = sources
+            .iter()
+            .all(|source| source.status.revision == lowest);
+        let revision = if are_level && attempt % 2 == 0 {
+            LATEST
+        } else {
+            lowest
+        };
 
         // One member at a time, so that a majority keeps its full speed.
-        let answers: Vec<_> = sources.iter().map(|source| hash(source, revision)).collect();
+        let answers: Vec<_> = sources
+            .iter()
+            .map(|source| hash(source, revision))
+            .collect();
 
         // Only hashes of the same range are comparable. The range that most members have is taken.
-        let hashes = answers.iter().enumerate().filter_map(|(index, it)| Some((index, it.clone().ok()?)));
+        let hashes = answers
+            .iter()
+            .enumerate()
+            .filter_map(|(index, it)| Some((index, it.clone().ok()?)));
         let by_range = grouped(hashes.map(|(index, (range, hash))| (range, (index, hash))));
-        let (range, hashes) = by_range.into_iter().max_by_key(|(_, hashes)| hashes.len()).unzip();
+        let (range, hashes) = by_range
+            .into_iter()
+            .max_by_key(|(_, hashes)| hashes.len())
+            .unzip();
         let hashes = BTreeMap::from_iter(hashes.unwrap_or_default());
 
         // Before a member is blamed, it must be known whether it is ahead.
@@ -214,7 +269,8 @@ fn compare(cluster: &mut Cluster, sources: &mut [Source<'_>]) -> Option<String> 
         let failure = answers.into_iter().find_map(Result::err);
         // etcd 3.4 hangs up if it is asked for a revision that has been compacted since.
         let is_outdated = revision != LATEST && failure == Some(Problem::Closes);
-        let may_pass = is_outdated || matches!(failure, None | Some(Problem::Status(400 | 500, ..)));
+        let may_pass =
+            is_outdated || matches!(failure, None | Some(Problem::Status(400 | 500, ..)));
         problem = Some(failure.map_or(OTHER_COMPACTION.into(), |failure| failure.to_string()));
         if !may_pass {
             break;
@@ -250,7 +306,10 @@ fn digests(
     hashes: &BTreeMap<usize, u64>,
     is_at_rest: bool,
 ) -> BTreeMap<String, Digest> {
-    let hashed_revisions: Vec<u64> = hashes.keys().map(|index| sources[*index].status.revision).collect();
+    let hashed_revisions: Vec<u64> = hashes
+        .keys()
+        .map(|index| sources[*index].status.revision)
+        .collect();
 
     let mut digests = BTreeMap::new();
     for (index, source) in sources.iter().enumerate() {
@@ -258,10 +317,16 @@ fn digests(
         let last_revision = is_at_rest.then_some(source.status.revision);
 
         // Even without a hash, a member differs if the same entries have led it to another revision.
-        let is_astray =
-            !hashes.is_empty() && last_revision.is_some_and(|last| !hashed_revisions.contains(&last));
+        let is_astray = !hashes.is_empty()
+            && last_revision.is_some_and(|last| !hashed_revisions.contains(&last));
         if hash.is_some() || is_astray {
-            digests.insert(source.id.clone(), Digest { hash, last_revision });
+            digests.insert(
+                source.id.clone(),
+                Digest {
+                    hash,
+                    last_revision,
+                },
+            );
         }
     }
     digests
@@ -275,17 +340,30 @@ fn hash(source: &Source<'_>, revision: u64) -> Result<(Range, u64), Problem> {
     let answer = match client.json("/v3/maintenance/hashkv", Some(&request)) {
         Err(refusal @ Problem::Status(..)) if !refusal.to_string().contains("mvcc: ") => {
             // The server has failed, even if its port for peers gives the hash.
-            source.server.client.server_errors().append(&mut client.server_errors());
+            source
+                .server
+                .client
+                .server_errors()
+                .append(&mut client.server_errors());
 
             let is_old = matches!(refusal, Problem::Status(404, ..));
-            let refusal =
-                if is_old { Problem::Tls("no certificate for peers".into(), PEER_ADVICE) } else { refusal };
+            let refusal = if is_old {
+                Problem::Tls("no certificate for peers".into(), PEER_ADVICE)
+            } else {
+                refusal
+            };
             hash_as_peer(source, &request).unwrap_or(Err(refusal))?
         }
         answer => answer?,
     };
 
-    let no_hash = || Problem::status(200, "/v3/maintenance/hashkv", "the answer has no hash of this member");
+    let no_hash = || {
+        Problem::status(
+            200,
+            "/v3/maintenance/hashkv",
+            "the answer has no hash of this member",
+        )
+    };
     let latest = number(&answer["header"]["revision"]).filter(|_| is_from(&answer, &source.id));
     let latest = latest.ok_or_else(no_hash)?;
     let range = Range {
@@ -302,12 +380,14 @@ fn hash(source: &Source<'_>, revision: u64) -> Result<(Range, u64), Problem> {
 fn hash_as_peer(source: &Source<'_>, request: &Value) -> Option<Result<Value, Problem>> {
     let url = source.member.peer_urls.first()?;
     let has_certificates = source.server.tls.cacert.is_some() && source.server.tls.cert.is_some();
-    let ask = || patient_client(url, source.server)?.json_by("GET", "/members/hashkv", Some(request));
+    let ask =
+        || patient_client(url, source.server)?.json_by("GET", "/members/hashkv", Some(request));
     (url.starts_with("http://") || has_certificates).then(ask)
 }
 
 fn patient_client(url: &str, server: &Endpoint) -> Result<Client, Problem> {
-    Client::new(url, &server.tls, HASH_TIMEOUT).map_err(|failure| Problem::Unreachable(failure.message))
+    Client::new(url, &server.tls, HASH_TIMEOUT)
+        .map_err(|failure| Problem::Unreachable(failure.message))
 }
 
 /// Reads a number. etcd's gateway writes those of 64 bits as strings.

@@ -17,7 +17,9 @@ pub fn cluster(servers: &[Endpoint], listed: &[api::Member], system: Option<Syst
     let mut members = Vec::new();
     for entry in listed {
         let server = servers.iter().find(|server| server.is(entry));
-        let described = server.map(|server| describe(server, system)).unwrap_or_default();
+        let described = server
+            .map(|server| describe(server, system))
+            .unwrap_or_default();
         members.push(Member {
             name: entry.name.clone(),
             id: Some(entry.id.clone()),
@@ -30,9 +32,19 @@ pub fn cluster(servers: &[Endpoint], listed: &[api::Member], system: Option<Syst
     }
     members.sort_by_key(|member| (member.name.len(), member.name.clone()));
 
-    let is_unlisted = |server: &&Endpoint| server.is_named && !listed.iter().any(|entry| server.is(entry));
-    members.extend(servers.iter().filter(is_unlisted).map(|server| describe(server, system)));
-    Cluster { members, is_listed: !listed.is_empty(), ..Cluster::default() }
+    let is_unlisted =
+        |server: &&Endpoint| server.is_named && !listed.iter().any(|entry| server.is(entry));
+    members.extend(
+        servers
+            .iter()
+            .filter(is_unlisted)
+            .map(|server| describe(server, system)),
+    );
+    Cluster {
+        members,
+        is_listed: !listed.is_empty(),
+        ..Cluster::default()
+    }
 }
 
 /// Returns what a server says of itself.
@@ -44,7 +56,10 @@ fn describe(server: &Endpoint, system: Option<System>) -> Member {
         role: server.last().and_then(|sample| sample.role),
         state: state(Some(server), None),
         tls: server.tls.clone(),
-        setup: system.filter(|_| server.answers()).map(|system| setup(server, system)).unwrap_or_default(),
+        setup: system
+            .filter(|_| server.answers())
+            .map(|system| setup(server, system))
+            .unwrap_or_default(),
         ..Member::default()
     }
 }
@@ -53,7 +68,8 @@ fn describe(server: &Endpoint, system: Option<System>) -> Member {
 fn state(server: Option<&Endpoint>, is_reached: Option<bool>) -> MemberState {
     let Some(server) = server.filter(|server| server.answers()) else {
         // The cluster notices a death later than a scrape does.
-        let has_answered = server.is_some_and(|it| it.seen.samples.iter().any(|sample| sample.reachable));
+        let has_answered =
+            server.is_some_and(|it| it.seen.samples.iter().any(|sample| sample.reachable));
         return if is_reached == Some(true) && !has_answered {
             MemberState::Vouched
         } else {
@@ -75,14 +91,21 @@ fn state(server: Option<&Endpoint>, is_reached: Option<bool>) -> MemberState {
 
 /// Finds out how a running server was started.
 fn setup(server: &Endpoint, system: System) -> Setup {
-    let command_line = api(system).command_line.as_ref().and_then(|(path, pointer)| {
-        let answer = api::ask(&server.client, path).ok()?;
-        serde_json::from_value(answer.pointer(pointer)?.clone()).ok()
-    });
+    let command_line = api(system)
+        .command_line
+        .as_ref()
+        .and_then(|(path, pointer)| {
+            let answer = api::ask(&server.client, path).ok()?;
+            serde_json::from_value(answer.pointer(pointer)?.clone()).ok()
+        });
     let mut setup = Setup::of_arguments(command_line.unwrap_or_default());
 
     // k3s keeps the certificates for etcd's clients among its own files.
-    let authority_file = server.tls.cacert.as_ref().map(|path| path.display().to_string());
+    let authority_file = server
+        .tls
+        .cacert
+        .as_ref()
+        .map(|path| path.display().to_string());
     if Supervisor::of_text(&authority_file.unwrap_or_default()) == Supervisor::K3s {
         setup.supervisor = Supervisor::K3s;
     }
@@ -91,7 +114,9 @@ fn setup(server: &Endpoint, system: System) -> Setup {
     let is_local = || UdpSocket::bind(format!("{}:0", split(authority(&server.url())).0)).is_ok();
     if setup.supervisor == Supervisor::Unknown && is_local() {
         let program = api(system).words.get("program");
-        setup.supervisor = program.and_then(|name| Supervisor::of_local_process(name)).unwrap_or_default();
+        setup.supervisor = program
+            .and_then(|name| Supervisor::of_local_process(name))
+            .unwrap_or_default();
     }
     if !setup.arguments.is_empty()
         && is_local()

@@ -29,12 +29,19 @@ static NOISE: LazyLock<Regex> =
     LazyLock::new(|| regex(r#"\x1b\[[0-9;]*[A-Za-z]|(?:key|range_end|value):\\*"[^"]*""#));
 /// The prefixes all at once, to find the one that matches; and one by one, to take it apart.
 static PREFIXES: LazyLock<(RegexSet, Vec<Regex>)> = LazyLock::new(|| {
-    let all: Vec<_> =
-        SYSTEMS.prefixes.iter().map(|prefix| regex(&format!("^(?:{})", prefix.regex))).collect();
-    (RegexSet::new(all.iter().map(Regex::as_str)).expect("each is valid"), all)
+    let all: Vec<_> = SYSTEMS
+        .prefixes
+        .iter()
+        .map(|prefix| regex(&format!("^(?:{})", prefix.regex)))
+        .collect();
+    (
+        RegexSet::new(all.iter().map(Regex::as_str)).expect("each is valid"),
+        all,
+    )
 });
 static PEERS: LazyLock<[Vec<Regex>; 2]> = LazyLock::new(|| {
-    [&SYSTEMS.peer_ids, &SYSTEMS.peer_addresses].map(|list| list.iter().map(|text| regex(text)).collect())
+    [&SYSTEMS.peer_ids, &SYSTEMS.peer_addresses]
+        .map(|list| list.iter().map(|text| regex(text)).collect())
 });
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -84,16 +91,25 @@ impl Entry {
     pub fn parse(line: &[u8]) -> Entry {
         // The first is much faster.
         let line = str::from_utf8(line).map_or_else(|_| String::from_utf8_lossy(line), Into::into);
-        let mut entry =
-            Entry { text: NOISE.replace_all(&line, "").trim_end().to_string(), ..Entry::default() };
+        let mut entry = Entry {
+            text: NOISE.replace_all(&line, "").trim_end().to_string(),
+            ..Entry::default()
+        };
         for _ in 0..DEPTH_MAX {
-            let is_unwrapped = entry.unwrap_json().or_else(|| entry.unwrap_prefix()).is_some();
+            let is_unwrapped = entry
+                .unwrap_json()
+                .or_else(|| entry.unwrap_prefix())
+                .is_some();
             entry.is_known |= is_unwrapped;
             if !is_unwrapped || entry.writer.is_some() {
                 break;
             }
         }
-        let event = entry.text.contains("event={").then(|| Event::from_log_line(line.trim())).flatten();
+        let event = entry
+            .text
+            .contains("event={")
+            .then(|| Event::from_log_line(line.trim()))
+            .flatten();
         if entry.writer.is_none()
             && let Some(level) = wording::stated_level(&entry.text)
         {
@@ -103,26 +119,34 @@ impl Entry {
         }
         if let Some(event) = &event {
             entry.has_level = true;
-            (entry.text, entry.module, entry.is_known) = (event.to_string(), "raftlab".into(), true);
+            (entry.text, entry.module, entry.is_known) =
+                (event.to_string(), "raftlab".into(), true);
         }
         // The runtime of Go, and a server that cannot start, write no level.
         let is_last = ["panic: ", "fatal error: ", "Error ", "CRITICAL: "]
             .iter()
             .any(|start| entry.text.starts_with(start));
         let kind = event.map(|event| event.kind);
-        if is_last && entry.level == Level::Info || matches!(kind, Some(EventKind::Panicked { .. })) {
+        if is_last && entry.level == Level::Info || matches!(kind, Some(EventKind::Panicked { .. }))
+        {
             (entry.level, entry.is_known) = (Level::Fatal, true);
         }
         entry.read_wording();
         let program = entry.program.as_deref().unwrap_or_default();
         (entry.mentions, entry.rules) = PHRASES.search([&entry.text, &entry.module, program]);
         if let Some(EventKind::Stopping { .. }) = kind {
-            entry.rules.extend(PHRASES.rules.iter().find(|rule| rule.topic == "shutdown"));
+            entry
+                .rules
+                .extend(PHRASES.rules.iter().find(|rule| rule.topic == "shutdown"));
         }
         if entry.rules.iter().any(|rule| rule.message.is_about_peer()) {
-            let find = |regex: &Regex| Some(regex.captures(&entry.text)?[1].chars().take(100).collect());
-            entry.peer =
-                PEERS.each_ref().map(|all| all.iter().find(|it| it.is_match(&entry.text)).and_then(find));
+            let find =
+                |regex: &Regex| Some(regex.captures(&entry.text)?[1].chars().take(100).collect());
+            entry.peer = PEERS.each_ref().map(|all| {
+                all.iter()
+                    .find(|it| it.is_match(&entry.text))
+                    .and_then(find)
+            });
         }
         entry
     }
@@ -152,17 +176,25 @@ impl Entry {
     fn unwrap_prefix(&mut self) -> Option<()> {
         let text = self.text.trim_start_matches([' ', '\0']);
         let at = PREFIXES.0.matches(text).iter().next()?;
-        let (parts, names) = (PREFIXES.1[at].captures(text)?, PREFIXES.1[at].capture_names());
+        let (parts, names) = (
+            PREFIXES.1[at].captures(text)?,
+            PREFIXES.1[at].capture_names(),
+        );
         let mut end = parts.get_match().end();
-        for (name, part) in names.zip(parts.iter()).filter_map(|(name, part)| name.zip(part)) {
+        for (name, part) in names
+            .zip(parts.iter())
+            .filter_map(|(name, part)| name.zip(part))
+        {
             match name {
                 "host" => self.host = Some(part.as_str().into()),
                 "program" => self.program = Some(part.as_str().into()),
                 "time" => {
                     self.time_us = self.time_us.or_else(|| time_us(part.as_str()));
                     // Python and Java write milliseconds after a comma, and no supported system does.
-                    self.has_other_format |=
-                        part.as_str().rsplit_once(',').is_some_and(|(_, rest)| rest.len() == 3);
+                    self.has_other_format |= part
+                        .as_str()
+                        .rsplit_once(',')
+                        .is_some_and(|(_, rest)| rest.len() == 3);
                 }
                 "clock" => self.clock = Some(part.as_str().into()),
                 "tag" => self.tag = Some(part.as_str().into()),
@@ -187,22 +219,30 @@ impl Entry {
             self.level = Level::of(text.strip_prefix("{\"level\":\""));
             self.has_level = text.starts_with("{\"level\":");
             self.writer = text.starts_with("{\"level\":").then_some(Writer::Etcd);
-            self.text = text.replace("\":", "=").replace(",\"", " ").replace(['"', '\\'], "");
+            self.text = text
+                .replace("\":", "=")
+                .replace(",\"", " ")
+                .replace(['"', '\\'], "");
             return self.writer.map(drop);
         };
         self.writer = fields.contains_key("@message").then_some(Writer::Hashicorp);
         // logrus writes these fields. The supported systems use other libraries for JSON.
         self.has_other_format =
             fields.contains_key("msg") && fields.contains_key("time") && !fields.contains_key("ts");
-        let mut take = |names: &[&str]| names.iter().find_map(|name| fields.remove(*name)).map(words);
+        let mut take = |names: &[&str]| {
+            names
+                .iter()
+                .find_map(|name| fields.remove(*name))
+                .map(words)
+        };
         let time = take(&["__REALTIME_TIMESTAMP", "ts", "@timestamp", "time"]);
         self.time_us = self.time_us.or_else(|| time_us(&time?));
         // journalctl leaves out a long message, unless it has `--all`.
         if let Some(line) = take(&["MESSAGE", "log"]).filter(|line| line != "null") {
             (self.host, self.program) = (take(&["_HOSTNAME"]), take(&["SYSLOG_IDENTIFIER"]));
             // It writes one with colors as a list of bytes.
-            let line =
-                serde_json::from_str::<Vec<u8>>(&line).map_or(line, |it| String::from_utf8_lossy(&it).into());
+            let line = serde_json::from_str::<Vec<u8>>(&line)
+                .map_or(line, |it| String::from_utf8_lossy(&it).into());
             self.text = NOISE.replace_all(line.trim_end(), "").into();
             return Some(());
         }
@@ -213,12 +253,17 @@ impl Entry {
         self.module = take(&["caller", "@module"]).unwrap_or_default();
         self.writer.get_or_insert(Writer::Etcd);
         // The error comes first, because a long line is shortened.
-        self.text.extend(take(&["error"]).map(|error| format!(" error={error}")));
-        for (name, value) in fields.into_iter().filter(|(name, _)| !FRAME.contains(&name.as_str())) {
+        self.text
+            .extend(take(&["error"]).map(|error| format!(" error={error}")));
+        for (name, value) in fields
+            .into_iter()
+            .filter(|(name, _)| !FRAME.contains(&name.as_str()))
+        {
             // Without its quotes, only the first word of a secret could be recognized later.
             let value = words(value);
             let is_secret = value.contains(' ') && is_secret_name(&name);
-            self.text.extend([" ", &name, "=", if is_secret { "***" } else { &value }]);
+            self.text
+                .extend([" ", &name, "=", if is_secret { "***" } else { &value }]);
         }
         Some(())
     }
@@ -226,17 +271,27 @@ impl Entry {
 
 /// Returns a string without its quotes, and any other value as JSON.
 fn words(value: Value) -> String {
-    if let Value::String(text) = value { text } else { value.to_string() }
+    if let Value::String(text) = value {
+        text
+    } else {
+        value.to_string()
+    }
 }
 
 impl Level {
     pub(super) fn of(name: Option<&str>) -> Level {
         // zap's `dpanic` marks what must never happen. Only a build for developers ends at it.
-        if name.and_then(|name| name.get(..6)).is_some_and(|start| start.eq_ignore_ascii_case("dpanic")) {
+        if name
+            .and_then(|name| name.get(..6))
+            .is_some_and(|start| start.eq_ignore_ascii_case("dpanic"))
+        {
             return Level::Error;
         }
 
-        match name.and_then(|name| name.bytes().next()).map(|letter| letter.to_ascii_lowercase()) {
+        match name
+            .and_then(|name| name.bytes().next())
+            .map(|letter| letter.to_ascii_lowercase())
+        {
             Some(b'w') => Level::Warning,
             Some(b'a' | b'e') => Level::Error,
             Some(b'c' | b'f' | b'p') => Level::Fatal,
@@ -252,15 +307,20 @@ fn time_us(text: &str) -> Option<u64> {
         return (number < 1e17).then(|| count(if number > 1e11 { number } else { number * 1e6 }));
     }
     let has_zone = text.ends_with('Z') || text.get(10..)?.contains(['+', '-']);
-    let time: Timestamp = (text.replace('/', "-") + if has_zone { "" } else { "Z" }).parse().ok()?;
+    let time: Timestamp = (text.replace('/', "-") + if has_zone { "" } else { "Z" })
+        .parse()
+        .ok()?;
     u64::try_from(time.as_microsecond()).ok()
 }
 
 /// Converts a time without a year, to the latest year in which it is not in the future.
 pub fn clock_us(text: &str) -> Option<u64> {
     let tomorrow = TimeZone::UTC.to_datetime(Timestamp::now() + 24.hours());
-    let in_year = |year: i16| DateTime::strptime("%Y %b %e %H:%M:%S%.f", format!("{year} {text}")).ok();
-    let time =
-        [0, 1].into_iter().filter_map(|ago| in_year(tomorrow.year() - ago)).find(|time| *time <= tomorrow)?;
+    let in_year =
+        |year: i16| DateTime::strptime("%Y %b %e %H:%M:%S%.f", format!("{year} {text}")).ok();
+    let time = [0, 1]
+        .into_iter()
+        .filter_map(|ago| in_year(tomorrow.year() - ago))
+        .find(|time| *time <= tomorrow)?;
     u64::try_from(TimeZone::UTC.to_timestamp(time).ok()?.as_microsecond()).ok()
 }

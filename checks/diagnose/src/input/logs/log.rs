@@ -126,18 +126,27 @@ pub struct Log {
 
 impl Log {
     pub fn new(server: &str) -> Log {
-        Log { server: server.to_string(), ..Log::default() }
+        Log {
+            server: server.to_string(),
+            ..Log::default()
+        }
     }
 
     /// Adds the line with this number in a file. Of another program, only fatal errors count.
     pub(super) fn add(&mut self, entry: &Entry, file: &str, number: u64, is_foreign: bool) {
         let (moment, text) = (self.advance(entry, number), &entry.text);
-        let quote = || Quote { place: format!("{file}:{number}"), moment, text: shorten(text, KEPT_BYTES) };
+        let quote = || Quote {
+            place: format!("{file}:{number}"),
+            moment,
+            text: shorten(text, KEPT_BYTES),
+        };
         let is = |topic: &str| entry.rules.iter().any(|rule| rule.topic == topic);
         if entry.level == Level::Fatal {
             self.fatal = Some(quote());
         }
-        if entry.level == Level::Fatal || entry.level > Level::Info && !is_foreign && !is("harmless") {
+        if entry.level == Level::Fatal
+            || entry.level > Level::Info && !is_foreign && !is("harmless")
+        {
             self.add_error(entry, moment, quote);
         }
         self.add_transition(entry, moment);
@@ -149,7 +158,13 @@ impl Log {
             self.addresses.insert(id.clone(), address.clone());
         }
         for rule in entry.rules.iter().filter(|rule| rule.topic != "role") {
-            let peer = entry.peer.iter().flatten().next().filter(|_| rule.message.is_about_peer()).cloned();
+            let peer = entry
+                .peer
+                .iter()
+                .flatten()
+                .next()
+                .filter(|_| rule.message.is_about_peer())
+                .cloned();
             self.keep(LogLine {
                 server: String::new(),
                 quote: quote(),
@@ -164,7 +179,11 @@ impl Log {
     fn add_error(&mut self, entry: &Entry, moment: Moment, quote: impl Fn() -> Quote) {
         // Slow requests, and lines of a higher level, must not hide among harmless lines with the same words.
         let is_slow = entry.slow_request_us.is_some();
-        let cause = entry.rules.iter().find(|rule| rule.is_cause).map(|rule| rule.topic);
+        let cause = entry
+            .rules
+            .iter()
+            .find(|rule| rule.is_cause)
+            .map(|rule| rule.topic);
         let is_about_contact = entry.level < Level::Fatal && is_about_contact(&entry.text);
         let class = format!("{:?},{is_slow},{cause:?},{is_about_contact}", entry.level);
 
@@ -198,14 +217,21 @@ impl Log {
         if self.errors.contains_key(&key) {
             return key;
         }
-        self.errors.keys().filter(|other| is_similar(&key, other)).min().cloned().unwrap_or(key)
+        self.errors
+            .keys()
+            .filter(|other| is_similar(&key, other))
+            .min()
+            .cloned()
+            .unwrap_or(key)
     }
 
     fn add_transition(&mut self, entry: &Entry, moment: Moment) {
         // HashiCorp's servers announce a start or a stop without a time. It is that of the next line.
         let has_time = entry.time_us.is_some() || entry.clock.is_some();
-        if let Some((last, _)) =
-            self.transitions.back_mut().filter(|_| self.is_transition_undated && has_time)
+        if let Some((last, _)) = self
+            .transitions
+            .back_mut()
+            .filter(|_| self.is_transition_undated && has_time)
         {
             last.at_us = moment.at_us;
             self.is_transition_undated = false;
@@ -238,7 +264,10 @@ impl Log {
 
     /// Returns the moments of the transitions of one kind.
     pub fn moments_of(&self, kind: Transition) -> impl Iterator<Item = Moment> {
-        self.transitions.iter().filter(move |(_, other)| *other == kind).map(|(moment, _)| *moment)
+        self.transitions
+            .iter()
+            .filter(move |(_, other)| *other == kind)
+            .map(|(moment, _)| *moment)
     }
 
     /// Takes the lines with messages of the table, in the order of the file.
@@ -252,7 +281,12 @@ impl Log {
     fn advance(&mut self, entry: &Entry, number: u64) -> Moment {
         if let Some(first_us) = entry.time_us.filter(|_| !self.is_dated) {
             // The year of the lines before was a guess.
-            let kept = self.kinds.values_mut().flatten().map(|line| &mut line.quote).chain(&mut self.fatal);
+            let kept = self
+                .kinds
+                .values_mut()
+                .flatten()
+                .map(|line| &mut line.quote)
+                .chain(&mut self.fatal);
             let moments = kept.map(|quote| &mut quote.moment);
             moments.for_each(|moment| moment.at_us = moment.at_us.min(first_us));
             self.is_dated = true;
@@ -260,9 +294,16 @@ impl Log {
         let last_us = self.last.at_us;
         let is_new = !self.is_dated && entry.clock.is_some() && entry.clock != self.clock;
         let clock = is_new.then(|| self.clock.insert(entry.clock.clone().unwrap_or_default()));
-        let at_us = entry.time_us.or_else(|| clock_us(clock?)).unwrap_or(last_us);
+        let at_us = entry
+            .time_us
+            .or_else(|| clock_us(clock?))
+            .unwrap_or(last_us);
         // Some lines of etcd's plain format have only whole seconds. Within a second, keep the order of the lines.
-        let at_us = if at_us / 1_000_000 == last_us / 1_000_000 { at_us.max(last_us) } else { at_us };
+        let at_us = if at_us / 1_000_000 == last_us / 1_000_000 {
+            at_us.max(last_us)
+        } else {
+            at_us
+        };
         self.last = Moment { at_us, number };
         self.last
     }
@@ -274,7 +315,8 @@ impl Log {
             let rank = |errors: &Errors| (errors.level, errors.count, errors.first.moment.number);
             let mut ranks: Vec<_> = self.errors.values().map(rank).collect();
             ranks.sort_unstable();
-            self.errors.retain(|_, errors| rank(errors) >= ranks[ranks.len() / 2]);
+            self.errors
+                .retain(|_, errors| rank(errors) >= ranks[ranks.len() / 2]);
         }
     }
 
@@ -292,20 +334,48 @@ impl Log {
 
     /// Notes a change of the server's role, or the election of a leader that it has seen.
     fn add_role(&mut self, at_us: u64, text: &str) -> Option<()> {
-        let words: Vec<&str> = text.split([' ', '=', '"']).filter(|word| !word.is_empty()).collect();
-        let after = |word: &str| words.windows(2).find(|pair| pair[0] == word).map(|pair| pair[1]);
-        let term = after("term").and_then(|term| term.parse().ok()).filter(|term| *term < u64::MAX / 2);
+        let words: Vec<&str> = text
+            .split([' ', '=', '"'])
+            .filter(|word| !word.is_empty())
+            .collect();
+        let after = |word: &str| {
+            words
+                .windows(2)
+                .find(|pair| pair[0] == word)
+                .map(|pair| pair[1])
+        };
+        let term = after("term")
+            .and_then(|term| term.parse().ok())
+            .filter(|term| *term < u64::MAX / 2);
         let last_term = self.role_changes.back().map_or(0, |last| last.term);
         let (changes, server, role) = if let Some(role) = after("became").or(after("entering")) {
             // etcd: `ID became leader at term 2`. hashicorp/raft: `entering leader state: Node at ADDRESS`.
-            let id = words.windows(2).find(|pair| pair[1] == "became").map(|pair| pair[0]).or(after("at"));
-            (&mut self.role_changes, id.unwrap_or(&self.server), role.to_lowercase().parse().ok()?)
+            let id = words
+                .windows(2)
+                .find(|pair| pair[1] == "became")
+                .map(|pair| pair[0])
+                .or(after("at"));
+            (
+                &mut self.role_changes,
+                id.unwrap_or(&self.server),
+                role.to_lowercase().parse().ok()?,
+            )
         } else {
-            (&mut self.leaders, term.and(after("to").or(after("leader")))?, Role::Leader)
+            (
+                &mut self.leaders,
+                term.and(after("to").or(after("leader")))?,
+                Role::Leader,
+            )
         };
         let (server, term) = (shorten(server, PRINTED_BYTES), term.unwrap_or(last_term));
         changes.drain(..changes.len().saturating_sub(KINDS_MAX));
-        changes.push_back(RoleChange { at_us, server, role, term, is_transfer: false });
+        changes.push_back(RoleChange {
+            at_us,
+            server,
+            role,
+            term,
+            is_transfer: false,
+        });
         Some(())
     }
 }
@@ -313,13 +383,16 @@ impl Log {
 /// Returns the start of a line without its words that have a digit.
 fn pattern(text: &str) -> String {
     let words = text.split([' ', '=', '"', '(', ')']);
-    let words = words.filter(|word| !word.is_empty() && !word.bytes().any(|byte| byte.is_ascii_digit()));
+    let words =
+        words.filter(|word| !word.is_empty() && !word.bytes().any(|byte| byte.is_ascii_digit()));
     words.take(PATTERN_WORDS).collect::<Vec<_>>().join(" ")
 }
 
 /// Returns a line up to its first `name=value`, unless it starts with one.
 fn without_fields(text: &str) -> &str {
-    let before_value = text.split_once('=').and_then(|(start, _)| start.rsplit_once(' '));
+    let before_value = text
+        .split_once('=')
+        .and_then(|(start, _)| start.rsplit_once(' '));
     before_value.map_or(text, |(message, _)| message)
 }
 
@@ -329,7 +402,11 @@ fn is_similar(key: &str, other: &str) -> bool {
     if key.split(' ').next() != other.split(' ').next() || other.matches(' ').count() != length {
         return false;
     }
-    key.split(' ').zip(other.split(' ')).filter(|(word, other)| word != other).count() <= length / 3
+    key.split(' ')
+        .zip(other.split(' '))
+        .filter(|(word, other)| word != other)
+        .count()
+        <= length / 3
 }
 
 impl LogLine {
@@ -347,12 +424,18 @@ impl LogLine {
         if self.rule.message.is_about_cluster() {
             return None;
         }
-        if self.rule.message.is_about_peer() { self.peer.as_ref() } else { Some(&self.server) }
+        if self.rule.message.is_about_peer() {
+            self.peer.as_ref()
+        } else {
+            Some(&self.server)
+        }
     }
 
     /// Returns the word after the first of these labels that the line has.
     pub fn value(&self, labels: &[&str]) -> Option<&str> {
-        let (_, rest) = labels.iter().find_map(|label| self.quote.text.split_once(label))?;
+        let (_, rest) = labels
+            .iter()
+            .find_map(|label| self.quote.text.split_once(label))?;
         rest.split([' ', ',', ')']).next()
     }
 }
@@ -361,6 +444,11 @@ impl LogLine {
 impl Display for Quote {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let words: Vec<&str> = self.text.split_whitespace().collect();
-        write!(f, "{}: {}", self.place, shorten(&hide(&words.join(" "), &[]), PRINTED_BYTES))
+        write!(
+            f,
+            "{}: {}",
+            self.place,
+            shorten(&hide(&words.join(" "), &[]), PRINTED_BYTES)
+        )
     }
 }

@@ -45,7 +45,10 @@ impl Signs {
         let is_banner = entry.writer == Some(Writer::Hashicorp) && !entry.has_level;
         self.is_fork |= is_banner && is_other_banner(&entry.text);
         self.is_fork |= entry.writer == Some(Writer::Hashicorp)
-            && entry.program.as_deref().is_some_and(|program| FORKS.contains(&program));
+            && entry
+                .program
+                .as_deref()
+                .is_some_and(|program| FORKS.contains(&program));
 
         // A client quotes etcd's errors in its stack traces, whose lines have no format of their own.
         if entry.has_level || entry.writer.is_some() {
@@ -64,9 +67,12 @@ impl Signs {
         self.has_other_name |= names.any(|name| !is_carrier(name));
 
         let is_crash = entry.level == Level::Fatal && !entry.has_level;
-        let is_shared = entry.rules.iter().any(|rule| rule.message.anywhere || !rule.message.is_generic());
-        let fits_format =
-            matches!(entry.writer, Some(Writer::Etcd | Writer::Hashicorp)) && !entry.rules.is_empty();
+        let is_shared = entry
+            .rules
+            .iter()
+            .any(|rule| rule.message.anywhere || !rule.message.is_generic());
+        let fits_format = matches!(entry.writer, Some(Writer::Etcd | Writer::Hashicorp))
+            && !entry.rules.is_empty();
         self.has_shared_message |= is_crash || is_shared || fits_format;
     }
 
@@ -96,7 +102,10 @@ fn is_supported(entry: &Entry) -> bool {
         Some(Writer::Hashicorp) => {
             let is_mentioned = entry.mentions.iter().any(|system| *system != System::Etcd);
             let is_own = ["Consul", "Nomad", "Vault"].into_iter().any(has_message_of)
-                && !entry.rules.iter().any(|rule| rule.message.is_from_library());
+                && !entry
+                    .rules
+                    .iter()
+                    .any(|rule| rule.message.is_from_library());
             is_mentioned || is_own || entry.text.starts_with("agent: ")
         }
         Some(Writer::Other) | None => false,
@@ -106,7 +115,10 @@ fn is_supported(entry: &Entry) -> bool {
     let is_client = |program: &String| !is_carrier(program) && entry.writer.is_none();
     let text = Some(entry.text.as_str()).filter(|_| !entry.program.as_ref().is_some_and(is_client));
 
-    let programs = entry.program.iter().filter_map(|path| path.rsplit('/').next());
+    let programs = entry
+        .program
+        .iter()
+        .filter_map(|path| path.rsplit('/').next());
     let mut texts = programs.chain(entry.tag.as_deref()).chain(text);
     has_its_words || entry.mentions.contains(&System::Raftlab) || texts.any(names_supported_system)
 }

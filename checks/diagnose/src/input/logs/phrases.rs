@@ -45,9 +45,15 @@ impl Phrases {
                 let next = numbers.len();
                 *numbers.entry(phrase.to_lowercase()).or_insert(next)
             };
-            fill_in(alternatives, &TABLE.lists).split('|').map(number).collect()
+            fill_in(alternatives, &TABLE.lists)
+                .split('|')
+                .map(number)
+                .collect()
         };
-        let causes = TABLE.causes.iter().map(|cause| (&cause.name, &cause.messages, &cause.over[..]));
+        let causes = TABLE
+            .causes
+            .iter()
+            .map(|cause| (&cause.name, &cause.messages, &cause.over[..]));
         let mut rules = Vec::new();
         for (topic, messages, over) in
             causes.chain(TABLE.events.iter().map(|(name, all)| (name, all, &[][..])))
@@ -66,14 +72,32 @@ impl Phrases {
                 });
             }
         }
-        let marks = SYSTEMS.apis.iter().map(|(system, api)| (*system, number(&api.marks))).collect();
-        let phrases: BTreeMap<_, _> = numbers.iter().map(|(phrase, number)| (number, phrase)).collect();
-        let starts_with = |number| (0..rules.len()).filter(|at| rules[*at].has[0].contains(number)).collect();
+        let marks = SYSTEMS
+            .apis
+            .iter()
+            .map(|(system, api)| (*system, number(&api.marks)))
+            .collect();
+        let phrases: BTreeMap<_, _> = numbers
+            .iter()
+            .map(|(phrase, number)| (number, phrase))
+            .collect();
+        let starts_with = |number| {
+            (0..rules.len())
+                .filter(|at| rules[*at].has[0].contains(number))
+                .collect()
+        };
         let starts = phrases.keys().copied().map(starts_with).collect();
         let mut builder = AhoCorasick::builder();
-        let finder =
-            builder.ascii_case_insensitive(true).kind(Some(AhoCorasickKind::DFA)).build(phrases.values());
-        Phrases { finder: finder.expect("few enough phrases"), rules, starts, marks }
+        let finder = builder
+            .ascii_case_insensitive(true)
+            .kind(Some(AhoCorasickKind::DFA))
+            .build(phrases.values());
+        Phrases {
+            finder: finder.expect("few enough phrases"),
+            rules,
+            starts,
+            marks,
+        }
     }
 
     /// Searches the parts of a line, of which the first is its text. Returns the systems that it mentions, and the rules
@@ -82,21 +106,44 @@ impl Phrases {
         let mut found = Vec::new();
         for part in parts {
             // A phrase does not start in the middle of a word: "renewal" has no "wal".
-            let is_letter = |at: usize| part.as_bytes().get(at).is_some_and(u8::is_ascii_alphabetic);
-            let is_word = |it: &Match| !is_letter(it.start()) || !is_letter(it.start().wrapping_sub(1));
+            let is_letter =
+                |at: usize| part.as_bytes().get(at).is_some_and(u8::is_ascii_alphabetic);
+            let is_word =
+                |it: &Match| !is_letter(it.start()) || !is_letter(it.start().wrapping_sub(1));
             found.extend(
-                self.finder.find_overlapping_iter(part).filter(is_word).map(|it| it.pattern().as_usize()),
+                self.finder
+                    .find_overlapping_iter(part)
+                    .filter(is_word)
+                    .map(|it| it.pattern().as_usize()),
             );
         }
         found.sort_unstable();
         found.dedup();
-        let has = |phrases: &Vec<usize>| phrases.iter().any(|phrase| found.binary_search(phrase).is_ok());
-        let mut candidates: Vec<_> = found.iter().flat_map(|phrase| &self.starts[*phrase]).collect();
+        let has = |phrases: &Vec<usize>| {
+            phrases
+                .iter()
+                .any(|phrase| found.binary_search(phrase).is_ok())
+        };
+        let mut candidates: Vec<_> = found
+            .iter()
+            .flat_map(|phrase| &self.starts[*phrase])
+            .collect();
         candidates.sort_unstable();
         let mut rules: Vec<_> = candidates.into_iter().map(|at| &self.rules[*at]).collect();
         rules.retain(|rule| rule.has.iter().all(has) && !has(&rule.not));
-        rules.retain(|rule| rule.regex.as_ref().is_none_or(|regex| regex.is_match(parts[0])));
+        rules.retain(|rule| {
+            rule.regex
+                .as_ref()
+                .is_none_or(|regex| regex.is_match(parts[0]))
+        });
         rules.dedup_by_key(|rule| rule.topic);
-        (self.marks.iter().filter(|(_, marks)| has(marks)).map(|(system, _)| *system).collect(), rules)
+        (
+            self.marks
+                .iter()
+                .filter(|(_, marks)| has(marks))
+                .map(|(system, _)| *system)
+                .collect(),
+            rules,
+        )
     }
 }

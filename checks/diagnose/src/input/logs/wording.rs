@@ -14,31 +14,40 @@ const SLOW_REQUEST_US: u64 = 3_000_000;
 /// A level near the start of a line whose format is not known.
 static LEVEL: LazyLock<Regex> = LazyLock::new(|| {
     let names = "TRACE|DEBUG|INFO|NOTICE|LOG|WARN|WARNING|ERROR|CRITICAL|FATAL|PANIC";
-    regex(&format!(r"^(?:(?:[ -~]{{0,40}}?[ \[])?({names})[ \]:]|([IWEF])\d{{6}} )"))
+    regex(&format!(
+        r"^(?:(?:[ -~]{{0,40}}?[ \[])?({names})[ \]:]|([IWEF])\d{{6}} )"
+    ))
 });
 
 /// Words by which a line without a level reports a failure. Supervisors and the kernel write such lines.
 static FAILURE: LazyLock<Regex> = LazyLock::new(|| {
     let words = "error|failed|failure|fatal|cannot|unable|segfault|segmentation fault|core dumped|timed out|\
                  scheduled restart|back-off|crashloopbackoff|exit(?:ed with)? (?:code|status):? [1-9][0-9]*";
-    regex(&format!("(?:^|[^A-Za-z_.-])(?i-u:{words})(?:[^A-Za-z_=-]|$)"))
+    regex(&format!(
+        "(?:^|[^A-Za-z_.-])(?i-u:{words})(?:[^A-Za-z_=-]|$)"
+    ))
 });
 
 /// An HTTP status by which a server reports its own failure.
 static SERVER_ERROR: LazyLock<Regex> = LazyLock::new(|| {
-    regex(r#"(?i-u)(?:status|code|http(?:/[0-9.]+)?)"?[ =:]+"?50[0234](?:[ ",:)]|$)|500 Internal Server"#)
+    regex(
+        r#"(?i-u)(?:status|code|http(?:/[0-9.]+)?)"?[ =:]+"?50[0234](?:[ ",:)]|$)|500 Internal Server"#,
+    )
 });
 
 /// A measured duration as Go prints it, or in seconds. A limit, such as `expected-duration`, is none.
 static DURATION: LazyLock<Regex> = LazyLock::new(|| {
     let label = "(?:took(?: too long)?|duration|time spent|elapsed|latency)";
-    regex(&format!(r#"[ (]{label}[ =:(\["]+((?:\d+h)?(?:\d+m)?[0-9.]+m?s|[0-9.]+)(?:[ ",)\]]|$)"#))
+    regex(&format!(
+        r#"[ (]{label}[ =:(\["]+((?:\d+h)?(?:\d+m)?[0-9.]+m?s|[0-9.]+)(?:[ ",)\]]|$)"#
+    ))
 });
 
 static REQUEST: LazyLock<Regex> = LazyLock::new(|| regex(r"(?i-u)request|trace\["));
 
 /// Requests that are meant to wait: blocking queries, watches and streams.
-static WAITING: LazyLock<Regex> = LazyLock::new(|| regex("(?i-u)[?&](?:index|wait)=|watch|stream|keepalive"));
+static WAITING: LazyLock<Regex> =
+    LazyLock::new(|| regex("(?i-u)[?&](?:index|wait)=|watch|stream|keepalive"));
 
 /// Words about the contact with other servers, or about who leads them.
 static CONTACT: LazyLock<Regex> = LazyLock::new(|| {
@@ -52,12 +61,15 @@ static CONTACT: LazyLock<Regex> = LazyLock::new(|| {
 /// their stack traces, so a path counts only if it is that of the server or of its files.
 static NAME: LazyLock<Regex> = LazyLock::new(|| {
     let name = "(?i-u:etcd)|(?i-u:consul|nomad|vault|raftlab|k3s|rke2)(?:[^A-Za-z]|$)";
-    regex(&format!("(?:^|[^A-Za-z./]|/(?:lib|opt|etc|hashicorp)/)(?:{name})|/etcd(?:server|main)"))
+    regex(&format!(
+        "(?:^|[^A-Za-z./]|/(?:lib|opt|etc|hashicorp)/)(?:{name})|/etcd(?:server|main)"
+    ))
 });
 
 /// Programs that write about other programs, or pass their lines on.
-static CARRIER: LazyLock<Regex> =
-    LazyLock::new(|| regex("^(?:kern|user$|systemd|docker|containerd|podman|(?:ba)?sh$|[0-9a-f]{8,}$)"));
+static CARRIER: LazyLock<Regex> = LazyLock::new(|| {
+    regex("^(?:kern|user$|systemd|docker|containerd|podman|(?:ba)?sh$|[0-9a-f]{8,}$)")
+});
 
 /// The banner of a server that was forked from one of HashiCorp's, or is built like them.
 static BANNER: LazyLock<Regex> = LazyLock::new(|| {
@@ -68,7 +80,9 @@ static BANNER: LazyLock<Regex> = LazyLock::new(|| {
 
 /// Returns whether a line is the banner of an unsupported system.
 pub fn is_other_banner(text: &str) -> bool {
-    BANNER.find(text).is_some_and(|banner| !names_supported_system(banner.as_str()))
+    BANNER
+        .find(text)
+        .is_some_and(|banner| !names_supported_system(banner.as_str()))
 }
 
 /// Returns the level of a line in an unknown format, if it states one.

@@ -182,46 +182,89 @@ pub const BEHAVIOURS: &[Behaviour] = &[
 
 /// Returns the page about the runs of one or more systems.
 pub fn page(systems: &BTreeMap<BackendKind, Runs>) -> String {
-    let rows = BEHAVIOURS.iter().map(|behaviour| [behaviour.title, behaviour.property, behaviour.scenario]);
+    let rows = BEHAVIOURS
+        .iter()
+        .map(|behaviour| [behaviour.title, behaviour.property, behaviour.scenario]);
     let rows = once(["behaviour", "rests on", "scenario"]).chain(rows);
-    let table = rows.map(|cells| Row { cells: cells.map(String::from), differs: false }).collect();
-    let summary = Part { title: "At a glance".into(), table, ..Part::default() };
-    let parts: Vec<_> =
-        once(summary).chain(BEHAVIOURS.iter().map(|behaviour| behaviour.part(systems))).collect();
+    let table = rows
+        .map(|cells| Row {
+            cells: cells.map(String::from),
+            differs: false,
+        })
+        .collect();
+    let summary = Part {
+        title: "At a glance".into(),
+        table,
+        ..Part::default()
+    };
+    let parts: Vec<_> = once(summary)
+        .chain(BEHAVIOURS.iter().map(|behaviour| behaviour.part(systems)))
+        .collect();
     let intro = [
         "Each part demonstrates a behaviour of Raft, names the guarantee behind it, and shows the evidence of a run. Open \
          a story to see every step with its reason.",
         "This is the complete example. For a hand-in of your own, solve the tasks in the web lab: `raftlab serve`.",
     ];
-    overview::page("How Raft keeps its promises", &intro.map(String::from), &parts)
+    overview::page(
+        "How Raft keeps its promises",
+        &intro.map(String::from),
+        &parts,
+    )
 }
 
 impl Behaviour {
     fn part(&self, systems: &BTreeMap<BackendKind, Runs>) -> Part {
         let story = |on| format!("{}/index.html", super::path(on, self.scenario));
         let text = vec![self.guarantee.into(), self.explanation.into()];
-        let part = Part { title: self.title.into(), text, ..Part::default() };
-        if let (1, Some(Ok(report))) =
-            (systems.len(), systems.get(&BackendKind::Sim).map(|runs| &runs[self.scenario]))
-        {
+        let part = Part {
+            title: self.title.into(),
+            text,
+            ..Part::default()
+        };
+        if let (1, Some(Ok(report))) = (
+            systems.len(),
+            systems
+                .get(&BackendKind::Sim)
+                .map(|runs| &runs[self.scenario]),
+        ) {
             // The latencies of reads are a table, and the operations around a stale read are a drawing.
-            let has_columns = matches!(self.shown, Shown::SingleReader | Shown::Section(Section::Clients));
+            let has_columns = matches!(
+                self.shown,
+                Shown::SingleReader | Shown::Section(Section::Clients)
+            );
             let links = vec![("the whole story".into(), story(BackendKind::Sim))];
-            return Part { evidence: self.evidence(report), has_columns, links, ..part };
+            return Part {
+                evidence: self.evidence(report),
+                has_columns,
+                links,
+                ..part
+            };
         }
         let side = |(on, runs): (&BackendKind, &Runs)| match &runs[self.scenario] {
             Ok(report) => {
                 let verdict = format!("{}  {}\n", report.verdict.verdict, report.verdict.summary());
-                let system = report.record.setup.system.clone().unwrap_or_else(|| format!("raftlab ({on})"));
+                let system = report
+                    .record
+                    .setup
+                    .system
+                    .clone()
+                    .unwrap_or_else(|| format!("raftlab ({on})"));
                 Evidence {
                     system,
                     lines: once(verdict).chain(self.evidence(report)).collect(),
                     story: story(*on),
                 }
             }
-            Err(why) => Evidence { system: on.to_string(), lines: vec![why.clone()], story: String::new() },
+            Err(why) => Evidence {
+                system: on.to_string(),
+                lines: vec![why.clone()],
+                story: String::new(),
+            },
         };
-        Part { systems: systems.iter().map(side).collect(), ..part }
+        Part {
+            systems: systems.iter().map(side).collect(),
+            ..part
+        }
     }
 
     fn evidence(&self, report: &Report) -> Vec<String> {
@@ -230,7 +273,9 @@ impl Behaviour {
             Shown::Story(topics) => story(&report.record, topics),
             Shown::SingleReader => {
                 let mut measured = report.record.measured.clone();
-                measured.rows.retain(|row| (row.load.clients, row.load.reads.1) == (1, 0));
+                measured
+                    .rows
+                    .retain(|row| (row.load.clients, row.load.reads.1) == (1, 0));
                 measured.table(usize::MAX)
             }
         };
@@ -246,8 +291,10 @@ fn story(record: &Record, topics: &[Topic]) -> Vec<String> {
     let (mut narrator, start) = (Narrator::default(), record.entries().next());
     let is_shown = |topic| topic == Topic::FaultsAndElections || topics.contains(&topic);
     // The narrator must see every entry: it leaves out what it has told before.
-    let told =
-        start.iter().chain(&record.log).map(|entry| (topic(&entry.fact, record), narrator.tell(entry)));
+    let told = start
+        .iter()
+        .chain(&record.log)
+        .map(|entry| (topic(&entry.fact, record), narrator.tell(entry)));
     told.filter(|(topic, _)| topic.is_some_and(is_shown))
         .flat_map(|(_, lines)| lines)
         .map(|line| line.to_string())
@@ -261,11 +308,20 @@ fn topic(fact: &Fact, record: &Record) -> Option<Topic> {
         _ => None,
     };
     match fact {
-        Fact::Change(change) if change.kind != ChangeKind::Transferred => Some(Topic::FaultsAndElections),
+        Fact::Change(change) if change.kind != ChangeKind::Transferred => {
+            Some(Topic::FaultsAndElections)
+        }
         Fact::Event(line) => match line.event.kind {
-            EventKind::Role { to: Role::Leader, .. } => Some(Topic::FaultsAndElections),
-            EventKind::Role { from: Role::Leader, .. } => Some(Topic::StepDowns),
-            EventKind::Role { to: Role::PreCandidate, .. } => Some(Topic::PreVotes),
+            EventKind::Role {
+                to: Role::Leader, ..
+            } => Some(Topic::FaultsAndElections),
+            EventKind::Role {
+                from: Role::Leader, ..
+            } => Some(Topic::StepDowns),
+            EventKind::Role {
+                to: Role::PreCandidate,
+                ..
+            } => Some(Topic::PreVotes),
             EventKind::Truncated { .. } | EventKind::Restored { .. } => Some(Topic::Logs),
             EventKind::Members { .. } => Some(Topic::Members),
             _ => None,

@@ -54,7 +54,9 @@ impl Amount {
             one.abs_diff(other) >= least && one.abs_diff(other) * 10 > one.max(other)
         };
         match (self, other) {
-            (Amount::Operations(one), Amount::Operations(other)) => is_far(*one, *other, OPERATIONS_MIN),
+            (Amount::Operations(one), Amount::Operations(other)) => {
+                is_far(*one, *other, OPERATIONS_MIN)
+            }
             (Amount::Time(one), Amount::Time(other)) => is_far(*one, *other, TIME_MIN_US),
             (Amount::Share(one), Amount::Share(other)) => (one - other).abs() >= SHARE_MIN,
             (one, other) => one != other,
@@ -63,8 +65,10 @@ impl Amount {
 
     /// Returns whether the value is missing, 0 or empty.
     pub fn is_nothing(&self) -> bool {
-        matches!(self, Amount::Missing | Amount::Few(0) | Amount::Operations(0))
-            || *self == Amount::Facts(Vec::new())
+        matches!(
+            self,
+            Amount::Missing | Amount::Few(0) | Amount::Operations(0)
+        ) || *self == Amount::Facts(Vec::new())
     }
 }
 
@@ -82,57 +86,125 @@ impl fmt::Display for Amount {
 }
 
 /// Returns the figures of a run, the most important ones first.
-pub fn figures(Report { record, analysis, replay, verdict, .. }: &Report) -> Vec<Figure> {
+pub fn figures(
+    Report {
+        record,
+        analysis,
+        replay,
+        verdict,
+        ..
+    }: &Report,
+) -> Vec<Figure> {
     let (clients, events) = (&analysis.clients, &record.monitoring.events);
     let time = |us: Option<u64>| us.map_or(Amount::Missing, Amount::Time);
     // Without a load, a pause between operations is no outage: the scenario itself pauses.
     let has_load = clients.done + clients.failed + clients.unknown > 0;
-    let operations = |count| if has_load { Amount::Operations(count) } else { Amount::Missing };
+    let operations = |count| {
+        if has_load {
+            Amount::Operations(count)
+        } else {
+            Amount::Missing
+        }
+    };
     let outage = clients.longest_pause_us.filter(|_| has_load);
     let violated = (verdict.verdict == Verdict::ViolatedAsExpected).then(|| verdict.summary());
     let truncated = Amount::Facts(events.iter().filter_map(truncation).collect());
     // Many scenarios begin by moving the leader to n1. Such a change is not a result.
-    let is_planned = |term| events.iter().any(|line| line.is_transfer() && line.event.term == term);
-    let changes = analysis.leaderships.iter().filter(|led| !is_planned(led.term)).skip(1).count();
-    let since_first =
-        analysis.leaderships.first().map(|first| record.end_us.saturating_sub(first.span.from_us));
-    let led =
-        since_first.map_or(Amount::Missing, |us| Amount::Share(100.0 * float(analysis.led_us) / float(us)));
-    let servers = replay.iter().flat_map(|replay| replay.figures.servers.values());
-    let term = servers.filter_map(|server| server.terms.last().copied()).max();
-    let fsync = analysis.servers.iter().filter_map(|server| server.fsync_p50_us).max();
-    let few = if record.history.len() <= RESPONSES_MAX { &record.history[..] } else { &[] };
-    let figure = |name, clause, value| Figure { name, clause, value };
+    let is_planned = |term| {
+        events
+            .iter()
+            .any(|line| line.is_transfer() && line.event.term == term)
+    };
+    let changes = analysis
+        .leaderships
+        .iter()
+        .filter(|led| !is_planned(led.term))
+        .skip(1)
+        .count();
+    let since_first = analysis
+        .leaderships
+        .first()
+        .map(|first| record.end_us.saturating_sub(first.span.from_us));
+    let led = since_first.map_or(Amount::Missing, |us| {
+        Amount::Share(100.0 * float(analysis.led_us) / float(us))
+    });
+    let servers = replay
+        .iter()
+        .flat_map(|replay| replay.figures.servers.values());
+    let term = servers
+        .filter_map(|server| server.terms.last().copied())
+        .max();
+    let fsync = analysis
+        .servers
+        .iter()
+        .filter_map(|server| server.fsync_p50_us)
+        .max();
+    let few = if record.history.len() <= RESPONSES_MAX {
+        &record.history[..]
+    } else {
+        &[]
+    };
+    let figure = |name, clause, value| Figure {
+        name,
+        clause,
+        value,
+    };
     vec![
-        figure("violated", "there are violations: {}", Amount::Facts(violated.into_iter().collect())),
-        figure("entries truncated", "uncommitted entries are truncated ({})", truncated),
+        figure(
+            "violated",
+            "there are violations: {}",
+            Amount::Facts(violated.into_iter().collect()),
+        ),
+        figure(
+            "entries truncated",
+            "uncommitted entries are truncated ({})",
+            truncated,
+        ),
         figure(
             "unplanned leader changes",
             "the number of unplanned leader changes is {}",
             Amount::Few(changes as u64),
         ),
         figure("longest outage", "the longest outage is {}", time(outage)),
-        figure("operations done", "clients finish {} operations", operations(clients.done)),
+        figure(
+            "operations done",
+            "clients finish {} operations",
+            operations(clients.done),
+        ),
         figure("failed", "", operations(clients.failed)),
         figure("unknown", "", operations(clients.unknown)),
         figure("p99", "the p99 latency is {}", time(clients.p99_us)),
         figure("p50", "", time(clients.p50_us)),
         figure("last term", "", term.map_or(Amount::Missing, Amount::Few)),
         figure("had a leader", "", led),
-        figure("longest without a leader", "", Amount::Time(analysis.longest_leaderless_us)),
+        figure(
+            "longest without a leader",
+            "",
+            Amount::Time(analysis.longest_leaderless_us),
+        ),
         figure("slowest fsync p50", "", time(fsync)),
         figure(
             "responses",
             "",
-            if few.is_empty() { Amount::Missing } else { Amount::Facts(few.iter().map(response).collect()) },
+            if few.is_empty() {
+                Amount::Missing
+            } else {
+                Amount::Facts(few.iter().map(response).collect())
+            },
         ),
     ]
 }
 
 /// Describes how many uncommitted entries a server truncated, if that is the event.
 fn truncation(EventLine { event, .. }: &EventLine) -> Option<String> {
-    let EventKind::Truncated { count, .. } = event.kind else { return None };
-    Some(format!("{} at {}", count.map_or("some".into(), grouped), event.server))
+    let EventKind::Truncated { count, .. } = event.kind else {
+        return None;
+    };
+    Some(format!(
+        "{} at {}",
+        count.map_or("some".into(), grouped),
+        event.server
+    ))
 }
 
 fn response(operation: &Operation) -> String {
@@ -147,13 +219,23 @@ fn response(operation: &Operation) -> String {
 /// `with pre-vote=on`.
 pub fn conclusion(runs: &[Vec<Figure>; 2], places: [&str; 2]) -> String {
     let (mut sentences, mut clauses, mut is_complete) = (Vec::new(), Vec::new(), true);
-    let different = runs[0].iter().zip(&runs[1]).filter(|(one, two)| one.value.differs(&two.value));
+    let different = runs[0]
+        .iter()
+        .zip(&runs[1])
+        .filter(|(one, two)| one.value.differs(&two.value));
     for (one, two) in different {
         let clause = |figure: &Figure| figure.clause.replace("{}", &figure.value.to_string());
-        let is_named = !one.clause.is_empty() && ![&one.value, &two.value].contains(&&Amount::Missing);
+        let is_named =
+            !one.clause.is_empty() && ![&one.value, &two.value].contains(&&Amount::Missing);
         match (&one.value, one.value.is_nothing(), two.value.is_nothing()) {
-            (Amount::Facts(_), only_second, only_first) if is_named && only_first != only_second => {
-                let (place, figure) = if only_first { (places[0], one) } else { (places[1], two) };
+            (Amount::Facts(_), only_second, only_first)
+                if is_named && only_first != only_second =>
+            {
+                let (place, figure) = if only_first {
+                    (places[0], one)
+                } else {
+                    (places[1], two)
+                };
                 sentences.push(format!("Only {place}, {}.", clause(figure)));
             }
             (Amount::Facts(_), ..) => is_complete = false,
@@ -164,8 +246,11 @@ pub fn conclusion(runs: &[Vec<Figure>; 2], places: [&str; 2]) -> String {
         }
     }
     if let Some((last, others)) = clauses.split_last() {
-        let list =
-            if others.is_empty() { last.clone() } else { format!("{}, and {last}", others.join(", ")) };
+        let list = if others.is_empty() {
+            last.clone()
+        } else {
+            format!("{}, and {last}", others.join(", "))
+        };
         sentences.push(format!("{}, {list}.", capitalized(places[1])));
     }
     sentences.push(match (sentences.is_empty(), is_complete) {
@@ -179,5 +264,7 @@ pub fn conclusion(runs: &[Vec<Figure>; 2], places: [&str; 2]) -> String {
 /// Returns the text with a capital first letter.
 pub fn capitalized(text: &str) -> String {
     let mut letters = text.chars();
-    letters.next().map_or(String::new(), |first| first.to_uppercase().chain(letters).collect())
+    letters.next().map_or(String::new(), |first| {
+        first.to_uppercase().chain(letters).collect()
+    })
 }

@@ -91,14 +91,18 @@ impl Load {
 
         Some(match self.below(20) {
             0 | 1 => self.without_client(model),
-            2 => Step::Command(Command::Execute { request: None, operation: self.operation(model) }),
+            2 => Step::Command(Command::Execute {
+                request: None,
+                operation: self.operation(model),
+            }),
             _ => Step::Command(self.in_session(model)),
         })
     }
 
     /// Now and then, returns a number of entries during which no client sends anything. Sessions grow old in that time.
     pub fn pause(&mut self) -> Option<u64> {
-        self.one_in(2_000).then(|| self.pick(&[1_100, 140_000, 140_000, 1_100_000]))
+        self.one_in(2_000)
+            .then(|| self.pick(&[1_100, 140_000, 140_000, 1_100_000]))
     }
 
     pub fn one_in(&mut self, count: usize) -> bool {
@@ -124,7 +128,11 @@ impl Load {
         let mut strings = vec![Bytes::from("")];
         for _ in 0..count {
             let power = 1 << self.below(bits + 1);
-            let length = if self.one_in(4) { self.below(power) } else { power - 1 + self.below(3) };
+            let length = if self.one_in(4) {
+                self.below(power)
+            } else {
+                power - 1 + self.below(3)
+            };
             let mut string = stem[..length].to_vec();
             if length > 0 && self.one_in(2) {
                 let anywhere = self.below(length);
@@ -138,7 +146,13 @@ impl Load {
     fn add_client(&mut self, session: SessionId) {
         let first = self.pick(&[0, 1, 1, (1 << 16) - 20, (1 << 32) - 20, u64::MAX - 10_000]);
         let window = self.pick(&[1, 2, 8, 40, 150, 1_000, 1_000]);
-        self.clients.push(Client { session, first, operations: Vec::new(), acknowledged: 0, window });
+        self.clients.push(Client {
+            session,
+            first,
+            operations: Vec::new(),
+            acknowledged: 0,
+            window,
+        });
     }
 
     /// Returns a new command or a retry. Its session may have expired.
@@ -157,7 +171,13 @@ impl Load {
             }
         }
 
-        let Client { session, first, acknowledged, window, .. } = self.clients[chosen];
+        let Client {
+            session,
+            first,
+            acknowledged,
+            window,
+            ..
+        } = self.clients[chosen];
         let sent = self.clients[chosen].operations.len();
         let mut acknowledged = acknowledged.max(sent.saturating_sub(window));
         if self.one_in(4 * window) {
@@ -172,7 +192,11 @@ impl Load {
             _ => acknowledged + self.below(sent - acknowledged),
         };
         // A delayed copy carries an old acknowledgment.
-        let unanswered = if self.one_in(8) { self.below(acknowledged + 1) } else { acknowledged };
+        let unanswered = if self.one_in(8) {
+            self.below(acknowledged + 1)
+        } else {
+            acknowledged
+        };
 
         let request = Request {
             session,
@@ -190,11 +214,22 @@ impl Load {
         let key = self.keys[position].clone();
         match self.below(8) {
             0 => Operation::Delete { key },
-            1..=3 => Operation::Put { key, value: self.value() },
+            1..=3 => Operation::Put {
+                key,
+                value: self.value(),
+            },
             _ => {
                 let current = model.pairs.get(&key).map(|pair| pair.value.clone());
-                let expected = if self.one_in(2) { current } else { self.value_or_none() };
-                Operation::CompareAndSwap { key, expected, value: self.value_or_none() }
+                let expected = if self.one_in(2) {
+                    current
+                } else {
+                    self.value_or_none()
+                };
+                Operation::CompareAndSwap {
+                    key,
+                    expected,
+                    value: self.value_or_none(),
+                }
             }
         }
     }
@@ -213,8 +248,14 @@ impl Load {
         let server = self.pick(&SERVERS);
         match self.below(8) {
             0 => Step::Noop,
-            1 => Step::Truncated(Command::Execute { request: None, operation: self.operation(model) }),
-            2 => Step::Command(Command::Note { server, address: self.address() }),
+            1 => Step::Truncated(Command::Execute {
+                request: None,
+                operation: self.operation(model),
+            }),
+            2 => Step::Command(Command::Note {
+                server,
+                address: self.address(),
+            }),
             3 => Step::Command(Command::Prepare(MemberChange::Add(server, self.address()))),
             4 => Step::Command(Command::Prepare(MemberChange::Remove(server))),
             _ => Step::Configuration,
@@ -226,7 +267,10 @@ impl Load {
             let text = self.pick(&["127.0.0.1:7001", "[::1]:65535", "raft.example:1"]);
             text.parse().expect("the address is valid")
         });
-        Address { peer, http: self.one_in(2).then_some(http) }
+        Address {
+            peer,
+            http: self.one_in(2).then_some(http),
+        }
     }
 }
 

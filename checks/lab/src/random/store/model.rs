@@ -30,7 +30,10 @@ pub struct Model {
 
 impl Model {
     pub fn new(sessions_max: usize) -> Model {
-        Model { sessions_max, ..Model::default() }
+        Model {
+            sessions_max,
+            ..Model::default()
+        }
     }
 
     pub fn is_open(&self, session: SessionId) -> bool {
@@ -63,12 +66,17 @@ impl Model {
             Step::Command(Command::Open) => self.open(),
             Step::Command(Command::Probe(_)) => unreachable!("the load promotes no learner"),
             Step::Command(Command::Found(_)) => unreachable!("the load founds no cluster"),
-            Step::Command(Command::Execute { request: None, operation }) => {
-                Applied::Done { response: self.execute(operation), is_repeated: false }
-            }
-            Step::Command(Command::Execute { request: Some(request), operation }) => {
-                self.execute_once(request, operation)
-            }
+            Step::Command(Command::Execute {
+                request: None,
+                operation,
+            }) => Applied::Done {
+                response: self.execute(operation),
+                is_repeated: false,
+            },
+            Step::Command(Command::Execute {
+                request: Some(request),
+                operation,
+            }) => self.execute_once(request, operation),
         }
     }
 
@@ -83,7 +91,11 @@ impl Model {
     fn open(&mut self) -> Applied {
         if self.used.len() + self.unused.len() == self.sessions_max {
             let is_half_unused = 2 * self.unused.len() >= self.sessions_max;
-            let candidates = if is_half_unused { &mut self.unused } else { &mut self.used };
+            let candidates = if is_half_unused {
+                &mut self.unused
+            } else {
+                &mut self.used
+            };
             candidates.remove(0);
         }
 
@@ -94,7 +106,11 @@ impl Model {
     }
 
     fn execute_once(&mut self, request: Request, operation: Operation) -> Applied {
-        let Request { session, sequence, unanswered } = request;
+        let Request {
+            session,
+            sequence,
+            unanswered,
+        } = request;
         if !self.is_open(session) {
             return Applied::Expired;
         }
@@ -110,14 +126,25 @@ impl Model {
         }
 
         match self.responses.get(&(session, sequence)) {
-            Some(Response::Mismatch { value: Some(value) }) if value.0.len() > REPEATED_BYTES_MAX => {
-                Applied::Done { response: Response::MismatchValueOmitted, is_repeated: true }
+            Some(Response::Mismatch { value: Some(value) })
+                if value.0.len() > REPEATED_BYTES_MAX =>
+            {
+                Applied::Done {
+                    response: Response::MismatchValueOmitted,
+                    is_repeated: true,
+                }
             }
-            Some(response) => Applied::Done { response: response.clone(), is_repeated: true },
+            Some(response) => Applied::Done {
+                response: response.clone(),
+                is_repeated: true,
+            },
             None => {
                 let response = self.execute(operation);
                 self.responses.insert((session, sequence), response.clone());
-                Applied::Done { response, is_repeated: false }
+                Applied::Done {
+                    response,
+                    is_repeated: false,
+                }
             }
         }
     }
@@ -126,7 +153,11 @@ impl Model {
         let (key, value) = match operation {
             Operation::Put { key, value } => (key, Some(value)),
             Operation::Delete { key } => (key, None),
-            Operation::CompareAndSwap { key, expected, value } => {
+            Operation::CompareAndSwap {
+                key,
+                expected,
+                value,
+            } => {
                 let current = self.pairs.get(&key).map(|pair| pair.value.clone());
                 if current != expected {
                     return Response::Mismatch { value: current };

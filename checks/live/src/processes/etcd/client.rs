@@ -57,7 +57,9 @@ impl EtcdClient {
     /// If there are no servers.
     pub fn new(endpoints: &[SocketAddr], options: Options) -> Result<EtcdClient, Failure> {
         let client = Client::new(endpoints, options);
-        client.map(EtcdClient).map_err(|error| Failure::internal(error.to_string()))
+        client
+            .map(EtcdClient)
+            .map_err(|error| Failure::internal(error.to_string()))
     }
 
     /// Sends a request. A change is never repeated if it may have taken effect.
@@ -67,15 +69,29 @@ impl EtcdClient {
         body: &Value,
         is_change: bool,
     ) -> Result<T, RequestError> {
-        let answer = self.0.request(HttpRequest::post(path, body), is_change).await?;
-        let invalid = |_| Reason::InvalidResponse { server: self.0.server(), status: 200 };
-        serde_json::from_slice(&answer).map_err(invalid).map_err(RequestError::Unknown)
+        let answer = self
+            .0
+            .request(HttpRequest::post(path, body), is_change)
+            .await?;
+        let invalid = |_| Reason::InvalidResponse {
+            server: self.0.server(),
+            status: 200,
+        };
+        serde_json::from_slice(&answer)
+            .map_err(invalid)
+            .map_err(RequestError::Unknown)
     }
 
     /// Reads a key, either linearizably, or from the state machine of the server that answers.
-    pub(super) async fn get(&mut self, key: &str, is_local: bool) -> Result<Option<String>, RequestError> {
+    pub(super) async fn get(
+        &mut self,
+        key: &str,
+        is_local: bool,
+    ) -> Result<Option<String>, RequestError> {
         let body = json!({"key": encode(key), "serializable": is_local});
-        self.send("/v3/kv/range", &body, false).await.map(Range::value)
+        self.send("/v3/kv/range", &body, false)
+            .await
+            .map(Range::value)
     }
 }
 
@@ -85,19 +101,26 @@ impl Target for EtcdClient {
         match action {
             Action::Get => {
                 let read = self.get(key, false).await;
-                read.map(Outcome::Read).map_err(|failure| RequestError::NotDone(failure.reason().clone()))
+                read.map(Outcome::Read)
+                    .map_err(|failure| RequestError::NotDone(failure.reason().clone()))
             }
             Action::Put(value) => {
                 let body = json!({"key": encoded, "value": encode(value)});
-                self.send::<Value>("/v3/kv/put", &body, true).await.map(|_| Outcome::Done)
+                self.send::<Value>("/v3/kv/put", &body, true)
+                    .await
+                    .map(|_| Outcome::Done)
             }
             Action::Delete => {
                 let body = json!({"key": encoded});
-                self.send::<Value>("/v3/kv/deleterange", &body, true).await.map(|_| Outcome::Done)
+                self.send::<Value>("/v3/kv/deleterange", &body, true)
+                    .await
+                    .map(|_| Outcome::Done)
             }
             Action::Cas { expected, value } => {
                 let compare = match expected {
-                    Some(expected) => json!({"target": "VALUE", "key": encoded, "value": encode(expected)}),
+                    Some(expected) => {
+                        json!({"target": "VALUE", "key": encoded, "value": encode(expected)})
+                    }
                     None => json!({"target": "CREATE", "key": encoded, "create_revision": "0"}),
                 };
                 let swap = match value {
@@ -107,7 +130,10 @@ impl Target for EtcdClient {
                 let read = json!({"request_range": {"key": encoded}});
                 let body = json!({"compare": [compare], "success": [swap], "failure": [read]});
                 let done = self.send::<Transaction>("/v3/kv/txn", &body, true).await?;
-                let found = done.responses.into_iter().find_map(|response| response.response_range);
+                let found = done
+                    .responses
+                    .into_iter()
+                    .find_map(|response| response.response_range);
                 Ok(if done.succeeded {
                     Outcome::Swapped
                 } else {
@@ -145,5 +171,10 @@ pub fn read_error(status: u16, body: &[u8]) -> Option<ErrorDocument> {
     } else {
         Code::Unknown
     };
-    Some(ErrorDocument { code, error, leader: None, leader_http: None })
+    Some(ErrorDocument {
+        code,
+        error,
+        leader: None,
+        leader_http: None,
+    })
 }

@@ -25,7 +25,12 @@ pub fn pairs(flags: &[String]) -> Vec<(&str, &str)> {
     });
     let (mut words, mut pairs) = (words.peekable(), Vec::new());
     while let Some(flag) = words.next() {
-        pairs.push((flag, words.next_if(|word| !word.starts_with("--")).unwrap_or("true")));
+        pairs.push((
+            flag,
+            words
+                .next_if(|word| !word.starts_with("--"))
+                .unwrap_or("true"),
+        ));
     }
     pairs
 }
@@ -36,22 +41,32 @@ pub fn pairs(flags: &[String]) -> Vec<(&str, &str)> {
 pub fn translate(flags: &[String]) -> (BTreeMap<String, Value>, Vec<String>) {
     let (mut settings, mut notes) = (BTreeMap::new(), Vec::new());
     for (flag, value) in pairs(flags) {
-        let mut note = |why: &str| notes.push(format!("{flag} {value} is different on etcd: {why}"));
+        let mut note =
+            |why: &str| notes.push(format!("{flag} {value} is different on etcd: {why}"));
         let name = flag.trim_start_matches('-');
         let mut set = |name: &str, value: &str| {
             let text = || Value::String(value.to_string());
-            settings.insert(name.to_string(), serde_json::from_str(value).unwrap_or_else(|_| text()));
+            settings.insert(
+                name.to_string(),
+                serde_json::from_str(value).unwrap_or_else(|_| text()),
+            );
         };
         match (name, value) {
-            ("etcd", _) | ("check-quorum", "true") | ("read-mode", "index") | ("fsync", "always") => {}
+            ("etcd", _)
+            | ("check-quorum", "true")
+            | ("read-mode", "index")
+            | ("fsync", "always") => {}
             ("heartbeat-interval" | "election-timeout", _) => match duration(value) {
                 Ok(time) => set(name, &(micros(time) / 1000).to_string()),
                 Err(_) => set(name, value),
             },
             ("snapshot-count", _) => {
-                let first =
-                    value.parse().map_or(value.to_string(), |count: u64| count.saturating_mul(3).to_string());
-                note(&format!("with {first}, a new server can still find its entries in the log"));
+                let first = value.parse().map_or(value.to_string(), |count: u64| {
+                    count.saturating_mul(3).to_string()
+                });
+                note(&format!(
+                    "with {first}, a new server can still find its entries in the log"
+                ));
                 set(name, &first);
                 set(CATCH_UP, value);
             }

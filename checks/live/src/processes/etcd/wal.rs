@@ -48,11 +48,23 @@ pub fn read(dir: &Path, name: &dyn Fn(u64) -> Option<String>) -> Result<Vec<Disk
             // Configuration changes, and requests of the old API, have other fields.
             if record.number(1) == 2 && entry.number(1) == 0 && request.bytes(2).is_empty() {
                 // After an alarm, or with authentication, etcd may refuse a write that is already in its log.
-                is_certain &= !request.0.iter().any(|(field, _)| matches!(field, 10 | 1000));
+                is_certain &= !request
+                    .0
+                    .iter()
+                    .any(|(field, _)| matches!(field, 10 | 1000));
                 let (index, term, has_effect) =
                     (entry.number(3), entry.number(2), is_certain.then_some(true));
-                let entry = KeyWrite { index, term, has_effect, ..KeyWrite::default() };
-                writes.extend(key_writes(&request, [4, 5, 6], &entry).into_iter().map(DiskWrite::Key));
+                let entry = KeyWrite {
+                    index,
+                    term,
+                    has_effect,
+                    ..KeyWrite::default()
+                };
+                writes.extend(
+                    key_writes(&request, [4, 5, 6], &entry)
+                        .into_iter()
+                        .map(DiskWrite::Key),
+                );
             }
         }
     }
@@ -63,8 +75,14 @@ pub fn read(dir: &Path, name: &dyn Fn(u64) -> Option<String>) -> Result<Vec<Disk
 fn record<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     let (head, body) = rest.split_first_chunk()?;
     let head = u64::from_le_bytes(*head);
-    let length = usize::try_from(head & (u64::MAX >> 8)).ok().filter(|length| *length > 0)?;
-    let padding = if head >> 63 == 1 { usize::try_from(head >> 56 & 7).ok()? } else { 0 };
+    let length = usize::try_from(head & (u64::MAX >> 8))
+        .ok()
+        .filter(|length| *length > 0)?;
+    let padding = if head >> 63 == 1 {
+        usize::try_from(head >> 56 & 7).ok()?
+    } else {
+        0
+    };
     let record = body.get(..length)?;
     *rest = body.get(length + padding..)?;
     Some(record)
@@ -95,7 +113,10 @@ fn write(record: &Message<'_>, name: &dyn Fn(u64) -> Option<String>) -> Option<D
             let (term, vote, commit) = (data.number(1), name(data.number(2)), data.number(3));
             Some(DiskWrite::State { term, vote, commit })
         }
-        5 => Some(DiskWrite::Snapshot { index: data.number(1), term: data.number(2) }),
+        5 => Some(DiskWrite::Snapshot {
+            index: data.number(1),
+            term: data.number(2),
+        }),
         _ => None,
     }
 }
@@ -107,18 +128,33 @@ fn key_writes(request: &Message<'_>, fields: [u64; 3], entry: &KeyWrite) -> Vec<
     let mut writes = Vec::new();
     if !put.0.is_empty() {
         let (key, has_lease) = (text(put.bytes(1)), put.number(3) != 0);
-        let write = KeyWrite { key, has_effect: entry.has_effect.filter(|_| !has_lease), ..entry.clone() };
+        let write = KeyWrite {
+            key,
+            has_effect: entry.has_effect.filter(|_| !has_lease),
+            ..entry.clone()
+        };
         // The put fails if its lease is gone, and the key is deleted at any time when the lease ends.
         writes.extend(has_lease.then(|| write.clone()));
         let keeps_value = put.number(5) != 0;
-        writes.extend((!keeps_value).then(|| KeyWrite { value: Some(text(put.bytes(2))), ..write }));
+        writes.extend((!keeps_value).then(|| KeyWrite {
+            value: Some(text(put.bytes(2))),
+            ..write
+        }));
     }
     if !delete.0.is_empty() {
         let until = Some(text(delete.bytes(2))).filter(|until| !until.is_empty());
-        writes.push(KeyWrite { key: text(delete.bytes(1)), until, ..entry.clone() });
+        writes.push(KeyWrite {
+            key: text(delete.bytes(1)),
+            until,
+            ..entry.clone()
+        });
     }
     // The log does not show which branch of a transaction is taken.
-    let branch = KeyWrite { is_conditional: true, has_effect: None, ..entry.clone() };
+    let branch = KeyWrite {
+        is_conditional: true,
+        has_effect: None,
+        ..entry.clone()
+    };
     for field in &transaction.0 {
         if let (2 | 3, Field::Bytes(operation)) = field {
             writes.extend(key_writes(&Message::parse(operation), [2, 3, 4], &branch));
@@ -146,17 +182,32 @@ fn change(bytes: &[u8], name: &dyn Fn(u64) -> Option<String>) -> String {
 /// Describes an `etcdserverpb.InternalRaftRequest`.
 fn command(bytes: &[u8]) -> (EntryKind, String) {
     let request = Message::parse(bytes);
-    let (put, delete) = (Message::parse(request.bytes(4)), Message::parse(request.bytes(5)));
-    let kind = |key| if is_generated(key) { EntryKind::Routine } else { EntryKind::Command };
+    let (put, delete) = (
+        Message::parse(request.bytes(4)),
+        Message::parse(request.bytes(5)),
+    );
+    let kind = |key| {
+        if is_generated(key) {
+            EntryKind::Routine
+        } else {
+            EntryKind::Command
+        }
+    };
     if bytes.is_empty() {
         (EntryKind::NoOp, "no-op".into())
     } else if !request.bytes(2).is_empty() {
         // A request of the old API, which etcd uses for names and versions of members.
         (EntryKind::Routine, "members' data".into())
     } else if !put.0.is_empty() {
-        (kind(put.bytes(1)), format!("{}={}", text(put.bytes(1)), text(put.bytes(2))))
+        (
+            kind(put.bytes(1)),
+            format!("{}={}", text(put.bytes(1)), text(put.bytes(2))),
+        )
     } else if !delete.0.is_empty() {
-        (kind(delete.bytes(1)), format!("delete {}", text(delete.bytes(1))))
+        (
+            kind(delete.bytes(1)),
+            format!("delete {}", text(delete.bytes(1))),
+        )
     } else if !request.bytes(6).is_empty() {
         (EntryKind::Routine, "transaction".into())
     } else {
@@ -171,7 +222,8 @@ impl<'a> Message<'a> {
         while let Some(key) = varint(&mut bytes) {
             let length = match key & 7 {
                 0 => {
-                    fields.extend(varint(&mut bytes).map(|number| (key >> 3, Field::Number(number))));
+                    fields
+                        .extend(varint(&mut bytes).map(|number| (key >> 3, Field::Number(number))));
                     continue;
                 }
                 1 => Some(8),
@@ -179,22 +231,35 @@ impl<'a> Message<'a> {
                 5 => Some(4),
                 _ => None,
             };
-            let Some(field) = length.and_then(|length| bytes.split_off(..length)) else { break };
+            let Some(field) = length.and_then(|length| bytes.split_off(..length)) else {
+                break;
+            };
             fields.push((key >> 3, Field::Bytes(field)));
         }
         Message(fields)
     }
 
     fn get(&self, field: u64) -> Option<&Field<'a>> {
-        self.0.iter().rfind(|(number, _)| *number == field).map(|(_, field)| field)
+        self.0
+            .iter()
+            .rfind(|(number, _)| *number == field)
+            .map(|(_, field)| field)
     }
 
     fn number(&self, field: u64) -> u64 {
-        if let Some(Field::Number(number)) = self.get(field) { *number } else { 0 }
+        if let Some(Field::Number(number)) = self.get(field) {
+            *number
+        } else {
+            0
+        }
     }
 
     fn bytes(&self, field: u64) -> &'a [u8] {
-        if let Some(Field::Bytes(bytes)) = self.get(field) { bytes } else { &[] }
+        if let Some(Field::Bytes(bytes)) = self.get(field) {
+            bytes
+        } else {
+            &[]
+        }
     }
 }
 

@@ -32,8 +32,12 @@ pub fn build() -> Result<PathBuf, Failure> {
     let version = package();
     let mut hasher = DefaultHasher::new();
     (SOURCE, MODULES, &version).hash(&mut hasher);
-    let cache = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|dir| dir.is_absolute());
-    let cache = cache.or_else(|| Some(env::home_dir()?.join(".cache"))).unwrap_or_else(env::temp_dir);
+    let cache = env::var_os("XDG_CACHE_HOME")
+        .map(PathBuf::from)
+        .filter(|dir| dir.is_absolute());
+    let cache = cache
+        .or_else(|| Some(env::home_dir()?.join(".cache")))
+        .unwrap_or_else(env::temp_dir);
     let name = format!("hashicorp-{:016x}", hasher.finish());
     let (dir, program) = (cache.join("raftlab"), cache.join("raftlab").join(&name));
     let _one = BUILDING.lock();
@@ -41,15 +45,18 @@ pub fn build() -> Result<PathBuf, Failure> {
         return Ok(program);
     }
     if Command::new("go").arg("version").output().is_err() {
-        return Err(Failure::data(format!("hashicorp/raft needs Go, which is not installed: {INSTALL}")));
+        return Err(Failure::data(format!(
+            "hashicorp/raft needs Go, which is not installed: {INSTALL}"
+        )));
     }
     eprintln!(
         "building a server on hashicorp/raft {version}: this takes about a minute, and happens only once"
     );
     let source = dir.join(format!("{name}-{}", std::process::id()));
     let built = compile(&source, &version);
-    let moved =
-        built.and_then(|built| fs::rename(&built, &program).map_err(|error| Failure::at(&program, &error)));
+    let moved = built.and_then(|built| {
+        fs::rename(&built, &program).map_err(|error| Failure::at(&program, &error))
+    });
     let _ = fs::remove_dir_all(&source);
     moved.map(|()| program)
 }
@@ -57,10 +64,18 @@ pub fn build() -> Result<PathBuf, Failure> {
 /// Returns the version of Debian's package. Empty if it is not installed.
 fn package() -> String {
     let query = ["-W", "-f", "${Version}", "golang-github-hashicorp-raft-dev"];
-    let is_installed = Path::new(PACKAGES).join("src/github.com/hashicorp/raft-boltdb").exists();
-    let output = Command::new("dpkg-query").args(query).output().ok().filter(|_| is_installed);
+    let is_installed = Path::new(PACKAGES)
+        .join("src/github.com/hashicorp/raft-boltdb")
+        .exists();
+    let output = Command::new("dpkg-query")
+        .args(query)
+        .output()
+        .ok()
+        .filter(|_| is_installed);
     let version = output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned());
-    version.and_then(|version| Some(version.split('-').next()?.to_string())).unwrap_or_default()
+    version
+        .and_then(|version| Some(version.split('-').next()?.to_string()))
+        .unwrap_or_default()
 }
 
 /// Compiles the program in a new directory, and returns its path there.
@@ -78,11 +93,18 @@ fn compile(dir: &Path, version: &str) -> Result<PathBuf, Failure> {
         go.env("GO111MODULE", "off").env("GOPATH", PACKAGES);
         go.args(["-ldflags", &format!("-X main.version={version}"), "main.go"]);
     }
-    let output = go.output().map_err(|error| Failure::io(format!("running go: {error}")))?;
+    let output = go
+        .output()
+        .map_err(|error| Failure::io(format!("running go: {error}")))?;
     if output.status.success() {
         return Ok(dir.join("server"));
     }
     let errors = String::from_utf8_lossy(&output.stderr);
-    let first = errors.lines().find(|line| !line.starts_with('#')).unwrap_or_default();
-    Err(Failure::data(format!("cannot build the server on hashicorp/raft: {first}; try {INSTALL}")))
+    let first = errors
+        .lines()
+        .find(|line| !line.starts_with('#'))
+        .unwrap_or_default();
+    Err(Failure::data(format!(
+        "cannot build the server on hashicorp/raft: {first}; try {INSTALL}"
+    )))
 }

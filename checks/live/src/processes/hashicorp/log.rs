@@ -38,8 +38,16 @@ impl LogReader {
         let line: Value = serde_json::from_slice(line).ok()?;
         let kind = self.event(&line)?;
         let time: jiff::Timestamp = line["@timestamp"].as_str()?.parse().ok()?;
-        let (unix_us, server) = (time.as_microsecond().try_into().ok()?, self.server.to_string());
-        Some(Event { unix_us, server, term: self.term, kind })
+        let (unix_us, server) = (
+            time.as_microsecond().try_into().ok()?,
+            self.server.to_string(),
+        );
+        Some(Event {
+            unix_us,
+            server,
+            term: self.term,
+            kind,
+        })
     }
 
     /// Returns the event in a line.
@@ -47,7 +55,10 @@ impl LogReader {
         let text = |name: &str| line[name].as_str().unwrap_or_default();
         match text("@message") {
             "initial configuration" => {
-                *self = LogReader { term: self.term, ..LogReader::new(self.server) };
+                *self = LogReader {
+                    term: self.term,
+                    ..LogReader::new(self.server)
+                };
             }
             "new term" => {
                 let term = line["term"].as_u64()?;
@@ -58,7 +69,11 @@ impl LogReader {
                 }
                 let reason = RoleReason::NewerTerm(None, Term(term));
                 if is_news && self.role == Role::Follower {
-                    return Some(EventKind::Role { from: self.role, to: self.role, reason });
+                    return Some(EventKind::Role {
+                        from: self.role,
+                        to: self.role,
+                        reason,
+                    });
                 }
                 self.reason = is_news.then_some(reason);
             }
@@ -89,20 +104,33 @@ impl LogReader {
                 self.reason = None;
             }
             "entering follower state" => return self.change(Role::Follower),
-            "new leader" => return Some(EventKind::Leader { leader: text("leader").into() }),
+            "new leader" => {
+                return Some(EventKind::Leader {
+                    leader: text("leader").into(),
+                });
+            }
             "new configuration" => {
                 // `{n1 n2 n3 | n4}`: voters, then learners.
                 let members = text("members").trim_matches(['{', '}']);
                 let (voters, learners) = members.split_once('|').unwrap_or((members, ""));
                 let names = |list: &str| list.split(' ').flat_map(server_name).collect::<Vec<_>>();
-                let members = Membership::of(Voters::new(names(voters))).with_learners(names(learners));
-                return Some(EventKind::Members { members, since: None });
+                let members =
+                    Membership::of(Voters::new(names(voters))).with_learners(names(learners));
+                return Some(EventKind::Members {
+                    members,
+                    since: None,
+                });
             }
             "clearing log suffix" => {
-                return Some(EventKind::Truncated { count: None, from: line["from"].as_u64() });
+                return Some(EventKind::Truncated {
+                    count: None,
+                    from: line["from"].as_u64(),
+                });
             }
             "snapshot complete up to" => {
-                return Some(EventKind::Snapshot { through: line["index"].as_u64()? });
+                return Some(EventKind::Snapshot {
+                    through: line["index"].as_u64()?,
+                });
             }
             "Installed remote snapshot" => return Some(EventKind::Restored { through: None }),
             _ => {}
@@ -115,6 +143,10 @@ impl LogReader {
         let reason = self.reason.take().unwrap_or(RoleReason::Follows(None));
         let (from, is_start) = (self.role, self.is_starting);
         (self.role, self.is_starting) = (role, false);
-        (!is_start).then_some(EventKind::Role { from, to: role, reason })
+        (!is_start).then_some(EventKind::Role {
+            from,
+            to: role,
+            reason,
+        })
     }
 }

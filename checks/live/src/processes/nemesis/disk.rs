@@ -49,7 +49,11 @@ struct Traced {
 
 /// Returns what is missing to trace processes, and how to get it.
 pub fn check() -> Result<(), String> {
-    let version = Command::new("strace").arg("-V").stdout(Stdio::null()).stderr(Stdio::null()).status();
+    let version = Command::new("strace")
+        .arg("-V")
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .status();
     if version.is_err() {
         return Err("needs strace, which is not installed: `apt-get install strace`".into());
     }
@@ -57,7 +61,10 @@ pub fn check() -> Result<(), String> {
     if geteuid().is_root() || ["", "0"].contains(&scope.trim()) {
         return Ok(());
     }
-    Err("needs permission to trace processes: run as root, or `sysctl kernel.yama.ptrace_scope=0`".into())
+    Err(
+        "needs permission to trace processes: run as root, or `sysctl kernel.yama.ptrace_scope=0`"
+            .into(),
+    )
 }
 
 /// Makes the disk of a server's log slow, or blocks every sync.
@@ -71,8 +78,14 @@ pub async fn slow_down<S: System>(
     let mut rng = ChaCha8Rng::seed_from_u64(processes.run.setup.seed ^ server.0);
     let first = traced.delay(fault, &mut rng).await?;
     let (stops, stopped) = watch::channel(false);
-    let work =
-        tokio::spawn(keep_slow((traced, counted), fault, rng, first, processes.nemesis.of(server), stopped));
+    let work = tokio::spawn(keep_slow(
+        (traced, counted),
+        fault,
+        rng,
+        first,
+        processes.nemesis.of(server),
+        stopped,
+    ));
     Ok(Tracer { stops, work })
 }
 
@@ -85,10 +98,16 @@ pub async fn fail<S: System>(processes: &Processes<S>, server: NodeId) -> Result
     // The first file is the log.
     traced.files.truncate(1);
     let failed = traced.lines(&["(INJECTED)"]);
-    let fails = format!("inject=fdatasync:error=EIO:delay_exit={}", micros(STALLS_FOR));
-    let strace = traced.attach(&["-e", "trace=fdatasync", "-e", &fails]).await?;
+    let fails = format!(
+        "inject=fdatasync:error=EIO:delay_exit={}",
+        micros(STALLS_FOR)
+    );
+    let strace = traced
+        .attach(&["-e", "trace=fdatasync", "-e", &fails])
+        .await?;
     let run = Arc::clone(&processes.run);
-    run.fault_counts().expect(&format!("fail-write {server}"), vec![server], DISK_FAIL);
+    run.fault_counts()
+        .expect(&format!("fail-write {server}"), vec![server], DISK_FAIL);
     let (stops, stopped) = watch::channel(false);
     let work = tokio::spawn(async move {
         let has_failed = || traced.lines(&["(INJECTED)"]) > failed;
@@ -120,7 +139,11 @@ async fn keep_slow(
     injector: Arc<Injector>,
     mut stopped: watch::Receiver<bool>,
 ) {
-    let kind = if fault.stall { Counter::DiskStall } else { Counter::DiskSlow };
+    let kind = if fault.stall {
+        Counter::DiskStall
+    } else {
+        Counter::DiskSlow
+    };
     let is_random = fault.sync_jitter_ms > 0.0 && !fault.stall;
     loop {
         let delayed = traced.halves();
@@ -158,7 +181,12 @@ impl Traced {
         let process = process.ok_or_else(|| Failure::data(format!("{server} is not running")))?;
         let files = S::files(&processes.server(server)?);
         let output = processes.dir.join(format!("{server}.strace"));
-        Ok(Traced { program: processes.program.clone(), pid: process.pid(), files, output })
+        Ok(Traced {
+            program: processes.program.clone(),
+            pid: process.pid(),
+            files,
+            output,
+        })
     }
 
     /// Delays all writes by the same time.
@@ -174,7 +202,15 @@ impl Traced {
         let delay = micros(fault.delay(share));
         let log = format!("inject=write,fdatasync:delay_enter={}", delay / 2);
         let database = format!("inject=pwrite64:delay_enter={}", delay / 10);
-        self.attach(&["-e", "trace=write,fdatasync,pwrite64", "-e", &log, "-e", &database]).await
+        self.attach(&[
+            "-e",
+            "trace=write,fdatasync,pwrite64",
+            "-e",
+            &log,
+            "-e",
+            &database,
+        ])
+        .await
     }
 
     /// Starts `strace`, and waits until it has attached.
@@ -182,7 +218,11 @@ impl Traced {
         let pid = self.pid.to_string();
         let mut arguments = parent_death::arguments("strace");
         arguments.extend(["-f", "-e", "signal=none", "-p", &pid].map(String::from));
-        arguments.extend(self.files.iter().flat_map(|file| ["-P".into(), file.display().to_string()]));
+        arguments.extend(
+            self.files
+                .iter()
+                .flat_map(|file| ["-P".into(), file.display().to_string()]),
+        );
         arguments.extend(expressions.iter().map(ToString::to_string));
         let attached = self.lines(&[" attached"]);
         let strace = Incarnation::start(&self.program, &arguments, &self.output, 1);
@@ -192,7 +232,9 @@ impl Traced {
             if strace.exit_status().is_some() || began.elapsed() > ATTACHES_WITHIN {
                 let output = fs::read_to_string(&self.output).unwrap_or_default();
                 let last = output.lines().last().unwrap_or_default();
-                return Err(Failure::io(format!("strace could not attach to process {pid}: {last}")));
+                return Err(Failure::io(format!(
+                    "strace could not attach to process {pid}: {last}"
+                )));
             }
             tokio::time::sleep(LOOKS_EVERY).await;
         }
@@ -207,12 +249,18 @@ impl Traced {
     /// Returns the number of delayed `write` and `fdatasync` calls that finished. Each waits half of the disk's delay.
     fn halves(&self) -> usize {
         let output = fs::read_to_string(&self.output).unwrap_or_default();
-        output.lines().filter(|line| line.contains("(DELAYED)") && !line.contains("pwrite64")).count()
+        output
+            .lines()
+            .filter(|line| line.contains("(DELAYED)") && !line.contains("pwrite64"))
+            .count()
     }
 
     /// Returns the number of lines of the output that contain one of these texts.
     fn lines(&self, texts: &[&str]) -> usize {
         let output = fs::read_to_string(&self.output).unwrap_or_default();
-        output.lines().filter(|line| texts.iter().any(|text| line.contains(text))).count()
+        output
+            .lines()
+            .filter(|line| texts.iter().any(|text| line.contains(text)))
+            .count()
     }
 }

@@ -45,7 +45,11 @@ pub fn source(server: NodeId) -> Ipv4Addr {
 /// # Errors
 ///
 /// If the advertised address is in use.
-pub fn listen<S: System>(processes: &Processes<S>, server: NodeId, to: SocketAddr) -> Result<(), Failure> {
+pub fn listen<S: System>(
+    processes: &Processes<S>,
+    server: NodeId,
+    to: SocketAddr,
+) -> Result<(), Failure> {
     let at = processes.server(server)?.peer;
     let listener = std::net::TcpListener::bind(at)
         .and_then(|listener| listener.set_nonblocking(true).map(|()| listener))
@@ -75,7 +79,10 @@ async fn forward<S: System>(
     to: SocketAddr,
 ) {
     // Peers dial a stopped server many times a second. Reset these connections at once, which is cheapest.
-    if processes.process_of(name).is_none_or(|process| process.exit_status().is_some()) {
+    if processes
+        .process_of(name)
+        .is_none_or(|process| process.exit_status().is_some())
+    {
         let _ = stream.set_zero_linger();
         return;
     }
@@ -83,9 +90,12 @@ async fn forward<S: System>(
     let search = || {
         let inode = inode(from, stream.local_addr().ok()?)?;
         let servers = processes.servers().clone();
-        let mut servers =
-            servers.into_iter().filter_map(|(name, server)| Some((name, server.incarnation?.pid())));
-        servers.find(|(_, pid)| owns(*pid, inode)).map(|(name, _)| name)
+        let mut servers = servers
+            .into_iter()
+            .filter_map(|(name, server)| Some((name, server.incarnation?.pid())));
+        servers
+            .find(|(_, pid)| owns(*pid, inode))
+            .map(|(name, _)| name)
     };
     // The search in `/proc` blocks, and must not hold up other connections.
     let dialer = || tokio::task::block_in_place(search);
@@ -93,18 +103,25 @@ async fn forward<S: System>(
         IpAddr::V4(ip) if ip.octets().starts_with(&SOURCES) => Some(NodeId(ip.octets()[3].into())),
         _ => named(&processes, &stream).await,
     };
-    let Some(from) = known.or_else(dialer) else { return };
+    let Some(from) = known.or_else(dialer) else {
+        return;
+    };
     let began = Instant::now();
     nemesis.of(from).pass(name).await;
     // A dialer that has given up meanwhile would not have reached the server.
     if began.elapsed() > GIVES_UP_AFTER && has_closed(&stream).await {
         return;
     }
-    let Ok(target) = TcpStream::connect(to).await else { return };
+    let Ok(target) = TcpStream::connect(to).await else {
+        return;
+    };
     // Without this, messages could wait for the acknowledgement of earlier ones.
     let _ = (stream.set_nodelay(true), target.set_nodelay(true));
     let ((requests, responses), (back, forth)) = (stream.into_split(), target.into_split());
-    tokio::join!(pump(nemesis, (from, name), requests, forth), pump(nemesis, (name, from), back, responses));
+    tokio::join!(
+        pump(nemesis, (from, name), requests, forth),
+        pump(nemesis, (name, from), back, responses)
+    );
 }
 
 /// Returns the sender that etcd's first request on a connection names, if it does.
@@ -112,13 +129,26 @@ async fn named<S: System>(processes: &Processes<S>, stream: &TcpStream) -> Optio
     let mut head = [0; 1024];
     let length = stream.peek(&mut head).await.ok()?;
     let head = String::from_utf8_lossy(&head[..length]);
-    let address: SocketAddr = head.split_once("X-Peerurls: http://")?.1.split_once('\r')?.0.parse().ok()?;
-    processes.servers().iter().find(|(_, server)| server.peer == address).map(|(name, _)| *name)
+    let address: SocketAddr = head
+        .split_once("X-Peerurls: http://")?
+        .1
+        .split_once('\r')?
+        .0
+        .parse()
+        .ok()?;
+    processes
+        .servers()
+        .iter()
+        .find(|(_, server)| server.peer == address)
+        .map(|(name, _)| *name)
 }
 
 /// Returns whether the other end has closed a connection.
 async fn has_closed(stream: &TcpStream) -> bool {
-    !stream.ready(Interest::READABLE | Interest::WRITABLE).await.is_ok_and(|ready| !ready.is_read_closed())
+    !stream
+        .ready(Interest::READABLE | Interest::WRITABLE)
+        .await
+        .is_ok_and(|ready| !ready.is_read_closed())
 }
 
 /// Forwards one direction of a connection.
@@ -151,7 +181,12 @@ async fn pump(
                 return;
             }
             // Bytes that were on their way when a link was cut must not count as a later contact.
-            receiver.heard.lock().entry(from).and_modify(|last| *last = sent.max(*last)).or_insert(sent);
+            receiver
+                .heard
+                .lock()
+                .entry(from)
+                .and_modify(|last| *last = sent.max(*last))
+                .or_insert(sent);
         }
     };
     tokio::join!(send, arrive);
@@ -163,15 +198,26 @@ fn inode(socket: SocketAddr, peer: SocketAddr) -> Option<u64> {
     let table = fs::read_to_string("/proc/net/tcp").ok()?;
     let host = u32::from_ne_bytes(Ipv4Addr::LOCALHOST.octets());
     // There can be thousands of rows. A search in each of them would starve the other connections.
-    let (_, rest) = table.split_once(&format!(":{:04X} {host:08X}:{:04X} ", socket.port(), peer.port()))?;
-    rest.split_whitespace().nth(6)?.parse().ok().filter(|inode| *inode > 0)
+    let (_, rest) = table.split_once(&format!(
+        ":{:04X} {host:08X}:{:04X} ",
+        socket.port(),
+        peer.port()
+    ))?;
+    rest.split_whitespace()
+        .nth(6)?
+        .parse()
+        .ok()
+        .filter(|inode| *inode > 0)
 }
 
 /// Returns whether a process has this socket open.
 fn owns(pid: i32, inode: u64) -> bool {
     let socket = format!("socket:[{inode}]");
-    let files = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
-    files
+    let files = fs::read_dir(format!("/proc/{pid}/fd"))
         .into_iter()
-        .any(|file| fs::read_link(file.path()).is_ok_and(|link| link.as_os_str() == socket.as_str()))
+        .flatten()
+        .flatten();
+    files.into_iter().any(|file| {
+        fs::read_link(file.path()).is_ok_and(|link| link.as_os_str() == socket.as_str())
+    })
 }

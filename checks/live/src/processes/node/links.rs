@@ -31,8 +31,14 @@ impl Links {
     }
 
     /// Returns the requests that inject the faults of these links at a server. Links between other servers are skipped.
-    pub fn requests(&self, server: NodeId, ways: impl IntoIterator<Item = Way>) -> Vec<ChaosRequest> {
-        ways.into_iter().filter_map(|way| self.request(server, way)).collect()
+    pub fn requests(
+        &self,
+        server: NodeId,
+        ways: impl IntoIterator<Item = Way>,
+    ) -> Vec<ChaosRequest> {
+        ways.into_iter()
+            .filter_map(|way| self.request(server, way))
+            .collect()
     }
 
     /// Returns the requests that inject the faults of all links of a server again, after its restart.
@@ -44,11 +50,20 @@ impl Links {
         let fault = self.0.get(&way).copied().unwrap_or_default();
         let (peer, direction, link) = match way {
             (from, to) if from == server => (to, Direction::Out, fault),
-            (from, to) if to == server => {
-                (from, Direction::In, LinkFault { cut: fault.cut, ..LinkFault::default() })
-            }
+            (from, to) if to == server => (
+                from,
+                Direction::In,
+                LinkFault {
+                    cut: fault.cut,
+                    ..LinkFault::default()
+                },
+            ),
             _ => return None,
         };
-        Some(ChaosRequest::Link { peer: Some(peer.to_string()), direction, link })
+        Some(ChaosRequest::Link {
+            peer: Some(peer.to_string()),
+            direction,
+            link,
+        })
     }
 }

@@ -25,25 +25,45 @@ pub fn writes(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Vec<Logg
             DiskWrite::State { .. } | DiskWrite::Snapshot { .. } => {}
         }
     }
-    all.retain(|write| terms.get(&write.index).is_none_or(|term| *term == write.term));
+    all.retain(|write| {
+        terms
+            .get(&write.index)
+            .is_none_or(|term| *term == write.term)
+    });
     let (missing, applied) = (missing(record), applied(record));
     let (mut list, mut from_us) = (Vec::new(), record.start_us);
-    for KeyWrite { index, term, key, until, value, is_conditional, has_effect } in all {
+    for KeyWrite {
+        index,
+        term,
+        key,
+        until,
+        value,
+        is_conditional,
+        has_effect,
+    } in all
+    {
         let before = missing.range((*term, 0)..(*term, *index)).next_back();
         from_us = before.map_or(from_us, |(_, at_us)| from_us.max(*at_us));
         // A server may report an entry as applied while its state machine is still working on it.
-        let until_us = applied.range(index..).next().map(|(_, at_us)| at_us + SAMPLES_EVERY_US);
+        let until_us = applied
+            .range(index..)
+            .next()
+            .map(|(_, at_us)| at_us + SAMPLES_EVERY_US);
         let is_written = |other: &&String| match until.as_deref() {
             None => *other == key,
             Some(until) => *other >= key && (until == "\0" || other.as_str() < until),
         };
-        list.extend(keys.range::<String, _>(key..).take_while(is_written).map(|key| LoggedWrite {
-            key: key.clone(),
-            value: value.clone(),
-            is_conditional: *is_conditional,
-            has_effect: has_effect.filter(|has_effect| !has_effect || until_us.is_some()),
-            between_us: (from_us, until_us.unwrap_or(record.end_us).max(from_us)),
-        }));
+        list.extend(
+            keys.range::<String, _>(key..)
+                .take_while(is_written)
+                .map(|key| LoggedWrite {
+                    key: key.clone(),
+                    value: value.clone(),
+                    is_conditional: *is_conditional,
+                    has_effect: has_effect.filter(|has_effect| !has_effect || until_us.is_some()),
+                    between_us: (from_us, until_us.unwrap_or(record.end_us).max(from_us)),
+                }),
+        );
     }
     list
 }
@@ -64,10 +84,16 @@ fn missing(record: &Record) -> BTreeMap<(u64, u64), u64> {
 /// Maps an index to the first time at which a server had applied everything up to it.
 fn applied(record: &Record) -> BTreeMap<u64, u64> {
     let mut applied = BTreeMap::new();
-    for (index, at_us) in
-        record.monitoring.samples.iter().filter_map(|sample| Some((sample.applied?, sample.at_us)))
+    for (index, at_us) in record
+        .monitoring
+        .samples
+        .iter()
+        .filter_map(|sample| Some((sample.applied?, sample.at_us)))
     {
-        if applied.last_key_value().is_none_or(|(highest, _)| index > *highest) {
+        if applied
+            .last_key_value()
+            .is_none_or(|(highest, _)| index > *highest)
+        {
             applied.insert(index, at_us);
         }
     }

@@ -43,10 +43,15 @@ impl Cases {
     /// Panics if one of these variables is not a number.
     pub fn from_environment(count: u64) -> Cases {
         let variable = |name: &str, default: u64| match std::env::var(name) {
-            Ok(text) => text.parse().unwrap_or_else(|_| panic!("{name} must be a number, not {text:?}")),
+            Ok(text) => text
+                .parse()
+                .unwrap_or_else(|_| panic!("{name} must be a number, not {text:?}")),
             Err(_) => default,
         };
-        Cases { first: variable("RAFTLAB_FUZZ_FIRST", 0), count: variable("RAFTLAB_FUZZ_CASES", count) }
+        Cases {
+            first: variable("RAFTLAB_FUZZ_FIRST", 0),
+            count: variable("RAFTLAB_FUZZ_CASES", count),
+        }
     }
 }
 
@@ -57,14 +62,21 @@ impl Cases {
 ///
 /// Panics if the target panics, after printing the number of the case. Also panics if an expected situation is too
 /// rare, which is only checked from 1,000 cases on.
-pub fn run(name: &str, cases: Cases, expected: &[(&str, u64)], target: impl Fn(&[u8], &mut Reached)) {
+pub fn run(
+    name: &str,
+    cases: Cases,
+    expected: &[(&str, u64)],
+    target: impl Fn(&[u8], &mut Reached),
+) {
     let (mut reached, mut bytes) = (Reached::default(), Vec::new());
     for number in cases.first..cases.first.saturating_add(cases.count) {
         fill(&mut bytes, number);
         let one = AssertUnwindSafe(|| target(&bytes, &mut reached));
         if let Err(panic) = panic::catch_unwind(one) {
             let message = panic.downcast_ref::<String>().map(String::as_str);
-            let message = message.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("a panic");
+            let message = message
+                .or_else(|| panic.downcast_ref::<&str>().copied())
+                .unwrap_or("a panic");
             eprintln!("{name}: case {number} failed: {message}");
             eprintln!("to repeat it, set RAFTLAB_FUZZ_FIRST={number} RAFTLAB_FUZZ_CASES=1");
             panic::resume_unwind(panic);
@@ -78,7 +90,11 @@ pub fn run(name: &str, cases: Cases, expected: &[(&str, u64)], target: impl Fn(&
     for (what, of_thousand) in expected.iter().filter(|_| cases.count >= 1000) {
         let count = reached.count(what);
         let is_enough = count * 1000 >= cases.count * of_thousand;
-        assert!(is_enough, "{name}: only {count} of {} cases reached `{what}`", cases.count);
+        assert!(
+            is_enough,
+            "{name}: only {count} of {} cases reached `{what}`",
+            cases.count
+        );
     }
 }
 

@@ -37,7 +37,10 @@
 //! A new target needs a file in `tests/fuzz/` of its crate, a `target!` in `tests/fuzz.rs`, and a line in the table
 //! above.
 
-#![allow(dead_code, reason = "several test programs include this module, and each uses a part of it")]
+#![allow(
+    dead_code,
+    reason = "several test programs include this module, and each uses a part of it"
+)]
 
 pub mod drive;
 mod source;

@@ -18,7 +18,9 @@ impl<'a> Source<'a> {
 
     /// Returns the next byte, or 0 after the end of the input.
     pub fn byte(&mut self) -> u8 {
-        let Some((first, rest)) = self.0.split_first() else { return 0 };
+        let Some((first, rest)) = self.0.split_first() else {
+            return 0;
+        };
         self.0 = rest;
         *first
     }

@@ -21,13 +21,20 @@ impl Node for Server {
     type Input = &'static str;
     type View = (RaftState, String);
 
-    #[allow(unused_must_use, reason = "0.7.1 returns an error if it refuses a message")]
+    #[allow(
+        unused_must_use,
+        reason = "0.7.1 returns an error if it refuses a message"
+    )]
     fn deliver(&mut self, _from: u64, message: Message) {
         self.0.handle_message(&message);
     }
 
     fn inputs(&self) -> Vec<&'static str> {
-        vec![if self.0.role().is_leader() { "propose" } else { "timeout" }]
+        vec![if self.0.role().is_leader() {
+            "propose"
+        } else {
+            "timeout"
+        }]
     }
 
     fn input(&mut self, input: &&'static str) {
@@ -41,7 +48,9 @@ impl Node for Server {
         let peers: Vec<_> = self.0.peers().collect();
         let messages = |action| match action {
             Action::SendMessage(to, message) => vec![(to.get(), message)],
-            Action::BroadcastMessage(message) => peers.iter().map(|to| (to.get(), message.clone())).collect(),
+            Action::BroadcastMessage(message) => {
+                peers.iter().map(|to| (to.get(), message.clone())).collect()
+            }
             _ => vec![],
         };
         self.0.actions_mut().flat_map(messages).collect()
@@ -53,7 +62,9 @@ impl Node for Server {
             role: Role::named(&format!("{:?}", self.0.role())),
             term: self.0.current_term().get(),
             vote: self.0.voted_for().map(NodeId::get),
-            log: entries.map(|(at, entry)| Entry::new(at.term.get(), format!("{entry:?}"))).collect(),
+            log: entries
+                .map(|(at, entry)| Entry::new(at.term.get(), format!("{entry:?}")))
+                .collect(),
             commit: self.0.commit_index().get(),
             ..RaftState::default()
         };
@@ -73,7 +84,11 @@ impl Raft for Server {
     }
 
     fn newer_term(term: u64) -> Option<Message> {
-        Some(Message::RequestVoteReply { from: NodeId::new(0), term: Term::new(term), vote_granted: false })
+        Some(Message::RequestVoteReply {
+            from: NodeId::new(0),
+            term: Term::new(term),
+            vote_granted: false,
+        })
     }
 }
 
@@ -83,5 +98,10 @@ fn main() -> Verdict {
         .limit(1, |input| *input == "propose")
         .network(Network::Duplicating)
         .raft();
-    explore(&nodes).reductions(Reductions { all_premises: true, ..Reductions::ALL }).check("target/explorer")
+    explore(&nodes)
+        .reductions(Reductions {
+            all_premises: true,
+            ..Reductions::ALL
+        })
+        .check("target/explorer")
 }

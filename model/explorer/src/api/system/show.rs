@@ -11,12 +11,18 @@ use super::{Action, System};
 pub(crate) fn describe<S: System + ?Sized>(system: &S, action: &Action<S>) -> (Kind, String) {
     let name = |id: &Id| system.name(*id);
     match action {
-        ActorModelAction::Deliver { src, dst, msg } => {
-            (Kind::Deliver, format!("{} receives from {}: {msg:?}", name(dst), name(src)))
-        }
-        ActorModelAction::Drop(Envelope { src, dst, msg }) => {
-            (Kind::Drop, format!("the network loses {msg:?} from {} to {}", name(src), name(dst)))
-        }
+        ActorModelAction::Deliver { src, dst, msg } => (
+            Kind::Deliver,
+            format!("{} receives from {}: {msg:?}", name(dst), name(src)),
+        ),
+        ActorModelAction::Drop(Envelope { src, dst, msg }) => (
+            Kind::Drop,
+            format!(
+                "the network loses {msg:?} from {} to {}",
+                name(src),
+                name(dst)
+            ),
+        ),
         ActorModelAction::Timeout(id, timer) => (Kind::Timeout, format!("{}: {timer:?}", name(id))),
         ActorModelAction::Crash(id) => (Kind::Crash, format!("{} crashes", name(id))),
         ActorModelAction::Recover(id) => (Kind::Restart, format!("{} restarts", name(id))),
@@ -28,13 +34,19 @@ pub(crate) fn describe<S: System + ?Sized>(system: &S, action: &Action<S>) -> (K
 
 /// Returns a state whose fields are those of the value's `Debug` text.
 pub(crate) fn fields(value: &impl Debug) -> ServerState {
-    ServerState { fields: split(&format!("{value:?}")), ..ServerState::default() }
+    ServerState {
+        fields: split(&format!("{value:?}")),
+        ..ServerState::default()
+    }
 }
 
 /// Splits the `Debug` text of a struct into its fields. Other text remains in one piece.
 fn split(text: &str) -> Vec<String> {
-    let inner = text.strip_suffix(" }").and_then(|text| text.split_once(" { "));
-    let Some((name, inner)) = inner.filter(|(name, _)| name.chars().all(char::is_alphanumeric)) else {
+    let inner = text
+        .strip_suffix(" }")
+        .and_then(|text| text.split_once(" { "));
+    let Some((name, inner)) = inner.filter(|(name, _)| name.chars().all(char::is_alphanumeric))
+    else {
         return vec![text.to_string()];
     };
     let (mut fields, mut depth, mut is_quoted, mut start) = (vec![name.to_string()], 0, false, 0);

@@ -27,13 +27,18 @@ pub(crate) struct Arrivals {
 
 impl Arrivals {
     pub fn new() -> Arrivals {
-        Arrivals { count: AtomicU32::new(0), messages: Chunks::new() }
+        Arrivals {
+            count: AtomicU32::new(0),
+            messages: Chunks::new(),
+        }
     }
 
     /// Adds a message that was never sent before, and returns its position in the list (its ordinal).
     pub fn add(&self, message: u32) -> u32 {
         let ordinal = self.count.fetch_add(1, Ordering::Relaxed);
-        self.messages.make(ordinal).store(message, Ordering::Release);
+        self.messages
+            .make(ordinal)
+            .store(message, Ordering::Release);
         ordinal
     }
 
@@ -69,18 +74,32 @@ impl Tables {
     /// Calls `each` for the messages that are in only one of two cells of an actor, with true for those of `new`. Only for
     /// duplicating networks.
     #[inline]
-    pub fn each_difference(&self, actor: usize, old: &Cell, new: &Cell, mut each: impl FnMut(u32, bool)) {
-        for (first, at) in (0..).step_by(32).zip(0..old.inbox.len().max(new.inbox.len())) {
+    pub fn each_difference(
+        &self,
+        actor: usize,
+        old: &Cell,
+        new: &Cell,
+        mut each: impl FnMut(u32, bool),
+    ) {
+        for (first, at) in (0..)
+            .step_by(32)
+            .zip(0..old.inbox.len().max(new.inbox.len()))
+        {
             let [old, new] = [old, new].map(|cell| cell.inbox.get(at).copied().unwrap_or(0));
-            bits(old ^ new)
-                .for_each(|bit| each(self.arrivals[actor].message(first + bit), new >> bit & 1 == 1));
+            bits(old ^ new).for_each(|bit| {
+                each(
+                    self.arrivals[actor].message(first + bit),
+                    new >> bit & 1 == 1,
+                )
+            });
         }
     }
 
     fn unpacked<'m>(&'m self, actor: usize, words: &'m [u32]) -> impl Iterator<Item = u32> + 'm {
         let messages = &self.arrivals[actor];
-        let of =
-            move |(at, &word): (u32, &u32)| bits(word).map(move |bit| messages.message(at * u32::BITS + bit));
+        let of = move |(at, &word): (u32, &u32)| {
+            bits(word).map(move |bit| messages.message(at * u32::BITS + bit))
+        };
         (0..).zip(words).flat_map(of)
     }
 
@@ -126,9 +145,14 @@ impl Tables {
     /// Returns the numbers of the messages that were dropped while their receiver was in the state `local`.
     pub fn dropped_at(&self, local: u32) -> Vec<u32> {
         let receiver = self.locals.get(local);
-        let count =
-            if self.removes_dead { self.arrivals[receiver.actor].count.load(Ordering::Relaxed) } else { 0 };
-        let words: Vec<u32> = (0..count.div_ceil(u32::BITS)).map(|word| receiver.dead.peek(word)).collect();
+        let count = if self.removes_dead {
+            self.arrivals[receiver.actor].count.load(Ordering::Relaxed)
+        } else {
+            0
+        };
+        let words: Vec<u32> = (0..count.div_ceil(u32::BITS))
+            .map(|word| receiver.dead.peek(word))
+            .collect();
         self.unpacked(receiver.actor, &words).collect()
     }
 
@@ -144,7 +168,10 @@ impl Tables {
 impl Machine<'_> {
     /// Returns the number of the cell with this actor state and these messages. Creates the cell if it is new.
     pub fn cell(&self, local: u32, messages: &[u32]) -> u32 {
-        let key = self.locals.key(local).wrapping_add(self.inbox_key(messages, 0));
+        let key = self
+            .locals
+            .key(local)
+            .wrapping_add(self.inbox_key(messages, 0));
         self.cell_of(key, local, || self.packed(messages))
     }
 
@@ -156,7 +183,8 @@ impl Machine<'_> {
         let make = |number| {
             let known = self.locals.get(local);
             let (inbox, crashed) = (inbox(), known.crashed);
-            self.inbox_words.fetch_add(inbox.len() as u64, Ordering::Relaxed);
+            self.inbox_words
+                .fetch_add(inbox.len() as u64, Ordering::Relaxed);
             let cell = Cell {
                 fingerprint: fold(key, self.seed),
                 row: OnceLock::new(),
@@ -180,7 +208,12 @@ impl Machine<'_> {
     /// Adds the messages of `bundle` to the inbox of cell `number`, and returns the id of the resulting cell.
     pub fn add(&self, number: u32, bundle: u32) -> u32 {
         let cell = self.cells.get(number);
-        let useful = self.bundles.get(bundle).iter().copied().filter(|&at| !self.is_dead(cell.local, at));
+        let useful = self
+            .bundles
+            .get(bundle)
+            .iter()
+            .copied()
+            .filter(|&at| !self.is_dead(cell.local, at));
         if self.network == NetworkKind::Queues {
             let mut messages = cell.inbox.to_vec();
             useful.for_each(|at| self.network.put(&mut messages, at, |at| self.flow(at)));
@@ -213,7 +246,14 @@ impl Machine<'_> {
 
     /// Returns the actor's cell (state and inbox) after `event`: without the consumed message and those that it will
     /// ignore forever, but with the messages that it sent to itself.
-    pub fn next_cell(&self, number: u32, cell: &Cell, event: Event, local: u32, to_self: &[u32]) -> u32 {
+    pub fn next_cell(
+        &self,
+        number: u32,
+        cell: &Cell,
+        event: Event,
+        local: u32,
+        to_self: &[u32],
+    ) -> u32 {
         let taken = match event {
             Event::Deliver(at) if self.network != NetworkKind::Set => Some(at),
             Event::Drop(at) => Some(at),
@@ -237,10 +277,20 @@ impl Machine<'_> {
         };
         if self.network == NetworkKind::Bag && !self.removes_dead {
             // As in `add`: usually the cell exists already, and its inbox need not be built.
-            let of_inbox = self.cells.key(number).wrapping_sub(self.locals.key(cell.local));
+            let of_inbox = self
+                .cells
+                .key(number)
+                .wrapping_sub(self.locals.key(cell.local));
             let gone = taken.map_or(0, |at| self.envelopes.key(at));
-            let come = to_self.iter().fold(0, |sum: u128, &at| sum.wrapping_add(self.envelopes.key(at)));
-            let key = self.locals.key(local).wrapping_add(of_inbox).wrapping_sub(gone).wrapping_add(come);
+            let come = to_self
+                .iter()
+                .fold(0, |sum: u128, &at| sum.wrapping_add(self.envelopes.key(at)));
+            let key = self
+                .locals
+                .key(local)
+                .wrapping_add(of_inbox)
+                .wrapping_sub(gone)
+                .wrapping_add(come);
             return self.cell_of(key, local, || messages().into());
         }
         self.cell(local, &self.without_dead(local, messages()))
@@ -253,7 +303,11 @@ impl Machine<'_> {
         let mut key = self.locals.key(local);
         let mut inbox = SmallVec::<[u32; 64]>::new();
         for (at, &word) in (0..).zip(&cell.inbox) {
-            let kept = if word == 0 { 0 } else { word & !self.dead(local, at, word) };
+            let kept = if word == 0 {
+                0
+            } else {
+                word & !self.dead(local, at, word)
+            };
             for bit in bits(kept) {
                 let message = self.arrivals[actor].message(at * u32::BITS + bit);
                 key = key.wrapping_add(self.envelopes.key(message));
@@ -287,8 +341,13 @@ impl Machine<'_> {
         let unknown = wanted & !receiver.dead_known.bits(at);
         if unknown != 0 {
             let messages = &self.arrivals[receiver.actor];
-            let is_dead = |bit: &u32| self.code.is_dead(local, messages.message(at * u32::BITS + bit));
-            let found = bits(unknown).filter(is_dead).fold(0, |word, bit| word | 1 << bit);
+            let is_dead = |bit: &u32| {
+                self.code
+                    .is_dead(local, messages.message(at * u32::BITS + bit))
+            };
+            let found = bits(unknown)
+                .filter(is_dead)
+                .fold(0, |word, bit| word | 1 << bit);
             receiver.dead.add(at, found);
             receiver.dead_known.add(at, unknown);
         }

@@ -42,7 +42,10 @@ pub(crate) enum ReactionResult {
 impl Machine<'_> {
     /// Returns the id of the `Reaction` of an actor in state `local` to the message `envelope`.
     pub fn on_arrival(&self, local: u32, envelope: u32) -> u32 {
-        let (lanes, ordinal) = (&self.locals.get(local).on_arrival, self.envelopes.get(envelope).ordinal);
+        let (lanes, ordinal) = (
+            &self.locals.get(local).on_arrival,
+            self.envelopes.get(envelope).ordinal,
+        );
         lanes.get(ordinal).unwrap_or_else(|| {
             let number = self.keep(self.code.react(local, Event::Deliver(envelope)));
             lanes.set(ordinal, number)
@@ -55,7 +58,9 @@ impl Machine<'_> {
         let known = self.locals.get(local);
         known.on_internal.get_or_init(|| {
             let events = self.code.events(local).into_iter();
-            events.map(|event| self.keep(self.code.react(local, event))).collect()
+            events
+                .map(|event| self.keep(self.code.react(local, event)))
+                .collect()
         })
     }
 
@@ -64,7 +69,10 @@ impl Machine<'_> {
     pub fn on_loss(&self, local: u32, envelope: u32) -> u32 {
         *self.envelopes.get(envelope).on_loss.get_or_init(|| {
             let reaction = self.code.react(local, Event::Drop(envelope));
-            self.keep(Reaction { result: ReactionResult::Loss, ..reaction })
+            self.keep(Reaction {
+                result: ReactionResult::Loss,
+                ..reaction
+            })
         })
     }
 }
@@ -73,7 +81,10 @@ impl Tables {
     /// Returns the reaction with this number.
     #[inline]
     pub fn reaction(&self, number: u32) -> &Reaction {
-        self.reactions.get(number).get().expect("an assigned number")
+        self.reactions
+            .get(number)
+            .get()
+            .expect("an assigned number")
     }
 
     fn keep(&self, reaction: Reaction) -> u32 {
@@ -98,10 +109,17 @@ impl Tables {
             }
         }
         let number = |(actor, bundle): (usize, Vec<u32>)| {
-            let bundle = self.bundles.intern(content_hash(Domain::Bundle, &bundle), || bundle.into()).0;
+            let bundle = self
+                .bundles
+                .intern(content_hash(Domain::Bundle, &bundle), || bundle.into())
+                .0;
             (u32::try_from(actor).expect("at most 15 actors"), bundle)
         };
-        (to.into_iter().map(number).collect(), to_self.into(), undeliverable)
+        (
+            to.into_iter().map(number).collect(),
+            to_self.into(),
+            undeliverable,
+        )
     }
 
     /// Completes the reaction of an actor in state `local` that ignores the message `envelope`.
@@ -111,13 +129,19 @@ impl Tables {
             Ignored::Skipped => return,
             Ignored::Consumed => {
                 let arrived = self.records_arrivals.then_some(envelope);
-                self.effect_number(Effect { arrived, ..Effect::default() })
+                self.effect_number(Effect {
+                    arrived,
+                    ..Effect::default()
+                })
             }
             Ignored::Recorded => self.effect(reaction.event, (None, None), Vec::new(), Vec::new()),
         };
         // Like every action without an effect, it uses no budget.
         reaction.cause = None;
-        reaction.result = ReactionResult::Step { local, to_self: Box::default() };
+        reaction.result = ReactionResult::Step {
+            local,
+            to_self: Box::default(),
+        };
     }
 
     /// Returns the number of the effect that a reaction has on the global state.
@@ -139,7 +163,11 @@ impl Tables {
             news,
             received: delivered.filter(|_| is_recorded),
             arrived: delivered.filter(|_| self.records_arrivals),
-            due: if self.records_arrivals { sent.clone() } else { Vec::new() },
+            due: if self.records_arrivals {
+                sent.clone()
+            } else {
+                Vec::new()
+            },
             sent: if is_recorded { sent } else { Vec::new() },
             last: delivered.filter(|_| remembers),
             undeliverable,

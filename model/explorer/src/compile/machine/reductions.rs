@@ -14,7 +14,8 @@ impl<'m> Machine<'m> {
     /// Returns whether this reaction of an actor in state `local` happens at once: it is a delivery that only sends
     /// messages to others.
     pub fn happens_at_once(self, local: u32, reaction: &Reaction) -> bool {
-        let stays = matches!(&reaction.result, ReactionResult::Step { to_self, .. } if to_self.is_empty());
+        let stays =
+            matches!(&reaction.result, ReactionResult::Step { to_self, .. } if to_self.is_empty());
         self.reductions.replies_at_once
             && matches!(reaction.event, Event::Deliver(_))
             && stays
@@ -26,7 +27,8 @@ impl<'m> Machine<'m> {
     /// Returns the reactions to the messages of `cell` that happen at once.
     pub fn reactions_at_once(self, cell: &Cell) -> impl Iterator<Item = &'m Reaction> + use<'m> {
         let (local, messages) = (cell.local, self.messages(cell).into_iter());
-        let reactions = messages.map(move |envelope| self.tables.reaction(self.on_arrival(local, envelope)));
+        let reactions =
+            messages.map(move |envelope| self.tables.reaction(self.on_arrival(local, envelope)));
         reactions.filter(move |reaction| self.happens_at_once(local, reaction))
     }
 
@@ -34,13 +36,19 @@ impl<'m> Machine<'m> {
     fn replies_of(self, cell: u32) -> &'m [(u32, u32)] {
         let cell = self.tables.cells.get(cell);
         let number = *cell.replies.get_or_init(|| {
-            let bundles = self.reactions_at_once(cell).flat_map(|reaction| &reaction.sends);
-            let mut sent: Vec<u32> =
-                bundles.flat_map(|(_, bundle)| self.bundles.get(*bundle)).copied().collect();
+            let bundles = self
+                .reactions_at_once(cell)
+                .flat_map(|reaction| &reaction.sends);
+            let mut sent: Vec<u32> = bundles
+                .flat_map(|(_, bundle)| self.bundles.get(*bundle))
+                .copied()
+                .collect();
             sent.sort_unstable();
             sent.dedup();
             let make = || self.sorted(self.locals.get(cell.local).actor, &sent).0;
-            self.replies.intern(content_hash(Domain::Bundle, &sent), make).0
+            self.replies
+                .intern(content_hash(Domain::Bundle, &sent), make)
+                .0
         });
         self.tables.replies.get(number)
     }
@@ -50,14 +58,23 @@ impl<'m> Machine<'m> {
     ///
     /// The result does not depend on the order, because no actor changes, and messages are only added.
     #[inline]
-    pub fn send_replies(self, state: &mut [u32], before: &[u32], mut add: impl FnMut(u32, u32) -> u32) {
+    pub fn send_replies(
+        self,
+        state: &mut [u32],
+        before: &[u32],
+        mut add: impl FnMut(u32, u32) -> u32,
+    ) {
         let is_changed = |actor: usize| before.get(actor) != Some(&state[actor]);
-        let mut changed =
-            (0..self.actors).fold(0u32, |bits, actor| bits | u32::from(is_changed(actor)) << actor);
+        let mut changed = (0..self.actors).fold(0u32, |bits, actor| {
+            bits | u32::from(is_changed(actor)) << actor
+        });
         let mut rounds = 0;
         while changed != 0 {
             rounds += 1;
-            assert!(rounds < REPLY_ROUNDS_MAX, "actors that do not change answer each other without end");
+            assert!(
+                rounds < REPLY_ROUNDS_MAX,
+                "actors that do not change answer each other without end"
+            );
             let actor = changed.trailing_zeros() as usize;
             changed &= changed - 1;
             for &(to, bundle) in self.replies_of(state[actor]) {
@@ -71,12 +88,20 @@ impl<'m> Machine<'m> {
     /// Makes all actors of `state` enter the lowest term for which one of them waits. Returns the properties that they
     /// violate or reach by it, as a bit set, or `None` if no actor waits.
     pub fn begin_next_term(self, state: &mut [u32]) -> Option<u32> {
-        let cells: SmallVec<[&Cell; 8]> =
-            state[..self.actors].iter().map(|&cell| self.cells.get(cell)).collect();
-        let term = cells.iter().filter_map(|cell| self.locals.get(cell.local).waits_for).min()?;
+        let cells: SmallVec<[&Cell; 8]> = state[..self.actors]
+            .iter()
+            .map(|&cell| self.cells.get(cell))
+            .collect();
+        let term = cells
+            .iter()
+            .filter_map(|cell| self.locals.get(cell.local).waits_for)
+            .min()?;
         let mut findings = 0;
         for (number, cell) in state.iter_mut().zip(cells) {
-            let known = self.entered.get(&(cell.local, term)).map(|entered| *entered);
+            let known = self
+                .entered
+                .get(&(cell.local, term))
+                .map(|entered| *entered);
             // The model's code runs outside the lock, so two threads may compute the same result.
             let (local, found) = known.unwrap_or_else(|| {
                 let entered = self.code.enter_term(cell.local, term);

@@ -56,11 +56,21 @@ impl Step {
 
     fn new(delta: u64, cell: u32, number: u32, reaction: &Reaction) -> Step {
         assert!(number < Step::HAS_MORE, "too many reactions");
-        let needs_more =
-            !reaction.sends.is_empty() || reaction.effect != 0 || reaction.findings != 0 || reaction.is_crash;
+        let needs_more = !reaction.sends.is_empty()
+            || reaction.effect != 0
+            || reaction.findings != 0
+            || reaction.is_crash;
         let more = if needs_more { Step::HAS_MORE } else { 0 };
-        let changes = if reaction.changes_actor { Step::CHANGES_ACTOR } else { 0 };
-        Step { delta, cell, reaction: number | more | changes }
+        let changes = if reaction.changes_actor {
+            Step::CHANGES_ACTOR
+        } else {
+            0
+        };
+        Step {
+            delta,
+            cell,
+            reaction: number | more | changes,
+        }
     }
 
     /// Returns the id of the step's `Reaction`, without the flags.
@@ -111,8 +121,14 @@ impl<'m> Machine<'m> {
             if let Some(step) = self.step(number, cell, reaction, &mut summary) {
                 let only_sends = self.network == NetworkKind::Set && step.cell == number;
                 let reaction = self.reaction(reaction);
-                let only_sends_messages = only_sends && reaction.effect == 0 && reaction.findings == 0;
-                if only_sends_messages { &mut send_only_steps } else { &mut steps }.push(step);
+                let only_sends_messages =
+                    only_sends && reaction.effect == 0 && reaction.findings == 0;
+                if only_sends_messages {
+                    &mut send_only_steps
+                } else {
+                    &mut steps
+                }
+                .push(step);
             }
         };
         for envelope in self.network.heads(&self.messages(cell), |at| self.flow(at)) {
@@ -123,26 +139,50 @@ impl<'m> Machine<'m> {
         }
         self.on_internal(cell.local).iter().copied().for_each(add);
         let send_only_from = u32::try_from(steps.len()).expect("a row that fits");
-        let send_only = if send_only_steps.is_empty() { 0 } else { self.send_only_of(&send_only_steps) };
+        let send_only = if send_only_steps.is_empty() {
+            0
+        } else {
+            self.send_only_of(&send_only_steps)
+        };
         steps.extend(send_only_steps);
-        self.step_count.fetch_add(steps.len() as u64, Ordering::Relaxed);
+        self.step_count
+            .fetch_add(steps.len() as u64, Ordering::Relaxed);
         summary.unconditional.sort_unstable();
         summary.no_ops.sort_unstable();
-        let is_special =
-            !summary.panics.is_empty() || summary.no_ops.iter().any(|(_, cause, _)| cause.is_some());
-        let summary = self.summaries.intern(content_hash(Domain::Summary, &summary), || summary).0;
-        Row { steps: steps.into(), summary, is_special, send_only_from, send_only }
+        let is_special = !summary.panics.is_empty()
+            || summary.no_ops.iter().any(|(_, cause, _)| cause.is_some());
+        let summary = self
+            .summaries
+            .intern(content_hash(Domain::Summary, &summary), || summary)
+            .0;
+        Row {
+            steps: steps.into(),
+            summary,
+            is_special,
+            send_only_from,
+            send_only,
+        }
     }
 
     /// Collects the messages that these steps send, by receiver. Returns the number of the collection.
     fn send_only_of(&self, steps: &[Step]) -> u32 {
         let mut masks: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
-        for &(to, bundle) in steps.iter().flat_map(|step| &self.reaction(step.reaction()).sends) {
+        for &(to, bundle) in steps
+            .iter()
+            .flat_map(|step| &self.reaction(step.reaction()).sends)
+        {
             self.mask(masks.entry(to).or_default(), bundle);
         }
-        let send_only: Box<[SendOnly]> =
-            masks.into_iter().map(|(to, mask)| SendOnly { to, mask: mask.into() }).collect();
-        self.send_only.intern(content_hash(Domain::Summary, &send_only), || send_only).0
+        let send_only: Box<[SendOnly]> = masks
+            .into_iter()
+            .map(|(to, mask)| SendOnly {
+                to,
+                mask: mask.into(),
+            })
+            .collect();
+        self.send_only
+            .intern(content_hash(Domain::Summary, &send_only), || send_only)
+            .0
     }
 
     /// Returns the step for reaction `at` in `cell`, or `None` if it changes nothing or panics. Updates `summary`.
@@ -154,7 +194,11 @@ impl<'m> Machine<'m> {
                 return None;
             }
             ReactionResult::Panic(_) => {
-                if summary.panics.iter().all(|other| self.reaction(*other).cause != reaction.cause) {
+                if summary
+                    .panics
+                    .iter()
+                    .all(|other| self.reaction(*other).cause != reaction.cause)
+                {
                     summary.panics.push(at);
                 }
                 return None;
@@ -166,19 +210,28 @@ impl<'m> Machine<'m> {
         };
         if reaction.effect == 0 {
             summary.count_unconditional(reaction.kind);
-            if next == number && (reaction.sends.is_empty() || self.happens_at_once(cell.local, reaction)) {
+            if next == number
+                && (reaction.sends.is_empty() || self.happens_at_once(cell.local, reaction))
+            {
                 summary.self_loops += 1;
                 return None;
             }
         }
-        let delta = self.cells.get(next).fingerprint.wrapping_sub(cell.fingerprint);
+        let delta = self
+            .cells
+            .get(next)
+            .fingerprint
+            .wrapping_sub(cell.fingerprint);
         Some(Step::new(delta, next, at, reaction))
     }
 
     /// Returns the first reaction in which the actor's code panics and for which this global state has budget left.
     pub fn panic(&self, summary: u32, global: u32) -> Option<u32> {
         let panics = &self.summaries.get(summary).panics;
-        panics.iter().copied().find(|at| self.code.affords(global, self.reaction(*at).cause))
+        panics
+            .iter()
+            .copied()
+            .find(|at| self.code.affords(global, self.reaction(*at).cause))
     }
 
     /// Returns the messages to nonexistent actors that can be lost next: message id, effect id, and kind of action.
@@ -188,10 +241,16 @@ impl<'m> Machine<'m> {
         }
         let loss = |at| {
             let (cause, kind) = self.code.loss(at);
-            let effect = self.effect_number(Effect { cause, lost: Some(at), ..Effect::default() });
+            let effect = self.effect_number(Effect {
+                cause,
+                lost: Some(at),
+                ..Effect::default()
+            });
             (at, effect, kind)
         };
-        let heads = self.network.heads(&self.globals.get(global).undeliverable, |at| self.flow(at));
+        let heads = self
+            .network
+            .heads(&self.globals.get(global).undeliverable, |at| self.flow(at));
         heads.into_iter().map(loss).collect()
     }
 }
@@ -209,7 +268,11 @@ impl Summary {
     }
 
     fn count_unconditional(&mut self, kind: u8) {
-        match self.unconditional.iter_mut().find(|(other, _)| *other == kind) {
+        match self
+            .unconditional
+            .iter_mut()
+            .find(|(other, _)| *other == kind)
+        {
             Some((_, count)) => *count += 1,
             None => self.unconditional.push((kind, 1)),
         }

@@ -45,10 +45,16 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         let local = self.local(number);
         let repeated = self.answer(local, event, self.envelope_of(event));
         if !self.is_same(&repeated, answer) {
-            let (action, state) =
-                (self.system.describe(&self.action(number, event)).1, format!("{:?}", local.state));
+            let (action, state) = (
+                self.system.describe(&self.action(number, event)).1,
+                format!("{:?}", local.state),
+            );
             let results = [answer, &repeated].map(details);
-            self.tables.record_error(Error::NotDeterministic { action, state, results });
+            self.tables.record_error(Error::NotDeterministic {
+                action,
+                state,
+                results,
+            });
         }
         if self.tables.group.len() > 1 {
             let sample = self.sample(number, event);
@@ -63,18 +69,30 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
     /// Calls [`System::corrects_dead`] with all actor states and messages.
     pub fn corrects_dead(&self) -> bool {
         let locals = (0..self.tables.locals.len()).map(|number| self.local(number));
-        let states: Vec<_> = locals.map(|local| (Id::from(local.actor), &*local.state)).collect();
-        let messages: Vec<_> = (0..self.tables.envelopes.len()).map(|number| self.envelope(number)).collect();
+        let states: Vec<_> = locals
+            .map(|local| (Id::from(local.actor), &*local.state))
+            .collect();
+        let messages: Vec<_> = (0..self.tables.envelopes.len())
+            .map(|number| self.envelope(number))
+            .collect();
         self.system.corrects_dead(&states, &messages)
     }
 
-    pub fn answer(&self, local: &Local<S>, event: Event, envelope: Option<&Envelope<Msg<S>>>) -> Answer<S> {
+    pub fn answer(
+        &self,
+        local: &Local<S>,
+        event: Event,
+        envelope: Option<&Envelope<Msg<S>>>,
+    ) -> Answer<S> {
         catch(|| local.react(self.system, event, envelope))
     }
 
     /// Returns a pseudo-random number that depends only on the contents of the actor state and the event, so that every
     /// exploration tests the same sample.
-    #[expect(clippy::cast_possible_truncation, reason = "any 64 bits of a hash are a hash")]
+    #[expect(
+        clippy::cast_possible_truncation,
+        reason = "any 64 bits of a hash are a hash"
+    )]
     fn sample(&self, local: u32, event: Event) -> u64 {
         let of_event = match event {
             Event::Deliver(at) | Event::Drop(at) => self.tables.envelopes.key(at) as u64,
@@ -97,29 +115,53 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         if self.permuted(&permuted, &by.inverse()) != *local {
             self.record_asymmetry("renaming a state and back changes it", by, local);
         }
-        if self.properties.of_local(Id::from(permuted.actor), &permuted.state)
+        if self
+            .properties
+            .of_local(Id::from(permuted.actor), &permuted.state)
             != self.tables.locals.get(number).findings
         {
             self.record_asymmetry("a property distinguishes between the actors", by, local);
         }
         if let Some(at) = event.envelope() {
             let (sent, findings) = (self.envelope(at), self.tables.envelopes.get(at).findings);
-            if self.properties.of_message(&self.permuted_envelope(sent, by)) != findings {
-                self.record_asymmetry("a property has another result for a message after renaming", by, sent);
+            if self
+                .properties
+                .of_message(&self.permuted_envelope(sent, by))
+                != findings
+            {
+                self.record_asymmetry(
+                    "a property has another result for a message after renaming",
+                    by,
+                    sent,
+                );
             }
         }
         let Some(permuted_event) = self.event_of_permuted(local, &permuted, event, by) else {
             return self.record_asymmetry("a renamed actor lacks the renamed timer", by, local);
         };
-        let envelope = self.envelope_of(event).map(|envelope| self.permuted_envelope(envelope, by));
+        let envelope = self
+            .envelope_of(event)
+            .map(|envelope| self.permuted_envelope(envelope, by));
         let actual = self.answer(&permuted, permuted_event, envelope.as_ref());
         let renamed = |(after, sent): &Transition<S>| {
-            (self.permuted(after, by), sent.iter().map(|sent| self.permuted_envelope(sent, by)).collect())
+            (
+                self.permuted(after, by),
+                sent.iter()
+                    .map(|sent| self.permuted_envelope(sent, by))
+                    .collect(),
+            )
         };
-        let expected =
-            answer.as_ref().map(|transition| transition.as_ref().map(renamed)).map_err(String::clone);
+        let expected = answer
+            .as_ref()
+            .map(|transition| transition.as_ref().map(renamed))
+            .map_err(String::clone);
         if !self.is_same(&expected, &actual) {
-            let details = (self.action(number, event), &local.state, details(&expected), details(&actual));
+            let details = (
+                self.action(number, event),
+                &local.state,
+                details(&expected),
+                details(&actual),
+            );
             self.record_asymmetry(
                 "an event has another result after renaming (event, state, expected, actual)",
                 by,
@@ -137,7 +179,9 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         event: Event,
         by: &Permutation,
     ) -> Option<Event> {
-        let Event::Timeout(at) = event else { return Some(event) };
+        let Event::Timeout(at) = event else {
+            return Some(event);
+        };
         let timer = self.permuted_timer(&local.timers[at as usize], by);
         let place = permuted.timers.binary_search(&timer).ok()?;
         u32::try_from(place).ok().map(Event::Timeout)
@@ -167,7 +211,8 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
 
     /// Tests that renaming the actors does not change the initial state.
     pub fn audit_start(&self, state: &[u32]) {
-        if let Some(by) = OrbitFingerprints::new(self.machine()).first_change(self.machine(), state) {
+        if let Some(by) = OrbitFingerprints::new(self.machine()).first_change(self.machine(), state)
+        {
             self.record_asymmetry(
                 "renaming the actors changes the initial state",
                 &self.tables.group[by],
@@ -192,7 +237,10 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
                 record(&model.cfg, history, borrowed(envelope)).unwrap_or(history.clone())
             };
             let expected = permute(&recorded(history, self.envelope(at)));
-            let actual = recorded(&permute(history), &self.permuted_envelope(self.envelope(at), by));
+            let actual = recorded(
+                &permute(history),
+                &self.permuted_envelope(self.envelope(at), by),
+            );
             if content_hash(Domain::History, &expected) != content_hash(Domain::History, &actual) {
                 let details = (history, self.envelope(at), expected, actual);
                 self.record_asymmetry(
@@ -205,7 +253,10 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
     }
 
     fn record_asymmetry(&self, what: &str, by: &Permutation, details: &dyn Debug) {
-        let error = format!("{what}, for the permutation {:?}\n  {details:?}", by.places());
+        let error = format!(
+            "{what}, for the permutation {:?}\n  {details:?}",
+            by.places()
+        );
         self.tables.record_error(Error::NotSymmetric(error));
     }
 
@@ -217,11 +268,16 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         let stored = self.local(number);
         if let Some(same) = same {
             if *stored.state != *same.state {
-                let error = Error::HashLoses(format!("{:?}", stored.state), format!("{:?}", same.state));
+                let error =
+                    Error::HashLoses(format!("{:?}", stored.state), format!("{:?}", same.state));
                 self.tables.record_error(error);
             } else if *stored != *same {
                 let (stored, same) = (format!("{stored:?}"), format!("{same:?}"));
-                self.tables.record_error(Error::PartHashLoses("timer, choice or storage", stored, same));
+                self.tables.record_error(Error::PartHashLoses(
+                    "timer, choice or storage",
+                    stored,
+                    same,
+                ));
             }
             return;
         }
@@ -230,7 +286,8 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         for at in sample.filter(|&at| at < number) {
             // Another thread may not have stored it yet.
             if self.try_local(at).is_some_and(|known| known == stored) {
-                self.tables.record_error(Error::HashAdds(format!("{:?}", stored.state)));
+                self.tables
+                    .record_error(Error::HashAdds(format!("{:?}", stored.state)));
             }
         }
     }
@@ -249,7 +306,11 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
 impl<S: System + ?Sized> Debug for Local<S> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let kept = (&self.timers, &self.choices, &self.storage, self.crashed);
-        write!(f, "actor {}: {:?}, with timers, choices, storage, crashed {kept:?}", self.actor, self.state)
+        write!(
+            f,
+            "actor {}: {:?}, with timers, choices, storage, crashed {kept:?}",
+            self.actor, self.state
+        )
     }
 }
 

@@ -17,7 +17,8 @@ impl<S: System + ?Sized> Walkable for TypedModel<'_, S> {
     type Action = Action<S>;
 
     fn starts(&self) -> Vec<(usize, Self::State)> {
-        let initial = watchdog::during(Call::Start, || self.system.model().init_states()).into_iter();
+        let initial =
+            watchdog::during(Call::Start, || self.system.model().init_states()).into_iter();
         initial
             .filter(|state| self.is_within(state))
             .map(|state| (0, (state, vec![0; self.budgets.len()])))
@@ -33,8 +34,9 @@ impl<S: System + ?Sized> Walkable for TypedModel<'_, S> {
     fn take(&self, (state, spent): &Self::State, action: &Action<S>) -> Option<Self::State> {
         let (system, mut spent) = (self.system, spent.clone());
         let unspent = spent.clone();
-        let is_affordable =
-            system.cause(action).is_none_or(|cause| system.spend(&self.budgets, cause, &mut spent));
+        let is_affordable = system
+            .cause(action)
+            .is_none_or(|cause| system.spend(&self.budgets, cause, &mut spent));
         if !is_affordable && !matches!(action, ActorModelAction::Deliver { .. }) {
             return None;
         }
@@ -52,7 +54,11 @@ impl<S: System + ?Sized> Walkable for TypedModel<'_, S> {
             return self.is_within(&next).then_some((next, unspent));
         };
 
-        let step = state.actor_states.iter().zip(&next.actor_states).nth(actor.into());
+        let step = state
+            .actor_states
+            .iter()
+            .zip(&next.actor_states)
+            .nth(actor.into());
         if let Some(news) = step.and_then(|(before, after)| system.observation(before, after)) {
             system.record_observation(news, &mut spent);
         }
@@ -61,7 +67,9 @@ impl<S: System + ?Sized> Walkable for TypedModel<'_, S> {
 
     fn judge(&self, (before, _): &Self::State, (after, _): &Self::State, skipped: u64) -> u64 {
         self.properties
-            .findings_except(skipped, |reads, result| self.has_result(reads, result, before, after))
+            .findings_except(skipped, |reads, result| {
+                self.has_result(reads, result, before, after)
+            })
             .into()
     }
 }
@@ -69,16 +77,23 @@ impl<S: System + ?Sized> Walkable for TypedModel<'_, S> {
 impl<S: System + ?Sized> TypedModel<'_, S> {
     /// Replays the actions of a discovery, and evaluates its property again in the last state.
     pub fn confirm(&self, found: &NumberedDiscovery, actions: &[Action<S>]) -> Result<(), Error> {
-        let (_, mut after) = self.starts().pop().ok_or(Error::Unconfirmed("no initial state".into()))?;
+        let (_, mut after) = self
+            .starts()
+            .pop()
+            .ok_or(Error::Unconfirmed("no initial state".into()))?;
         let mut before = after.clone();
         for action in &actions[..actions.len() - usize::from(found.message.is_some())] {
             let next = self.take(&after, action);
-            let next = next.ok_or_else(|| Error::Unconfirmed(format!("stateright ignores {action:?}")))?;
+            let next =
+                next.ok_or_else(|| Error::Unconfirmed(format!("stateright ignores {action:?}")))?;
             before = std::mem::replace(&mut after, next);
         }
-        let is_confirmed =
-            found.is_confirmed(&self.tables.properties, |only| self.judge(&before, &after, !only));
-        is_confirmed.then_some(()).ok_or(Error::Unconfirmed("the property has another result".into()))
+        let is_confirmed = found.is_confirmed(&self.tables.properties, |only| {
+            self.judge(&before, &after, !only)
+        });
+        is_confirmed
+            .then_some(())
+            .ok_or(Error::Unconfirmed("the property has another result".into()))
     }
 
     /// Returns the state after an action for which stateright has none, if it is the delivery of a message that its
@@ -88,13 +103,19 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         state: &ActorModelState<S::Actor, S::History>,
         action: &Action<S>,
     ) -> Option<ActorModelState<S::Actor, S::History>> {
-        let ActorModelAction::Deliver { src, dst, msg } = action else { return None };
+        let ActorModelAction::Deliver { src, dst, msg } = action else {
+            return None;
+        };
         let is_running = state.crashed.get(usize::from(*dst)) == Some(&false);
         if self.tables.ignored == Ignored::Skipped || !is_running {
             return None;
         }
 
-        let envelope = Envelope { src: *src, dst: *dst, msg: msg.clone() };
+        let envelope = Envelope {
+            src: *src,
+            dst: *dst,
+            msg: msg.clone(),
+        };
         let is_recorded = self.tables.ignored == Ignored::Recorded;
         let mut next = state.clone();
         if is_recorded {
@@ -112,7 +133,9 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
 
     fn is_within(&self, state: &ActorModelState<S::Actor, S::History>) -> bool {
         !self.tables.has_boundary
-            || watchdog::during(Call::Boundary, || Model::within_boundary(self.system.model(), state))
+            || watchdog::during(Call::Boundary, || {
+                Model::within_boundary(self.system.model(), state)
+            })
     }
 
     /// Returns whether a condition has this `result` in the state `after`, or in the step that leads there.
@@ -123,20 +146,30 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         before: &ActorModelState<S::Actor, S::History>,
         after: &ActorModelState<S::Actor, S::History>,
     ) -> bool {
-        let actors = || after.actor_states.iter().enumerate().map(|(id, state)| (Id::from(id), &**state));
+        let actors = || {
+            after
+                .actor_states
+                .iter()
+                .enumerate()
+                .map(|(id, state)| (Id::from(id), &**state))
+        };
         match reads {
             Reads::State(holds) => holds(self.system.model(), after) == result,
             Reads::One(holds) => actors().any(|(id, state)| holds(id, state) == result),
-            Reads::Pair(holds) => actors().any(|a| actors().any(|b| a.0 != b.0 && holds(a, b) == result)),
-            Reads::All(holds) => holds(&actors().map(|(_, state)| state).collect::<Vec<_>>()) == result,
+            Reads::Pair(holds) => {
+                actors().any(|a| actors().any(|b| a.0 != b.0 && holds(a, b) == result))
+            }
+            Reads::All(holds) => {
+                holds(&actors().map(|(_, state)| state).collect::<Vec<_>>()) == result
+            }
             Reads::History(holds) => holds(&after.history) == result,
             Reads::Step(holds) => {
                 let mut steps = actors().zip(&before.actor_states);
                 steps.any(|((id, is), was)| **was != *is && holds(id, was, is) == result)
             }
-            Reads::Message(holds) => {
-                envelopes(&after.network).iter().any(|sent| holds(borrowed(sent)) == result)
-            }
+            Reads::Message(holds) => envelopes(&after.network)
+                .iter()
+                .any(|sent| holds(borrowed(sent)) == result),
         }
     }
 }

@@ -79,7 +79,10 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         let test_all = |part: &[Orbit]| {
             let mut result = DroppedTest::new();
             for orbit in part {
-                let dropped: Vec<_> = orbit.messages().map(|index| &messages.envelopes[index]).collect();
+                let dropped: Vec<_> = orbit
+                    .messages()
+                    .map(|index| &messages.envelopes[index])
+                    .collect();
                 self.test_state(orbit.representative, &dropped, &mut result);
             }
             result
@@ -111,16 +114,27 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             let mut permutations = Vec::new();
             for (by, key) in keys.iter().enumerate() {
                 indexes.entry(*key).or_insert_with(|| {
-                    envelopes.push(self.permuted_envelope(self.envelope(number), &self.tables.group[by]));
+                    envelopes.push(
+                        self.permuted_envelope(self.envelope(number), &self.tables.group[by]),
+                    );
                     permutations.push(by);
                     envelopes.len() - 1
                 });
             }
             for by in permutations {
-                renamed.push(group.products[by].iter().map(|product| indexes[&keys[*product]]).collect());
+                renamed.push(
+                    group.products[by]
+                        .iter()
+                        .map(|product| indexes[&keys[*product]])
+                        .collect(),
+                );
             }
         }
-        Messages { envelopes, indexes, renamed }
+        Messages {
+            envelopes,
+            indexes,
+            renamed,
+        }
     }
 
     /// Returns the orbits with the steps between them, and the place of each actor state by its number.
@@ -136,22 +150,32 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
                 // A renaming that leaves the state as it is may still turn one dropped message into another.
                 let keeps_state = (1..keys.len()).filter(|by| keys[*by] == keys[0]);
                 let next = keeps_state.map(|by| (orbits.len(), by)).collect();
-                orbits.push(Orbit { representative: number, next, dropped: Vec::new() });
+                orbits.push(Orbit {
+                    representative: number,
+                    next,
+                    dropped: Vec::new(),
+                });
                 orbits.len() - 1
             });
 
             let wanted = tables.locals.key(orbits[orbit].representative);
             let to_representative = keys.iter().position(|key| *key == wanted);
             if to_representative.is_none() {
-                tables.record_error(Error::NotSymmetric("renaming an actor state loses a part of it".into()));
+                tables.record_error(Error::NotSymmetric(
+                    "renaming an actor state loses a part of it".into(),
+                ));
             }
-            members.push(Member { orbit, to_representative: to_representative.unwrap_or(0) });
+            members.push(Member {
+                orbit,
+                to_representative: to_representative.unwrap_or(0),
+            });
         }
 
         for &(before, after) in tables.local_steps.lock().iter() {
             let before = members[before as usize];
             let after = members[after as usize];
-            let by = group.products[group.inverses[before.to_representative]][after.to_representative];
+            let by =
+                group.products[group.inverses[before.to_representative]][after.to_representative];
             orbits[before.orbit].next.insert((after.orbit, by));
         }
         (orbits, members)
@@ -159,13 +183,19 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
 
     /// Adds each dropped message to the orbit in which it was dropped, and to all that follow it.
     fn spread_dropped(&self, orbits: &mut [Orbit], members: &[Member], messages: &Messages<S>) {
-        let next: Vec<Vec<_>> = orbits.iter().map(|orbit| orbit.next.iter().copied().collect()).collect();
+        let next: Vec<Vec<_>> = orbits
+            .iter()
+            .map(|orbit| orbit.next.iter().copied().collect())
+            .collect();
         let mut pending = Vec::new();
 
         for (number, member) in (0..).zip(members) {
             for envelope in self.tables.dropped_at(number) {
                 let message = messages.indexes[&self.tables.envelopes.key(envelope)];
-                pending.push((member.orbit, messages.renamed[message][member.to_representative]));
+                pending.push((
+                    member.orbit,
+                    messages.renamed[message][member.to_representative],
+                ));
             }
             while let Some((orbit, message)) = pending.pop() {
                 if orbits[orbit].insert(message) {
@@ -181,7 +211,10 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         let local = self.local(number);
         result.pairs += dropped.len() as u64;
 
-        let ignores_all = || self.system.ignores_all(Id::from(local.actor), &local.state, dropped);
+        let ignores_all = || {
+            self.system
+                .ignores_all(Id::from(local.actor), &local.state, dropped)
+        };
         if dropped.is_empty() || catch(ignores_all) == Ok(true) {
             return;
         }
@@ -199,7 +232,9 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             self.system.note_not_dead(&local.state, envelope);
             result.error.get_or_insert_with(|| {
                 let Envelope { src, dst, msg } = envelope.clone();
-                let (_, action) = self.system.describe(&Action::<S>::Deliver { src, dst, msg });
+                let (_, action) = self
+                    .system
+                    .describe(&Action::<S>::Deliver { src, dst, msg });
                 Error::NotDead(format!("{action}\n  receiver: {:?}", local.state))
             });
         }
@@ -209,7 +244,11 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
 impl<S: System + ?Sized> DroppedTest<S> {
     /// Returns the result of testing nothing.
     pub fn new() -> DroppedTest<S> {
-        DroppedTest { pairs: 0, error: None, replies: Vec::new() }
+        DroppedTest {
+            pairs: 0,
+            error: None,
+            replies: Vec::new(),
+        }
     }
 
     fn merge(&mut self, other: DroppedTest<S>) {
@@ -222,12 +261,19 @@ impl<S: System + ?Sized> DroppedTest<S> {
 impl Group {
     fn new(permutations: &[Permutation]) -> Group {
         let indexes: BTreeMap<_, _> = permutations.iter().zip(0..).collect();
-        let products_of =
-            |first: &Permutation| permutations.iter().map(|second| indexes[&first.then(second)]).collect();
+        let products_of = |first: &Permutation| {
+            permutations
+                .iter()
+                .map(|second| indexes[&first.then(second)])
+                .collect()
+        };
 
         Group {
             products: permutations.iter().map(products_of).collect(),
-            inverses: permutations.iter().map(|by| indexes[&by.inverse()]).collect(),
+            inverses: permutations
+                .iter()
+                .map(|by| indexes[&by.inverse()])
+                .collect(),
         }
     }
 }
@@ -248,9 +294,15 @@ impl Orbit {
 
     /// Returns the indexes of the dropped messages.
     fn messages(&self) -> impl Iterator<Item = usize> {
-        let words = self.dropped.iter().enumerate().filter(|(_, word)| **word != 0);
+        let words = self
+            .dropped
+            .iter()
+            .enumerate()
+            .filter(|(_, word)| **word != 0);
         words.flat_map(|(index, word)| {
-            (0..64).filter(move |bit| word >> bit & 1 == 1).map(move |bit| index * 64 + bit)
+            (0..64)
+                .filter(move |bit| word >> bit & 1 == 1)
+                .map(move |bit| index * 64 + bit)
         })
     }
 }

@@ -21,7 +21,12 @@ use crate::watchdog::{self, Call};
 const SPARES: usize = 1 << 10;
 
 /// The parts of a whole state that belong to one actor.
-type Parts<S> = (Arc<State<S>>, Timers<Timer<S>>, RandomChoices<Random<S>>, Option<Storage<S>>);
+type Parts<S> = (
+    Arc<State<S>>,
+    Timers<Timer<S>>,
+    RandomChoices<Random<S>>,
+    Option<Storage<S>>,
+);
 
 /// Copies of values with their numbers. Swapping one into the state is much faster than cloning it.
 struct Spares<T>(Vec<Option<(u32, Box<T>)>>);
@@ -45,7 +50,12 @@ impl<T> Spares<T> {
     }
 
     /// Calls `swap`, which must replace the value with the number `new` by that with the number `old`.
-    fn exchange(&mut self, (old, new): (u32, u32), copy: impl FnOnce() -> T, swap: impl FnOnce(&mut T)) {
+    fn exchange(
+        &mut self,
+        (old, new): (u32, u32),
+        copy: impl FnOnce() -> T,
+        swap: impl FnOnce(&mut T),
+    ) {
         let spare = self.0[new as usize % SPARES].take_if(|(number, _)| *number == new);
         let mut value = spare.map_or_else(|| Box::new(copy()), |(_, value)| value);
         swap(&mut value);
@@ -70,7 +80,10 @@ impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
     /// Converts a state from numbers (the cell of each actor, then the global part) to stateright's representation.
     fn build(&mut self, state: &[u32]) -> &ActorModelState<S::Actor, S::History> {
         // The old state is taken out, so that nothing half changed remains if a clone in the model's code panics.
-        let mut full_state = self.built.take().unwrap_or_else(|| Box::new(self.create(state)));
+        let mut full_state = self
+            .built
+            .take()
+            .unwrap_or_else(|| Box::new(self.create(state)));
         for (at, &new) in state.iter().enumerate() {
             match std::mem::replace(&mut self.numbers[at], new) {
                 old if old == new => {}
@@ -84,7 +97,10 @@ impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
     #[cold]
     fn create(&mut self, state: &[u32]) -> ActorModelState<S::Actor, S::History> {
         let (model, tables) = (self.model, &self.model.tables);
-        let cells: Vec<_> = state[..tables.actors].iter().map(|&cell| tables.cells.get(cell)).collect();
+        let cells: Vec<_> = state[..tables.actors]
+            .iter()
+            .map(|&cell| tables.cells.get(cell))
+            .collect();
         let locals: Vec<_> = cells.iter().map(|cell| model.local(cell.local)).collect();
         let global = tables.globals.get(state[tables.actors]);
         let messages = cells.iter().flat_map(|cell| tables.messages(cell));
@@ -100,7 +116,10 @@ impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
         };
         (self.numbers, self.cells) = (state.to_vec(), cells);
         ActorModelState {
-            actor_states: locals.iter().map(|local| Arc::clone(&local.state)).collect(),
+            actor_states: locals
+                .iter()
+                .map(|local| Arc::clone(&local.state))
+                .collect(),
             network,
             timers_set: locals.iter().map(|local| local.timers_set()).collect(),
             random_choices: locals.iter().map(|local| local.random_choices()).collect(),
@@ -120,7 +139,12 @@ impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
         if old.local != new.local {
             let copy = || {
                 let local = model.local(new.local);
-                (Arc::clone(&local.state), local.timers_set(), local.random_choices(), local.storage.clone())
+                (
+                    Arc::clone(&local.state),
+                    local.timers_set(),
+                    local.random_choices(),
+                    local.storage.clone(),
+                )
             };
             self.parts.exchange((old.local, new.local), copy, |parts| {
                 swap(&mut state.actor_states[actor], &mut parts.0);
@@ -139,7 +163,11 @@ impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
         }
     }
 
-    fn update_global(&mut self, (old, new): (u32, u32), state: &mut ActorModelState<S::Actor, S::History>) {
+    fn update_global(
+        &mut self,
+        (old, new): (u32, u32),
+        state: &mut ActorModelState<S::Actor, S::History>,
+    ) {
         let model = self.model;
         self.histories.exchange(
             (old, new),
@@ -158,26 +186,44 @@ impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
     /// Replaces the messages `old` by `new` in the network. Both are in the order of an inbox.
     fn update_messages(&mut self, network: &mut Network<Msg<S>>, old: &[u32], new: &[u32]) {
         let model = self.model;
-        let Network::Ordered(queues) = network else { return exchange(model, network, old, new) };
+        let Network::Ordered(queues) = network else {
+            return exchange(model, network, old, new);
+        };
         let start = old.iter().zip(new).take_while(|(a, b)| a == b).count();
-        let end =
-            old[start..].iter().rev().zip(new[start..].iter().rev()).take_while(|(a, b)| a == b).count();
+        let end = old[start..]
+            .iter()
+            .rev()
+            .zip(new[start..].iter().rev())
+            .take_while(|(a, b)| a == b)
+            .count();
         // The messages between the common start and the common end are inserted before the old ones, which then go.
         let position = |before: &[u32], flow| {
-            before.iter().rev().take_while(|&&at| model.tables.flow(at) == flow).count()
+            before
+                .iter()
+                .rev()
+                .take_while(|&&at| model.tables.flow(at) == flow)
+                .count()
         };
         for at in start..new.len() - end {
             let Envelope { src, dst, msg } = model.envelope(new[at]);
-            let queue = queues.entry((*src, *dst)).or_insert_with(|| self.queues.pop().unwrap_or_default());
+            let queue = queues
+                .entry((*src, *dst))
+                .or_insert_with(|| self.queues.pop().unwrap_or_default());
             queue.insert(position(&new[..at], (*src, *dst)), msg.clone());
         }
         for at in start..old.len() - end {
             let flow = model.tables.flow(old[at]);
-            let Entry::Occupied(mut queue) = queues.entry(flow) else { unreachable!("it has a message") };
-            let later = old[at..].iter().take_while(|&&at| model.tables.flow(at) == flow).count();
+            let Entry::Occupied(mut queue) = queues.entry(flow) else {
+                unreachable!("it has a message")
+            };
+            let later = old[at..]
+                .iter()
+                .take_while(|&&at| model.tables.flow(at) == flow)
+                .count();
             let place = queue.get().len() - later;
             queue.get_mut().remove(place);
-            self.queues.extend(queue.get().is_empty().then(|| queue.remove()));
+            self.queues
+                .extend(queue.get().is_empty().then(|| queue.remove()));
         }
     }
 }
@@ -195,7 +241,9 @@ impl<S: System + ?Sized> WholeStates for StateBuilder<'_, S> {
     fn is_within(&mut self, state: &[u32]) -> bool {
         let model = self.model.system.model();
         let state = self.build(state);
-        watchdog::during(Call::Boundary, || (model.within_boundary)(&model.cfg, state))
+        watchdog::during(Call::Boundary, || {
+            (model.within_boundary)(&model.cfg, state)
+        })
     }
 }
 
@@ -228,7 +276,10 @@ fn exchange<S: System + ?Sized>(
 }
 
 /// Removes one copy of a message from a network without order.
-pub(super) fn take<M: Clone + Eq + std::hash::Hash>(network: &mut Network<M>, envelope: &Envelope<M>) {
+pub(super) fn take<M: Clone + Eq + std::hash::Hash>(
+    network: &mut Network<M>,
+    envelope: &Envelope<M>,
+) {
     match network {
         Network::UnorderedDuplicating(set, _) => drop(set.remove(envelope)),
         Network::UnorderedNonDuplicating(bag) => match bag.get_mut(envelope) {

@@ -23,7 +23,10 @@ pub(crate) struct Reader(BufReader<File>, SipHasher13);
 
 impl Writer {
     pub fn create(path: &Path) -> io::Result<Writer> {
-        Ok(Writer(BufWriter::new(File::create(path)?), SipHasher13::new()))
+        Ok(Writer(
+            BufWriter::new(File::create(path)?),
+            SipHasher13::new(),
+        ))
     }
 
     pub fn put(&mut self, value: &impl Serialize) -> io::Result<()> {
@@ -53,7 +56,10 @@ impl Writer {
 
 impl Reader {
     pub fn open(path: &Path) -> io::Result<Reader> {
-        Ok(Reader(BufReader::new(File::open(path)?), SipHasher13::new()))
+        Ok(Reader(
+            BufReader::new(File::open(path)?),
+            SipHasher13::new(),
+        ))
     }
 
     pub fn get<T: DeserializeOwned>(&mut self) -> io::Result<T> {
@@ -92,13 +98,19 @@ impl Reader {
 
     /// Returns an error if the file contains more than was read.
     pub fn finish(mut self) -> io::Result<()> {
-        if self.0.fill_buf()?.is_empty() { Ok(()) } else { Err(damaged()) }
+        if self.0.fill_buf()?.is_empty() {
+            Ok(())
+        } else {
+            Err(damaged())
+        }
     }
 
     fn number(&mut self) -> io::Result<u64> {
         let mut bytes = [0; 8];
         let is_cut = |error: &io::Error| error.kind() == io::ErrorKind::UnexpectedEof;
-        self.0.read_exact(&mut bytes).map_err(|error| if is_cut(&error) { damaged() } else { error })?;
+        self.0
+            .read_exact(&mut bytes)
+            .map_err(|error| if is_cut(&error) { damaged() } else { error })?;
         Ok(u64::from_le_bytes(bytes))
     }
 }

@@ -27,15 +27,23 @@ impl Machine<'_> {
         let mut creations = Vec::new();
         for at in 0..self.locals.len() {
             let known = self.locals.get(at);
-            creations.push((known.sequence, Creation::Local(at, self.locals.key(at), known.origin)));
+            creations.push((
+                known.sequence,
+                Creation::Local(at, self.locals.key(at), known.origin),
+            ));
         }
         for at in 0..self.envelopes.len() {
             let known = self.envelopes.get(at);
-            creations.push((known.sequence, Creation::Envelope(at, self.envelopes.key(at), known.origin)));
+            creations.push((
+                known.sequence,
+                Creation::Envelope(at, self.envelopes.key(at), known.origin),
+            ));
         }
         for at in 0..self.globals.len() {
             let known = self.globals.get(at);
-            let origin = known.origin.map(|(global, effect)| (global, self.effects.get(effect).clone()));
+            let origin = known
+                .origin
+                .map(|(global, effect)| (global, self.effects.get(effect).clone()));
             creations.push((known.sequence, Creation::Global(at, origin)));
         }
         creations.sort_unstable_by_key(|(sequence, _)| *sequence);
@@ -44,7 +52,12 @@ impl Machine<'_> {
         to.put_all(cells.map(|(at, cell)| (at, cell.local, self.messages(cell).into_vec())))?;
         to.put_all((0..self.locals.len()).map(|local| (local, self.dropped_at(local))))?;
         to.put_all(self.local_steps.lock().iter().copied())?;
-        to.put(&[self.locals.len(), self.envelopes.len(), self.globals.len(), self.cells.len()])
+        to.put(&[
+            self.locals.len(),
+            self.envelopes.len(),
+            self.globals.len(),
+            self.cells.len(),
+        ])
     }
 
     /// Recreates all tables, in a machine that has only its initial state.
@@ -53,7 +66,9 @@ impl Machine<'_> {
         from.get_all(|creation| self.recreate(creation).then_some(()).ok_or_else(changed))?;
         from.get_all(|(number, local, inbox): (u32, u32, Vec<u32>)| {
             self.cells.number_from(number);
-            (self.cell(local, &inbox) == number).then_some(()).ok_or_else(changed)
+            (self.cell(local, &inbox) == number)
+                .then_some(())
+                .ok_or_else(changed)
         })?;
         // The test of dropped messages must also cover the part of the search before the checkpoint.
         from.get_each(|(local, dropped): (u32, Vec<u32>)| {

@@ -64,7 +64,9 @@ impl Health {
     }
 
     fn lose(&self, process: usize) {
-        let _ = self.lost.compare_exchange(0, process + 1, Ordering::AcqRel, Ordering::Relaxed);
+        let _ = self
+            .lost
+            .compare_exchange(0, process + 1, Ordering::AcqRel, Ordering::Relaxed);
         self.waiter.unpark();
     }
 }
@@ -85,8 +87,16 @@ impl Read for Connection {
         match self.stream.read(buffer) {
             Ok(0) if self.zeros >= END_MARKER_BYTES => Ok(0),
             Ok(read) if read > 0 => {
-                let zeros = buffer[..read].iter().rev().take_while(|&&byte| byte == 0).count();
-                self.zeros = if zeros == read { (self.zeros + zeros).min(END_MARKER_BYTES) } else { zeros };
+                let zeros = buffer[..read]
+                    .iter()
+                    .rev()
+                    .take_while(|&&byte| byte == 0)
+                    .count();
+                self.zeros = if zeros == read {
+                    (self.zeros + zeros).min(END_MARKER_BYTES)
+                } else {
+                    zeros
+                };
                 Ok(read)
             }
             Err(error) if error.kind() == io::ErrorKind::Interrupted => Err(error),
@@ -99,7 +109,9 @@ impl Write for Connection {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match self.stream.write(bytes) {
             Ok(written) => {
-                self.health.written.fetch_add(written as u64, Ordering::Relaxed);
+                self.health
+                    .written
+                    .fetch_add(written as u64, Ordering::Relaxed);
                 Ok(written)
             }
             Err(error) if error.kind() == io::ErrorKind::Interrupted => Err(error),
@@ -119,7 +131,12 @@ impl Write for Connection {
 impl Stream for Connection {
     fn try_clone(&self) -> io::Result<Connection> {
         let health = Arc::clone(&self.health);
-        Ok(Connection { stream: self.stream.try_clone()?, process: self.process, health, zeros: 0 })
+        Ok(Connection {
+            stream: self.stream.try_clone()?,
+            process: self.process,
+            health,
+            zeros: 0,
+        })
     }
 
     fn set_nonblocking(&self, nonblocking: bool) -> io::Result<()> {
@@ -143,7 +160,12 @@ pub(crate) fn connect(cluster: &Cluster) -> Result<(Vec<Option<Connection>>, Arc
         )));
     }
     let (lost, written, released) = Default::default();
-    let health = Arc::new(Health { lost, written, waiter: std::thread::current(), released });
+    let health = Arc::new(Health {
+        lost,
+        written,
+        waiter: std::thread::current(),
+        released,
+    });
     let deadline = Instant::now() + cluster.connect_timeout;
     let to_error = |doing: &str| {
         let (doing, host) = (doing.to_owned(), cluster.hosts[me].clone());
@@ -153,14 +175,20 @@ pub(crate) fn connect(cluster: &Cluster) -> Result<(Vec<Option<Connection>>, Arc
     let mut streams: Vec<Option<TcpStream>> = (0..count).map(|_| None).collect();
     for (process, host) in cluster.hosts.iter().enumerate().take(me) {
         let stream = connect_to(host, me, count, deadline);
-        streams[process] =
-            Some(stream.map_err(to_error(&format!("connecting to process {process} at {host}")))?);
+        streams[process] = Some(stream.map_err(to_error(&format!(
+            "connecting to process {process} at {host}"
+        )))?);
     }
     accept_others(&listener, &mut streams[me + 1..], me + 1, deadline)
         .map_err(to_error("waiting for the other processes"))?;
     let mut connections = Vec::new();
     for (process, stream) in streams.into_iter().enumerate() {
-        let connection = |stream| Connection { stream, process, health: Arc::clone(&health), zeros: 0 };
+        let connection = |stream| Connection {
+            stream,
+            process,
+            health: Arc::clone(&health),
+            zeros: 0,
+        };
         if let Some(stream) = &stream {
             prepare(stream).map_err(to_error("preparing a connection"))?;
         }
@@ -186,7 +214,12 @@ fn connect_to(host: &str, me: usize, count: usize, deadline: Instant) -> io::Res
         match TcpStream::connect(host) {
             Ok(mut stream) => {
                 stream.write_all(
-                    &[GREETING, (count as u64).to_le_bytes(), (me as u64).to_le_bytes()].concat(),
+                    &[
+                        GREETING,
+                        (count as u64).to_le_bytes(),
+                        (me as u64).to_le_bytes(),
+                    ]
+                    .concat(),
                 )?;
                 return Ok(stream);
             }
@@ -209,7 +242,9 @@ fn accept_others(
             Ok((mut stream, _)) => {
                 // Connections without a valid greeting are dropped.
                 if let Ok(process) = read_greeting(&mut stream, first + streams.len(), deadline)
-                    && let Some(place) = process.checked_sub(first).and_then(|at| streams.get_mut(at))
+                    && let Some(place) = process
+                        .checked_sub(first)
+                        .and_then(|at| streams.get_mut(at))
                     && place.is_none()
                 {
                     *place = Some(stream);
@@ -227,11 +262,17 @@ fn accept_others(
 /// not belong to this exploration.
 fn read_greeting(stream: &mut TcpStream, count: usize, deadline: Instant) -> io::Result<usize> {
     stream.set_nonblocking(false)?;
-    let connect_timeout = deadline.saturating_duration_since(Instant::now()).max(RETRY_INTERVAL);
+    let connect_timeout = deadline
+        .saturating_duration_since(Instant::now())
+        .max(RETRY_INTERVAL);
     stream.set_read_timeout(Some(connect_timeout.min(Duration::from_secs(2))))?;
     let mut greeting = [[0; 8]; 3];
-    greeting.iter_mut().try_for_each(|word| stream.read_exact(word))?;
+    greeting
+        .iter_mut()
+        .try_for_each(|word| stream.read_exact(word))?;
     let is_ours = greeting[0] == GREETING && u64::from_le_bytes(greeting[1]) == count as u64;
     let process = usize::try_from(u64::from_le_bytes(greeting[2])).map_err(io::Error::other)?;
-    is_ours.then_some(process).ok_or_else(|| io::Error::other("not a process of this exploration"))
+    is_ours
+        .then_some(process)
+        .ok_or_else(|| io::Error::other("not a process of this exploration"))
 }

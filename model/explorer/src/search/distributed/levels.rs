@@ -30,31 +30,45 @@ impl<const W: usize> Search<'_, W> {
         let mut member = Member::new(Link::connect(cluster)?);
         self.distribution.processes = cluster.hosts.len();
         self.others.count = u64::from(member.link.processes) - 1;
-        let explored =
-            self.explore_together(&mut member, cluster).and_then(|()| self.share_discoveries(&mut member));
+        let explored = self
+            .explore_together(&mut member, cluster)
+            .and_then(|()| self.share_discoveries(&mut member));
         if explored.is_ok() || member.agreed.is_error_announced {
             member.link.close();
         }
         let discoveries = explored?;
         self.workers[0].tally = member.agreed.tally;
-        Ok(self.report(Numbered { discoveries, ..Numbered::default() }))
+        Ok(self.report(Numbered {
+            discoveries,
+            ..Numbered::default()
+        }))
     }
 
     fn explore_together(&mut self, member: &mut Member<W>, cluster: &Cluster) -> Result<(), Error> {
         let mut left = self.start_together(member, cluster)?;
         while self.limit.is_none() {
             if member.agreed.left == 0 {
-                let Some(level) = self.next_level(member.agreed.frontier > 0) else { break };
+                let Some(level) = self.next_level(member.agreed.frontier > 0) else {
+                    break;
+                };
                 left = level;
             }
             left = self.round(member, left)?;
             member.agreed.rounds += 1;
-            let status = self.error().map_or_else(|| Ok(self.status(member, &left)), Err);
+            let status = self
+                .error()
+                .map_or_else(|| Ok(self.status(member, &left)), Err);
             let statuses = self.agree(member, status)?;
             if member.agreed.left == 0 {
                 self.end_level();
-                self.reported |= statuses.iter().fold(0, |found, status| found | status.found);
-                let most = statuses.iter().map(|status| status.frontier).max().unwrap_or(0);
+                self.reported |= statuses
+                    .iter()
+                    .fold(0, |found, status| found | status.found);
+                let most = statuses
+                    .iter()
+                    .map(|status| status.frontier)
+                    .max()
+                    .unwrap_or(0);
                 self.distribution.levels.push(SharedLevel {
                     depth: self.depth,
                     states: member.agreed.frontier,
@@ -82,20 +96,41 @@ impl<const W: usize> Search<'_, W> {
         cluster: &Cluster,
     ) -> Result<Vec<Range<u32>>, Error> {
         let settings = self.settings;
-        let model = (self.space.identity(), format!("{:?}", settings.mode), settings.max_depth);
-        let options = (settings.keeps_going, settings.resume.is_some(), settings.checkpoint.is_some());
-        let identity =
-            content_hash(Domain::Summary, &(model, options, cluster.split_at, cluster.hosts.len()));
-        let resume = settings.resume.as_deref().map(|base| directory_of(member, base));
+        let model = (
+            self.space.identity(),
+            format!("{:?}", settings.mode),
+            settings.max_depth,
+        );
+        let options = (
+            settings.keeps_going,
+            settings.resume.is_some(),
+            settings.checkpoint.is_some(),
+        );
+        let identity = content_hash(
+            Domain::Summary,
+            &(model, options, cluster.split_at, cluster.hosts.len()),
+        );
+        let resume = settings
+            .resume
+            .as_deref()
+            .map(|base| directory_of(member, base));
         let saved = resume.as_deref().map_or(Ok(Vec::new()), saved);
-        let statuses = member.exchange(saved.map(|saved| Status { identity, saved, ..Status::default() }))?;
+        let statuses = member.exchange(saved.map(|saved| Status {
+            identity,
+            saved,
+            ..Status::default()
+        }))?;
         if statuses.iter().any(|status| status.identity != identity) {
             member.agreed.is_error_announced = true;
-            return Err(Error::Cluster("the processes run different models or options".into()));
+            return Err(Error::Cluster(
+                "the processes run different models or options".into(),
+            ));
         }
         let left = match resume {
             Some(directory) => self.load_common(member, &directory, &statuses),
-            None => self.explore_first_levels(member, cluster.split_at).map(|()| Vec::new()),
+            None => self
+                .explore_first_levels(member, cluster.split_at)
+                .map(|()| Vec::new()),
         };
         let status = left.clone().map(|left| self.status(member, &left));
         self.agree(member, status)?;
@@ -119,7 +154,14 @@ impl<const W: usize> Search<'_, W> {
         }
         let (me, mut fingerprint) = (member.link.process as usize, self.space.fingerprinter());
         let owned = |&at: &u32| member.partition.owner(fingerprint(&self.records.read(at))) == me;
-        self.frontier = self.frontier.iter().cloned().flatten().filter(owned).map(|at| at..at + 1).collect();
+        self.frontier = self
+            .frontier
+            .iter()
+            .cloned()
+            .flatten()
+            .filter(owned)
+            .map(|at| at..at + 1)
+            .collect();
         // The first process keeps the counts of the first levels, and all others start again from 0.
         if me != 0 {
             self.gather();
@@ -141,7 +183,10 @@ impl<const W: usize> Search<'_, W> {
             left: states(left),
             frontier: states(&self.frontier) + states(&worker.cursor.assigned()),
             reported: self.reported,
-            found: worker.found.iter().rfold(0, |found, last| found << 1 | u64::from(last.is_some())),
+            found: worker
+                .found
+                .iter()
+                .rfold(0, |found, last| found << 1 | u64::from(last.is_some())),
             limit: self.limit,
             saves: self.is_save_due(member),
             queries: std::mem::take(&mut member.queries_sent),
@@ -160,8 +205,15 @@ impl<const W: usize> Search<'_, W> {
         let mut statuses = member.exchange(status)?;
         let sum = |of: fn(&Status) -> u64| statuses.iter().map(of).sum::<u64>();
         let (states_here, steps_here) = self.totals.counts();
-        let did = (sum(|status| status.states) - states_here, sum(|status| status.generated) - steps_here);
-        self.others = Others { did, states_here, ..self.others };
+        let did = (
+            sum(|status| status.states) - states_here,
+            sum(|status| status.generated) - steps_here,
+        );
+        self.others = Others {
+            did,
+            states_here,
+            ..self.others
+        };
         self.limit = statuses.iter().find_map(|status| status.limit);
         (member.agreed.left, member.agreed.frontier) =
             (sum(|status| status.left), sum(|status| status.frontier));
@@ -180,7 +232,9 @@ impl<const W: usize> Search<'_, W> {
 
     /// Writes a checkpoint, as all processes do after this round. The previous one is kept.
     fn save_together(&mut self, member: &mut Member<W>, left: &[Range<u32>]) -> Result<(), Error> {
-        let Some((base, _)) = &self.settings.checkpoint else { return Ok(()) };
+        let Some((base, _)) = &self.settings.checkpoint else {
+            return Ok(());
+        };
         let directory = directory_of(member, base);
         let written = self.save(&of_round(&directory, member.agreed.rounds), left);
         let status = written.map(|()| self.status(member, left));
@@ -203,8 +257,10 @@ impl<const W: usize> Search<'_, W> {
     ) -> Result<Vec<Range<u32>>, Error> {
         let is_common = |round: &&u64| statuses.iter().all(|status| status.saved.contains(round));
         let latest = statuses[0].saved.iter().filter(is_common).max();
-        member.agreed.rounds =
-            *latest.ok_or(Error::checkpoint(directory, "the processes have none in common"))?;
+        member.agreed.rounds = *latest.ok_or(Error::checkpoint(
+            directory,
+            "the processes have none in common",
+        ))?;
         self.load(&of_round(directory, member.agreed.rounds))
     }
 }
@@ -215,15 +271,21 @@ impl<const W: usize> Member<W> {
         let status = match status {
             Ok(status) => status,
             Err(error) => {
-                let announced =
-                    self.link.agree(Status { error: Some(error.to_string()), ..Status::default() });
+                let announced = self.link.agree(Status {
+                    error: Some(error.to_string()),
+                    ..Status::default()
+                });
                 self.agreed.is_error_announced = announced.is_ok();
                 return Err(error);
             }
         };
         let statuses = self.link.agree(status)?;
-        let failed = statuses.iter().find_map(|status| Some((status.from, status.error.as_ref()?)));
-        let Some((process, error)) = failed else { return Ok(statuses) };
+        let failed = statuses
+            .iter()
+            .find_map(|status| Some((status.from, status.error.as_ref()?)));
+        let Some((process, error)) = failed else {
+            return Ok(statuses);
+        };
         self.agreed.is_error_announced = true;
         Err(Error::Cluster(format!("process {process} failed: {error}")))
     }
@@ -231,7 +293,10 @@ impl<const W: usize> Member<W> {
 
 /// Returns the checkpoint directory of this process. Processes may share one base directory.
 fn directory_of<const W: usize>(member: &Member<W>, base: &Path) -> PathBuf {
-    base.join(format!("{}-of-{}", member.link.process, member.link.processes))
+    base.join(format!(
+        "{}-of-{}",
+        member.link.process, member.link.processes
+    ))
 }
 
 /// Returns the directory of the checkpoint that was written after this round.
@@ -243,9 +308,12 @@ fn of_round(directory: &Path, round: u64) -> PathBuf {
 fn saved(directory: &Path) -> Result<Vec<u64>, Error> {
     let entries = fs::read_dir(directory).and_then(Iterator::collect::<io::Result<Vec<_>>>);
     let entries = entries.map_err(|error| Error::checkpoint(directory, error))?;
-    let complete = entries.iter().filter(|entry| entry.path().join(checkpoint::FILE).exists());
-    let mut rounds: Vec<u64> =
-        complete.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
+    let complete = entries
+        .iter()
+        .filter(|entry| entry.path().join(checkpoint::FILE).exists());
+    let mut rounds: Vec<u64> = complete
+        .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+        .collect();
     rounds.sort_unstable();
     Ok(rounds)
 }

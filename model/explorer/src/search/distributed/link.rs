@@ -89,7 +89,9 @@ impl Link {
         let (mut builders, guard) =
             initialize_networking_from_sockets(inner, sockets, cluster.process, 1, hooks)
                 .map_err(to_error)?;
-        let builder = builders.pop().ok_or(Error::Cluster("timely has no worker".into()))?;
+        let builder = builders
+            .pop()
+            .ok_or(Error::Cluster("timely has no worker".into()))?;
         let allocator = Allocator::Tcp(builder.build());
         // Sleep when idle instead of spinning: the threads that expand states need the CPU.
         let config = timely::WorkerConfig::default().idle_spin(Duration::ZERO);
@@ -99,8 +101,9 @@ impl Link {
         let mut input = InputHandle::new();
         let mut probe = ProbeHandle::new();
         worker.dataflow(|scope| dataflow(scope, &mut input, &mut probe, &mailbox));
-        let number =
-            |place: usize| u32::try_from(place).map_err(|_| Error::Cluster("too many processes".into()));
+        let number = |place: usize| {
+            u32::try_from(place).map_err(|_| Error::Cluster("too many processes".into()))
+        };
         Ok(Link {
             process: number(cluster.process)?,
             processes: number(cluster.hosts.len())?,
@@ -126,7 +129,11 @@ impl Link {
     }
 
     fn send(&mut self, to: u32, payload: Payload) {
-        self.input.send(Packet { from: self.process, to, payload });
+        self.input.send(Packet {
+            from: self.process,
+            to,
+            payload,
+        });
     }
 
     /// Asks the owner of these fingerprints which of them are new.
@@ -138,7 +145,8 @@ impl Link {
     pub fn request_round_end(&mut self) {
         let round = self.round();
         let below = round + 1;
-        self.others().for_each(|to| self.send(to, Payload::EndRound(round)));
+        self.others()
+            .for_each(|to| self.send(to, Payload::EndRound(round)));
         let mut mailbox = self.mailbox.borrow_mut();
         mailbox.ended_below = mailbox.ended_below.max(below);
     }
@@ -170,8 +178,11 @@ impl Link {
 
     /// Answers a query from another process. `bits` has one bit for each fingerprint, set if it is new.
     pub fn answer(&mut self, query: Query, bits: Vec<u64>) {
-        let packet =
-            Packet { from: self.process, to: query.from, payload: Payload::Answer(query.number, bits) };
+        let packet = Packet {
+            from: self.process,
+            to: query.from,
+            payload: Payload::Answer(query.number, bits),
+        };
         let mut mailbox = self.mailbox.borrow_mut();
         mailbox.replies.push((query.capability, packet));
         if let Some(activator) = &mailbox.activator {
@@ -193,7 +204,11 @@ impl Link {
         }
         // If a connection breaks after the check above, timely panics.
         let worker = &mut self.worker;
-        let stepped = catch(|| worker.as_mut().is_some_and(|worker| worker.step_or_park(Some(wait))));
+        let stepped = catch(|| {
+            worker
+                .as_mut()
+                .is_some_and(|worker| worker.step_or_park(Some(wait)))
+        });
         match self.health.lost() {
             Some(process) => Err(lost(process)),
             None => stepped.map(drop).map_err(Error::Cluster),
@@ -205,16 +220,28 @@ impl Link {
     pub fn agree(&mut self, status: Status) -> Result<Vec<Status>, Error> {
         let number = self.agreement;
         self.agreement += 1;
-        let status = Status { number, from: self.process, ..status };
+        let status = Status {
+            number,
+            from: self.process,
+            ..status
+        };
         for to in self.others() {
             self.send(to, Payload::Status(Box::new(status.clone())));
         }
-        self.mailbox.borrow_mut().statuses.insert((number, self.process), status);
+        self.mailbox
+            .borrow_mut()
+            .statuses
+            .insert((number, self.process), status);
         loop {
             self.step(Duration::ZERO)?;
             let keys = (0..self.processes).map(|from| (number, from));
-            if keys.clone().all(|key| self.mailbox.borrow().statuses.contains_key(&key)) {
-                return Ok(keys.filter_map(|key| self.mailbox.borrow_mut().statuses.remove(&key)).collect());
+            if keys
+                .clone()
+                .all(|key| self.mailbox.borrow().statuses.contains_key(&key))
+            {
+                return Ok(keys
+                    .filter_map(|key| self.mailbox.borrow_mut().statuses.remove(&key))
+                    .collect());
             }
             self.step(Duration::from_millis(5))?;
         }
@@ -222,7 +249,9 @@ impl Link {
 
     /// Ends the dataflow together with all other processes.
     pub fn close(mut self) {
-        let (Some(mut worker), Some(guard)) = (self.worker.take(), self.guard.take()) else { return };
+        let (Some(mut worker), Some(guard)) = (self.worker.take(), self.guard.take()) else {
+            return;
+        };
         self.input = InputHandle::new();
         let health = Arc::clone(&self.health);
         let ended = catch(|| {
@@ -244,7 +273,9 @@ impl Link {
 impl Drop for Link {
     /// Shuts down all connections if the link was not closed properly, so that no other process waits for this one.
     fn drop(&mut self) {
-        let Some(guard) = self.guard.take() else { return };
+        let Some(guard) = self.guard.take() else {
+            return;
+        };
         for connection in &self.connections {
             // Fails only if the connection is already shut down.
             let _ = connection.shutdown(Shutdown::Both);
@@ -269,11 +300,15 @@ fn dataflow(
 ) {
     let (of_owner, of_asker) = (Rc::clone(mailbox), Rc::clone(mailbox));
     // An input holds messages for other processes back until its time advances. An operator sends them immediately.
-    let sent = scope.input_from(input).unary::<Packets, _, _, _>(Pipeline, "sender", |_, _| {
-        move |input, output| {
-            input.for_each(|capability, packets| output.session(&capability).give_container(packets));
-        }
-    });
+    let sent = scope
+        .input_from(input)
+        .unary::<Packets, _, _, _>(Pipeline, "sender", |_, _| {
+            move |input, output| {
+                input.for_each(|capability, packets| {
+                    output.session(&capability).give_container(packets)
+                });
+            }
+        });
     let to = |packet: &Packet| u64::from(packet.to);
     let answered = sent.unary::<Packets, _, _, _>(Exchange::new(to), "owner", |_, info| {
         of_owner.borrow_mut().activator = Some(scope.activator_for(info.address));
@@ -286,8 +321,15 @@ fn dataflow(
                         mailbox.arrived(payload);
                         continue;
                     };
-                    let query = |capability| Query { from, number, fingerprints, capability };
-                    mailbox.queries.extend(capability.retain_least(port).map(query));
+                    let query = |capability| Query {
+                        from,
+                        number,
+                        fingerprints,
+                        capability,
+                    };
+                    mailbox
+                        .queries
+                        .extend(capability.retain_least(port).map(query));
                 }
             });
             for (capability, packet) in std::mem::take(&mut mailbox.replies) {
@@ -299,7 +341,9 @@ fn dataflow(
         move |input, _| {
             input.for_each(|_, packets| {
                 let mut mailbox = of_asker.borrow_mut();
-                packets.drain(..).for_each(|packet| mailbox.arrived(packet.payload));
+                packets
+                    .drain(..)
+                    .for_each(|packet| mailbox.arrived(packet.payload));
             });
         }
     });

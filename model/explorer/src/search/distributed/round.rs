@@ -51,7 +51,10 @@ pub(crate) struct Agreed {
 
 impl<const W: usize> Member<W> {
     pub fn new(link: Link) -> Member<W> {
-        let partition = Arc::new(Partition::new(link.process as usize, link.processes as usize));
+        let partition = Arc::new(Partition::new(
+            link.process as usize,
+            link.processes as usize,
+        ));
         Member {
             link,
             partition,
@@ -66,12 +69,18 @@ impl<const W: usize> Member<W> {
     /// table is full.
     fn pump(&mut self, search: &Search<W>) -> Result<(), Error> {
         let has_sent = self.send_queries();
-        self.link.step(if has_sent { Duration::ZERO } else { WAIT })?;
+        self.link
+            .step(if has_sent { Duration::ZERO } else { WAIT })?;
         for (number, bits) in self.link.take_answers() {
             let unexpected = || Error::Cluster("received an answer to an unknown query".into());
             let asked = self.pending.remove(&number).ok_or_else(unexpected)?;
-            let is_new = |at: usize| bits.get(at / 64).is_some_and(|word| word >> (at % 64) & 1 == 1);
-            let new = (0..asked.len()).filter(|at| is_new(*at)).map(|at| asked[at]);
+            let is_new = |at: usize| {
+                bits.get(at / 64)
+                    .is_some_and(|word| word >> (at % 64) & 1 == 1)
+            };
+            let new = (0..asked.len())
+                .filter(|at| is_new(*at))
+                .map(|at| asked[at]);
             self.partition.answered(asked.len(), new.collect());
         }
         while search.has_room()
@@ -88,9 +97,16 @@ impl<const W: usize> Member<W> {
         let outgoing = self.partition.take_outgoing();
         let any = !outgoing.is_empty();
         for (owner, candidates) in outgoing {
-            let fingerprints = candidates.iter().map(|candidate| candidate.fingerprint).collect();
+            let fingerprints = candidates
+                .iter()
+                .map(|candidate| candidate.fingerprint)
+                .collect();
             self.queries_sent += candidates.len() as u64;
-            self.link.query(u32::try_from(owner).unwrap_or(u32::MAX), self.next_query, fingerprints);
+            self.link.query(
+                u32::try_from(owner).unwrap_or(u32::MAX),
+                self.next_query,
+                fingerprints,
+            );
             self.pending.insert(self.next_query, candidates);
             self.next_query += 1;
         }
@@ -129,23 +145,33 @@ impl<const W: usize> Search<'_, W> {
 
     /// Returns whether it is time for a checkpoint. Only the first process decides this; all others return false.
     pub fn is_save_due(&self, member: &Member<W>) -> bool {
-        let checkpoint = self.settings.checkpoint.as_ref().filter(|_| member.link.process == 0);
-        checkpoint
-            .is_some_and(|(_, every)| self.last_checkpoint.elapsed() >= (*every).max(CHECKPOINT_INTERVAL_MIN))
+        let checkpoint = self
+            .settings
+            .checkpoint
+            .as_ref()
+            .filter(|_| member.link.process == 0);
+        checkpoint.is_some_and(|(_, every)| {
+            self.last_checkpoint.elapsed() >= (*every).max(CHECKPOINT_INTERVAL_MIN)
+        })
     }
 
     /// Inserts fingerprints that another process asks for. Returns one bit for each, set if it was new.
     fn grant(&self, fingerprints: &[u64]) -> Vec<u64> {
-        let touch = |touched, fingerprint: &u64| touched ^ self.visited.touch(table_key(*fingerprint));
+        let touch =
+            |touched, fingerprint: &u64| touched ^ self.visited.touch(table_key(*fingerprint));
         std::hint::black_box(fingerprints.iter().fold(0, touch));
         let mut bits = vec![0_u64; fingerprints.len().div_ceil(64)];
         for (at, &fingerprint) in fingerprints.iter().enumerate() {
             let word = fingerprint.max(1);
-            let known = self.visited.insert(table_key(fingerprint), word, || (), |stored| stored == word);
+            let known =
+                self.visited
+                    .insert(table_key(fingerprint), word, || (), |stored| stored == word);
             bits[at / 64] |= u64::from(known.is_none()) << (at % 64);
         }
         let granted = bits.iter().map(|word| u64::from(word.count_ones())).sum();
-        self.totals.other_words.fetch_add(granted, Ordering::Relaxed);
+        self.totals
+            .other_words
+            .fetch_add(granted, Ordering::Relaxed);
         bits
     }
 
@@ -167,7 +193,10 @@ impl<const W: usize> Search<'_, W> {
                 break;
             }
         }
-        assert!(member.pending.is_empty(), "a round ended with unanswered queries");
+        assert!(
+            member.pending.is_empty(),
+            "a round ended with unanswered queries"
+        );
         self.limit = self.is_full.then_some(Limit::States).or(self.limit);
         Ok(())
     }

@@ -35,7 +35,12 @@ pub struct History {
 
 impl Recorder {
     /// Returns the next history, if the message is recorded. `direction` distinguishes sent from delivered messages.
-    pub fn record(&self, history: &History, envelope: Envelope<&u8>, direction: u8) -> Option<History> {
+    pub fn record(
+        &self,
+        history: &History,
+        envelope: Envelope<&u8>,
+        direction: u8,
+    ) -> Option<History> {
         if self.only.is_some_and(|only| only != *envelope.msg) {
             return None;
         }

@@ -49,7 +49,10 @@ fn list(f: &mut Formatter<'_>, effects: &[Effect]) -> fmt::Result {
 impl Debug for Trigger {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
-            Trigger::Message { msg, from: Some(from) } => write!(f, "m{msg} from {from:?}"),
+            Trigger::Message {
+                msg,
+                from: Some(from),
+            } => write!(f, "m{msg} from {from:?}"),
             Trigger::Message { msg, from: None } => write!(f, "m{msg}"),
             Trigger::Timeout(timer) => write!(f, "t{timer}"),
             Trigger::Random(random) => write!(f, "r{random}"),

@@ -9,8 +9,9 @@ use proptest::strategy::{NewTree, ValueTree};
 use proptest::test_runner::{RngAlgorithm, TestCaseResult, TestError, TestRng, TestRunner};
 
 use super::{
-    Boundary, CHOICES, Cfg, Effect, KEYS, MESSAGES, NetworkKind, Next, PROPERTIES, Peer, Recorder, Recording,
-    Rule, SAVED, STATES_MAX, STATES_MIN, Sent, Start, System, TIMERS, Table, Trigger, VALUES,
+    Boundary, CHOICES, Cfg, Effect, KEYS, MESSAGES, NetworkKind, Next, PROPERTIES, Peer, Recorder,
+    Recording, Rule, SAVED, STATES_MAX, STATES_MIN, Sent, Start, System, TIMERS, Table, Trigger,
+    VALUES,
 };
 
 /// Checks the same `cases` systems in every run.
@@ -19,7 +20,11 @@ use super::{
 ///
 /// Panics if a check fails, with the smallest system that fails it.
 pub fn for_each_system(cases: u32, check: impl Fn(&System) -> TestCaseResult) {
-    let config = ProptestConfig { cases, failure_persistence: None, ..ProptestConfig::default() };
+    let config = ProptestConfig {
+        cases,
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    };
     let rng = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
     match TestRunner::new_with_rng(config, rng).run(&systems(), |system| check(&system)) {
         Ok(()) => {}
@@ -30,7 +35,8 @@ pub fn for_each_system(cases: u32, check: impl Fn(&System) -> TestCaseResult) {
 
 /// Generates systems with at most [`STATES_MAX`] states. Nine of ten have more than [`STATES_MIN`].
 pub fn systems() -> impl Strategy<Value = System> {
-    let small = || any_systems().prop_filter("too many states", |system| system.is_small(STATES_MAX));
+    let small =
+        || any_systems().prop_filter("too many states", |system| system.is_small(STATES_MAX));
     prop_oneof![9 => NotTrivial(small()), 1 => small()]
 }
 
@@ -57,27 +63,45 @@ impl<S: Strategy<Value = System>> Strategy for NotTrivial<S> {
 fn any_systems() -> impl Strategy<Value = System> {
     let names: Vec<_> = PROPERTIES[1..].iter().map(|(_, name, _)| *name).collect();
     let properties = subsequence(names, 0..PROPERTIES.len());
-    let network = prop_oneof![Just(NetworkKind::Set), Just(NetworkKind::Bag), Just(NetworkKind::Ordered)];
+    let network = prop_oneof![
+        Just(NetworkKind::Set),
+        Just(NetworkKind::Bag),
+        Just(NetworkKind::Ordered)
+    ];
     let shape = (network, any::<bool>(), 0..=2_usize);
-    (vec(table(), 1..=3), shape, vec(sent(), 0..=2), option::weighted(0.2, sent()), cfg(), properties)
-        .prop_map(|(tables, (network, lossy, max_crashes), sent, delivered, cfg, properties)| System {
-            tables,
-            network,
-            sent,
-            delivered,
-            lossy,
-            max_crashes,
-            cfg,
-            properties,
-        })
+    (
+        vec(table(), 1..=3),
+        shape,
+        vec(sent(), 0..=2),
+        option::weighted(0.2, sent()),
+        cfg(),
+        properties,
+    )
+        .prop_map(
+            |(tables, (network, lossy, max_crashes), sent, delivered, cfg, properties)| System {
+                tables,
+                network,
+                sent,
+                delivered,
+                lossy,
+                max_crashes,
+                cfg,
+                properties,
+            },
+        )
 }
 
 fn cfg() -> impl Strategy<Value = Cfg> {
     let boundary = (2..=5_usize, option::weighted(0.25, 8..=40_u64))
         .prop_map(|(network_max, holes)| Boundary { network_max, holes });
     let recorder = || option::weighted(0.5, recorder());
-    (option::weighted(0.9, boundary), recorder(), recorder())
-        .prop_map(|(boundary, record_in, record_out)| Cfg { boundary, record_in, record_out })
+    (option::weighted(0.9, boundary), recorder(), recorder()).prop_map(
+        |(boundary, record_in, record_out)| Cfg {
+            boundary,
+            record_in,
+            record_out,
+        },
+    )
 }
 
 fn recorder() -> impl Strategy<Value = Recorder> {
@@ -103,7 +127,8 @@ fn peer() -> impl Strategy<Value = Peer> {
 }
 
 fn table() -> impl Strategy<Value = Table> {
-    ([start(), start(), start()], vec(rule(), 0..=12)).prop_map(|(starts, rules)| Table { starts, rules })
+    ([start(), start(), start()], vec(rule(), 0..=12))
+        .prop_map(|(starts, rules)| Table { starts, rules })
 }
 
 fn start() -> impl Strategy<Value = Start> {
@@ -111,15 +136,21 @@ fn start() -> impl Strategy<Value = Start> {
 }
 
 fn rule() -> impl Strategy<Value = Rule> {
-    let message =
-        (0..MESSAGES, option::weighted(0.2, peer())).prop_map(|(msg, from)| Trigger::Message { msg, from });
+    let message = (0..MESSAGES, option::weighted(0.2, peer()))
+        .prop_map(|(msg, from)| Trigger::Message { msg, from });
     let on = prop_oneof![
         4 => message,
         1 => (0..CHOICES).prop_map(Trigger::Random),
         1 => (0..TIMERS).prop_map(Trigger::Timeout),
     ];
-    let reacting = (on, option::weighted(0.4, 0..VALUES), reaction())
-        .prop_map(|(on, value, (next, effects))| Rule { on, value, next, effects });
+    let reacting = (on, option::weighted(0.4, 0..VALUES), reaction()).prop_map(
+        |(on, value, (next, effects))| Rule {
+            on,
+            value,
+            next,
+            effects,
+        },
+    );
     prop_oneof![7 => reacting, 1 => renewal()]
 }
 
@@ -132,8 +163,12 @@ fn reaction() -> impl Strategy<Value = (Next, Vec<Effect>)> {
             2 => Just(Next::Note),
         ]
     };
-    let twice = (next(), peer(), 0..MESSAGES)
-        .prop_map(|(next, to, msg)| (next, vec![Effect::Send { to, msg }, Effect::Send { to, msg }]));
+    let twice = (next(), peer(), 0..MESSAGES).prop_map(|(next, to, msg)| {
+        (
+            next,
+            vec![Effect::Send { to, msg }, Effect::Send { to, msg }],
+        )
+    });
     prop_oneof![
         10 => (next(), vec(effect(), 0..=2)),
         1 => twice,
@@ -145,14 +180,18 @@ fn reaction() -> impl Strategy<Value = (Next, Vec<Effect>)> {
 /// timer is set only once.
 fn renewal() -> impl Strategy<Value = Rule> {
     let next = prop_oneof![3 => Just(Next::Keep), 1 => Just(Next::Touch)];
-    (0..TIMERS, option::weighted(0.5, 0..VALUES), next, 1..=2_usize).prop_map(
-        |(timer, value, next, times)| Rule {
+    (
+        0..TIMERS,
+        option::weighted(0.5, 0..VALUES),
+        next,
+        1..=2_usize,
+    )
+        .prop_map(|(timer, value, next, times)| Rule {
             on: Trigger::Timeout(timer),
             value,
             next,
             effects: vec![Effect::SetTimer(timer); times],
-        },
-    )
+        })
 }
 
 fn effect() -> impl Strategy<Value = Effect> {

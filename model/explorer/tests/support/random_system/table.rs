@@ -111,9 +111,16 @@ pub struct TableActor {
 
 impl TableActor {
     /// Applies the first rule that matches `event`.
-    fn react(&self, id: Id, state: &mut Cow<'_, TableState>, event: &Event, out: &mut Out<TableActor>) {
+    fn react(
+        &self,
+        id: Id,
+        state: &mut Cow<'_, TableState>,
+        event: &Event,
+        out: &mut Out<TableActor>,
+    ) {
         let matches = |rule: &&Rule| {
-            event.triggers(rule.on, id, self.actors) && rule.value.is_none_or(|value| value == state.value)
+            event.triggers(rule.on, id, self.actors)
+                && rule.value.is_none_or(|value| value == state.value)
         };
         let Some(rule) = self.table.rules.iter().find(matches) else {
             return;
@@ -141,7 +148,9 @@ impl TableActor {
                 Effect::Send { to, msg } => out.send(to.id(id, self.actors), *msg),
                 Effect::SetTimer(timer) => out.set_timer(*timer, model_timeout()),
                 Effect::CancelTimer(timer) => out.cancel_timer(*timer),
-                Effect::Choose { key, among } => out.choose_random(format!("key {key}"), among.clone()),
+                Effect::Choose { key, among } => {
+                    out.choose_random(format!("key {key}"), among.clone())
+                }
                 Effect::Save(saved) => out.save(*saved),
             }
         }
@@ -158,10 +167,20 @@ impl Actor for TableActor {
     fn on_start(&self, id: Id, storage: &Option<u8>, out: &mut Out<Self>) -> TableState {
         let start = &self.table.starts[storage.map_or(0, |saved| 1 + usize::from(saved))];
         self.issue(id, &start.effects, out);
-        TableState { value: start.value, notes: Vec::new() }
+        TableState {
+            value: start.value,
+            notes: Vec::new(),
+        }
     }
 
-    fn on_msg(&self, id: Id, state: &mut Cow<'_, TableState>, src: Id, msg: u8, out: &mut Out<Self>) {
+    fn on_msg(
+        &self,
+        id: Id,
+        state: &mut Cow<'_, TableState>,
+        src: Id,
+        msg: u8,
+        out: &mut Out<Self>,
+    ) {
         self.react(id, state, &Event::Message { src, msg }, out);
     }
 

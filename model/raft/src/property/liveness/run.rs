@@ -8,7 +8,8 @@ use std::hash::Hash;
 use std::rc::Rc;
 
 use raftlab_core::{
-    Apply, Batch, Driver, Input, Message, NodeId, Output, Raft, Role, Span, Term, Time, Timer, Timing,
+    Apply, Batch, Driver, Input, Message, NodeId, Output, Raft, Role, Span, Term, Time, Timer,
+    Timing,
 };
 use siphasher::sip128::{Hasher128, SipHasher13};
 
@@ -73,8 +74,14 @@ impl End {
     /// Returns the end of a phase that starts at the time `now`.
     fn of(length: Length, now: u64) -> End {
         match length {
-            Length::Exactly(duration) => End { time: now + duration, waits_until: None },
-            Length::UntilSettled => End { time: now + WAIT_MIN, waits_until: Some(now + WAIT_MAX) },
+            Length::Exactly(duration) => End {
+                time: now + duration,
+                waits_until: None,
+            },
+            Length::UntilSettled => End {
+                time: now + WAIT_MIN,
+                waits_until: Some(now + WAIT_MAX),
+            },
         }
     }
 
@@ -82,9 +89,15 @@ impl End {
     fn postponed(self, needs_election: impl FnOnce() -> bool) -> Option<End> {
         let limit = self.waits_until?;
         if self.time < limit && needs_election() {
-            Some(End { time: self.time + ELECTION, ..self })
+            Some(End {
+                time: self.time + ELECTION,
+                ..self
+            })
         } else {
-            Some(End { time: self.time + CATCH_UP, waits_until: None })
+            Some(End {
+                time: self.time + CATCH_UP,
+                waits_until: None,
+            })
         }
     }
 }
@@ -113,7 +126,8 @@ impl Host {
             Some(hasty) if hasty == raft.id() => ELECTION / 2,
             Some(_) => 2 * ELECTION,
         };
-        let timing = Timing::new(Span(HEARTBEAT), Span(election)).expect("heartbeats are more frequent");
+        let timing =
+            Timing::new(Span(HEARTBEAT), Span(election)).expect("heartbeats are more frequent");
 
         // The seed depends on the term too, so that the same server is not the first to time out in every state.
         let seed = raft.term().0 << 32 | raft.id().0;
@@ -124,7 +138,11 @@ impl Host {
             driver,
             writing: server.writing.clone(),
             received: server.received.clone(),
-            inputs: server.saving.map(|through| snapshot::take(raft, through)).into_iter().collect(),
+            inputs: server
+                .saving
+                .map(|through| snapshot::take(raft, through))
+                .into_iter()
+                .collect(),
             retried: Vec::new(),
             stopwatch: first.checks_timers.then(|| Stopwatch::start(now, raft)),
         }
@@ -147,7 +165,10 @@ impl Host {
 impl Run {
     /// Returns a run that records its events.
     pub(super) fn with_timeline() -> Run {
-        Run { timeline: Some(Vec::new()), ..Run::default() }
+        Run {
+            timeline: Some(Vec::new()),
+            ..Run::default()
+        }
     }
 
     /// Returns the recorded events.
@@ -161,10 +182,19 @@ impl Run {
         servers: &[&Server],
         phases: &[Phase],
     ) -> Result<Vec<Vec<Raft>>, String> {
-        let Some(first) = phases.first() else { return Ok(Vec::new()) };
+        let Some(first) = phases.first() else {
+            return Ok(Vec::new());
+        };
         // A lease of the search ends at a reading of its server's clock, so time must not go back for any server.
-        self.now = servers.iter().map(|server| u64::from(server.clock.now)).max().unwrap_or_default();
-        self.hosts = servers.iter().map(|server| Host::start(server, Time(self.now), first)).collect();
+        self.now = servers
+            .iter()
+            .map(|server| u64::from(server.clock.now))
+            .max()
+            .unwrap_or_default();
+        self.hosts = servers
+            .iter()
+            .map(|server| Host::start(server, Time(self.now), first))
+            .collect();
 
         let mut ends = Vec::new();
         for phase in phases {
@@ -206,7 +236,11 @@ impl Run {
         moments: &mut Vec<Moment>,
     ) -> Result<Option<Rc<Run>>, String> {
         let mut end = End::of(phase.length, self.now);
-        let mut proposal = if phase.proposes { self.now + FIRST_PROPOSAL } else { u64::MAX };
+        let mut proposal = if phase.proposes {
+            self.now + FIRST_PROPOSAL
+        } else {
+            u64::MAX
+        };
         self.begin_phase(phase)?;
 
         for _ in 0..WAKEUPS_MAX {
@@ -224,13 +258,25 @@ impl Run {
                 moments.push(moment);
             }
 
-            let timeout = self.hosts.iter().filter_map(|host| host.driver.next_due()).min();
-            let arrival =
-                if self.delayed.is_empty() { u64::MAX } else { (self.now + 1).next_multiple_of(HEARTBEAT) };
-            let next = timeout.map_or(u64::MAX, |due| due.0).min(arrival).min(proposal);
+            let timeout = self
+                .hosts
+                .iter()
+                .filter_map(|host| host.driver.next_due())
+                .min();
+            let arrival = if self.delayed.is_empty() {
+                u64::MAX
+            } else {
+                (self.now + 1).next_multiple_of(HEARTBEAT)
+            };
+            let next = timeout
+                .map_or(u64::MAX, |due| due.0)
+                .min(arrival)
+                .min(proposal);
             self.advance_to(next.min(end.time))?;
             if next > end.time {
-                let Some(later) = end.postponed(|| self.needs_election(phase)) else { return Ok(None) };
+                let Some(later) = end.postponed(|| self.needs_election(phase)) else {
+                    return Ok(None);
+                };
                 end = later;
                 continue;
             }
@@ -263,8 +309,12 @@ impl Run {
 
     /// Returns whether some servers could be elected despite the faults of the phase, but none of them leads.
     fn needs_election(&self, phase: &Phase) -> bool {
-        let can_talk = |a: NodeId, b: NodeId| a == b || !((phase.is_cut)(a, b) || (phase.is_cut)(b, a));
-        let working: Vec<&Raft> = self.rafts().filter(|raft| !(phase.is_stalled)(raft.id())).collect();
+        let can_talk =
+            |a: NodeId, b: NodeId| a == b || !((phase.is_cut)(a, b) || (phase.is_cut)(b, a));
+        let working: Vec<&Raft> = self
+            .rafts()
+            .filter(|raft| !(phase.is_stalled)(raft.id()))
+            .collect();
 
         let mut is_possible = false;
         for candidate in &working {
@@ -298,7 +348,9 @@ impl Run {
         let mut was_any_due = false;
         for at in 0..self.hosts.len() {
             let host = &mut self.hosts[at];
-            let Some(timer) = host.driver.due(now) else { continue };
+            let Some(timer) = host.driver.due(now) else {
+                continue;
+            };
             was_any_due = true;
             if !host.lets_fire(timer, phase) {
                 host.driver.skip_timeout(now, timer);
@@ -315,9 +367,21 @@ impl Run {
     }
 
     fn moment(&self, phase: &Phase, end: End, proposal: u64) -> Moment {
-        let &Phase { is_cut, is_slow, is_stalled, only_one_retry, .. } = phase;
+        let &Phase {
+            is_cut,
+            is_slow,
+            is_stalled,
+            only_one_retry,
+            ..
+        } = phase;
         let mut hasher = SipHasher13::new();
-        ([is_cut as usize, is_slow as usize, is_stalled as usize], only_one_retry, end, proposal, self)
+        (
+            [is_cut as usize, is_slow as usize, is_stalled as usize],
+            only_one_retry,
+            end,
+            proposal,
+            self,
+        )
             .hash(&mut hasher);
         hasher.finish128().as_u128()
     }
@@ -326,7 +390,10 @@ impl Run {
     fn remembered_end(&self, moment: Moment) -> Option<Rc<Run>> {
         let end = REMEMBERED.with_borrow(|remembered| remembered.get(&moment).cloned())?;
         // The hash lacks some settings, such as a disabled rule, and an earlier search may have had others.
-        let has_same_settings = end.rafts().map(Raft::config).eq(self.rafts().map(Raft::config));
+        let has_same_settings = end
+            .rafts()
+            .map(Raft::config)
+            .eq(self.rafts().map(Raft::config));
         has_same_settings.then_some(end)
     }
 
@@ -342,7 +409,9 @@ impl Run {
     /// Sends a request to every leader.
     fn ask_leaders(&mut self, request: fn(&Raft) -> Input, phase: &Phase) {
         let leaders = self.rafts().filter(|raft| raft.is_leader());
-        let requests: Vec<_> = leaders.map(|leader| (leader.id(), request(leader))).collect();
+        let requests: Vec<_> = leaders
+            .map(|leader| (leader.id(), request(leader)))
+            .collect();
         for (id, request) in requests {
             self.deliver(id, request, phase);
         }
@@ -354,7 +423,9 @@ impl Run {
             if (phase.is_cut)(from, to) {
                 continue;
             }
-            left = left.checked_sub(1).ok_or("the servers exchange messages without end")?;
+            left = left
+                .checked_sub(1)
+                .ok_or("the servers exchange messages without end")?;
             if (phase.is_slow)(from, to) {
                 self.delayed.push((from, to, message));
             } else {
@@ -365,7 +436,9 @@ impl Run {
     }
 
     fn deliver(&mut self, id: NodeId, input: Input, phase: &Phase) {
-        let Some(at) = self.rafts().position(|raft| raft.id() == id) else { return };
+        let Some(at) = self.rafts().position(|raft| raft.id() == id) else {
+            return;
+        };
         self.hosts[at].inputs.push_back(input);
         self.carry_out(at, phase);
     }
@@ -376,12 +449,27 @@ impl Run {
             if let Some(input) = self.hosts[at].inputs.pop_front() {
                 self.step(at, input);
             }
-            let Host { driver, writing, received, inputs, .. } = &mut self.hosts[at];
-            let Output { messages, batch, apply, chunks_to_send, chunks_to_store, .. } = driver.output();
+            let Host {
+                driver,
+                writing,
+                received,
+                inputs,
+                ..
+            } = &mut self.hosts[at];
+            let Output {
+                messages,
+                batch,
+                apply,
+                chunks_to_send,
+                chunks_to_store,
+                ..
+            } = driver.output();
             let (raft, id) = (driver.raft(), driver.raft().id());
-            let sent =
-                messages.into_iter().chain(chunks_to_send.iter().map(|chunk| snapshot::read(id, chunk)));
-            self.in_flight.extend(sent.map(|(to, message)| (id, to, message)));
+            let sent = messages
+                .into_iter()
+                .chain(chunks_to_send.iter().map(|chunk| snapshot::read(id, chunk)));
+            self.in_flight
+                .extend(sent.map(|(to, message)| (id, to, message)));
             *writing = writing.take().or(batch);
             if let Some(batch) = writing.take_if(|_| !(phase.is_stalled)(id)) {
                 inputs.extend(batch.write(|_| Ok::<(), Infallible>(())));
@@ -401,7 +489,9 @@ impl Run {
     /// Passes a server one input.
     fn step(&mut self, at: usize, input: Input) {
         let now = Time(self.now);
-        let Host { driver, stopwatch, .. } = &mut self.hosts[at];
+        let Host {
+            driver, stopwatch, ..
+        } = &mut self.hosts[at];
         let before = term_and_role(driver.raft());
         driver.step_observed(now, input, |raft, effects| {
             if let Some(stopwatch) = stopwatch {
@@ -418,10 +508,17 @@ impl Run {
 
     /// Adds an event to the timeline, if there is one.
     fn record(&mut self, event: impl FnOnce() -> String) {
-        let Some(timeline) = &mut self.timeline else { return };
+        let Some(timeline) = &mut self.timeline else {
+            return;
+        };
         let millis = self.now / MS;
         match timeline.len().cmp(&TIMELINE_MAX) {
-            Ordering::Less => timeline.push(format!("{}.{:03}s {}", millis / 1000, millis % 1000, event())),
+            Ordering::Less => timeline.push(format!(
+                "{}.{:03}s {}",
+                millis / 1000,
+                millis % 1000,
+                event()
+            )),
             Ordering::Equal => timeline.push("and so on".into()),
             Ordering::Greater => {}
         }

@@ -39,15 +39,22 @@ struct Running {
 impl Stopwatch {
     /// Returns a stopwatch for a server whose timers all start at the time `now`.
     pub(super) fn start(now: Time, raft: &Raft) -> Stopwatch {
-        let running = raft.timers().map(|timer| Running::start(now, timer, raft.promise())).collect();
-        Stopwatch { running, election_timeouts: Vec::new() }
+        let running = raft
+            .timers()
+            .map(|timer| Running::start(now, timer, raft.promise()))
+            .collect();
+        Stopwatch {
+            running,
+            election_timeouts: Vec::new(),
+        }
     }
 
     /// Records a step of the core, which has asked to start the timers in `restart`.
     pub(super) fn note_step(&mut self, now: Time, raft: &Raft, restart: &[Timer]) {
         for &timer in restart {
             self.running.retain(|running| running.timer != timer);
-            self.running.push(Running::start(now, timer, raft.promise()));
+            self.running
+                .push(Running::start(now, timer, raft.promise()));
         }
         self.running.retain(|running| raft.runs(running.timer));
     }
@@ -58,23 +65,37 @@ impl Stopwatch {
         for running in &self.running {
             let longest = *running.limits.end();
             if now > running.started.after(Span(longest)) {
-                return Err(format!("{} has not fired after {} ms", name(running.timer, id), longest / MS));
+                return Err(format!(
+                    "{} has not fired after {} ms",
+                    name(running.timer, id),
+                    longest / MS
+                ));
             }
         }
 
-        let is_forgotten = driver.next_due().is_some_and(|due| driver.due(due.after(Span(MS))).is_none());
+        let is_forgotten = driver
+            .next_due()
+            .is_some_and(|due| driver.due(due.after(Span(MS))).is_none());
         if is_forgotten {
-            return Err(format!("no timer of {id} is due if its host wakes up 1 ms after the deadline"));
+            return Err(format!(
+                "no timer of {id} is due if its host wakes up 1 ms after the deadline"
+            ));
         }
         Ok(())
     }
 
     /// Checks that a timer of server `id` does not fire too early. A timer that has stopped may fire: the core ignores it.
     pub(super) fn check_timeout(&mut self, now: Time, timer: Timer, id: NodeId) -> CheckResult {
-        let Some(index) = self.running.iter().position(|running| running.timer == timer) else {
+        let Some(index) = self
+            .running
+            .iter()
+            .position(|running| running.timer == timer)
+        else {
             return Ok(());
         };
-        let Running { started, limits, .. } = self.running.remove(index);
+        let Running {
+            started, limits, ..
+        } = self.running.remove(index);
         let duration = now.0 - started.0;
         if duration < *limits.start() {
             return Err(format!(
@@ -85,7 +106,11 @@ impl Stopwatch {
             ));
         }
 
-        if timer == Timer::Election { self.check_spread(duration, id) } else { Ok(()) }
+        if timer == Timer::Election {
+            self.check_spread(duration, id)
+        } else {
+            Ok(())
+        }
     }
 
     /// Adds an election timeout to the sample. Once that is full, checks that its timeouts differ enough (§5.2).
@@ -123,7 +148,11 @@ impl Running {
             Timer::Commit => 0..=HEARTBEAT,
             Timer::Retry(_) => MS..=ELECTION,
         };
-        Running { timer, started: now, limits }
+        Running {
+            timer,
+            started: now,
+            limits,
+        }
     }
 }
 

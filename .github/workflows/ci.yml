@@ -4,6 +4,9 @@ on:
   push:
     branches: [main]
   pull_request:
+env:
+  # The scripts then install what they need, and fail instead of skipping a check.
+  CI: "true"
 permissions:
   contents: read
 jobs:
@@ -26,4 +29,5 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup component add clippy
+      - run: cargo install --locked cargo-deny
       - run: .ci/more

@@ -4,6 +4,9 @@ on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+env:
+  # The scripts then install what they need, and fail instead of skipping a check.
+  CI: "true"
 permissions:
   contents: read
 jobs:
@@ -17,6 +20,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup component add clippy rustfmt
+      - run: cargo install --locked cargo-deny
       # For the diagnosis of real Consul, Nomad and Vault.
       - uses: mamba-org/setup-micromamba@v2
       - run: .ci/all

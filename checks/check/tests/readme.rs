@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use crate::repository;
 
 /// Documents whose console blocks and links are checked.
-const DOCUMENTS: [&str; 13] = [
+const DOCUMENTS: [&str; 15] = [
+    "GLOSSARY.md",
+    "RESULTS.md",
     "model/spec/RULES.md",
     "model/spec/PROOF.md",
     "model/explorer/README.md",

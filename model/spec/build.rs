@@ -15,8 +15,11 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         text: include_str!("RULES.md"),
     };
 
-    match Specification::parse(&[page]).and_then(|rules| rust::translate(&rules)) {
-        Ok(code) => std::fs::write(Path::new(&std::env::var("OUT_DIR")?).join("rules.rs"), code)?,
+    match Specification::parse(&[page]).and_then(|obligations| rust::translate(&obligations)) {
+        Ok(code) => std::fs::write(
+            Path::new(&std::env::var("OUT_DIR")?).join("obligations.rs"),
+            code,
+        )?,
         Err(mistake) => println!("cargo::error={mistake}"),
     }
     Ok(())

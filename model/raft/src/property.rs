@@ -13,7 +13,7 @@ mod safety;
 mod sessions;
 
 use raftlab_core::NodeId;
-use raftlab_spec::rule;
+use raftlab_spec::obligation;
 
 pub use self::interface::CoreStep;
 pub(crate) use self::interface::{broken_interface, transfer_target, unanswered};
@@ -95,7 +95,7 @@ pub const PROPERTIES: &[Property] = &[
         name: "Leader Append-Only",
         section: "§5.3, Figure 3",
         statement: "a leader never overwrites or deletes entries in its log, it only appends",
-        check: Check::Step(|before, after| safety::obeys(&rule::LEADER_APPENDS, before, after)),
+        check: Check::Step(|before, after| safety::obeys(&obligation::LEADER_APPENDS, before, after)),
     },
     Property {
         name: "Log Matching",
@@ -149,14 +149,14 @@ pub const PROPERTIES: &[Property] = &[
         name: "commitIndex monotone",
         section: "Figure 2",
         statement: "commitIndex never decreases while a process runs",
-        check: Check::Step(|before, after| safety::obeys(&rule::COMMIT_NEVER_FALLS, before, after)),
+        check: Check::Step(|before, after| safety::obeys(&obligation::COMMIT_NEVER_FALLS, before, after)),
     },
     Property {
         name: "term monotone",
         section: "§5.1",
         statement: "a server's term never decreases, not even in a restart",
         check: Check::Recovery(|before, after| {
-            safety::obeys(&rule::TERM_NEVER_FALLS, before, after)
+            safety::obeys(&obligation::TERM_NEVER_FALLS, before, after)
         }),
     },
     Property {
@@ -164,7 +164,7 @@ pub const PROPERTIES: &[Property] = &[
         section: "§5.2",
         statement: "a server never changes its vote within a term, not even in a restart",
         check: Check::Recovery(|before, after| {
-            safety::obeys(&rule::ONE_VOTE_PER_TERM, before, after)
+            safety::obeys(&obligation::ONE_VOTE_PER_TERM, before, after)
         }),
     },
     Property {

@@ -1,10 +1,12 @@
-//! The rules of one step of a Raft server. `RULES.md` states them, [`language`] translates them, and three things use
-//! that text:
+//! The proof obligations of a Raft server: what it may do in one step. `RULES.md` states them as the "rules of a step".
+//! The code calls them obligations, because a `Rule` is a condition in the core that can be disabled.
+//!
+//! [`language`] translates that page, and three things use the translation:
 //!
 //! | | question |
 //! |---|---|
-//! | [`proof`] | Do the rules make a cluster of any size safe? |
-//! | [`Step`] | Does this step of the real core obey them? |
+//! | [`proof`] | Do the obligations make a cluster of any size safe? |
+//! | [`Transition`] | Does this step of the real core obey them? |
 //! | [`one_server`] | Does every step obey them, for every input within some bounds? |
 
 pub mod language;
@@ -12,4 +14,7 @@ pub mod one_server;
 pub mod proof;
 mod step;
 
-pub use step::{ConfigScan, RULES, Step, StepRule, rule};
+pub use step::{ConfigScan, OBLIGATIONS, ProofObligation, Transition, obligation};
+
+// `raftlab-check` uses these two names.
+pub use step::{OBLIGATIONS as RULES, ProofObligation as StepRule};

@@ -1,4 +1,4 @@
-//! Searches all states of one real server, and checks each of its steps against the rules.
+//! Searches all states of one real server, and checks each of its steps against the obligations.
 //!
 //! The server is a `Driver` with a disk. It has no cluster around it: in each state, it gets every well-formed input
 //! within the [`Row`]'s bounds, also those that no correct peer would send, and it can crash.
@@ -58,7 +58,7 @@ pub struct Row {
     pub terms: u64,
     /// Highest index.
     pub entries: u64,
-    /// What else can happen.
+    /// Events and features beyond elections, replication and crashes.
     pub with: &'static [Extra],
 }
 
@@ -461,11 +461,13 @@ impl fmt::Display for Row {
             "{} voter{plural} · terms <= {} · entries <= {}",
             self.voters, self.terms, self.entries
         )?;
+
         let mut extras = self.with;
         if let Some(others) = extras.strip_prefix(SHIPPED) {
             f.write_str(" · default settings")?;
             extras = others;
         }
+
         for extra in extras {
             f.write_str(match extra {
                 Changes => " · changes",
@@ -510,28 +512,29 @@ impl OneServer {
     /// Returns each event of a path, with the server after it. A step that panics leaves the server as it was.
     pub fn replay(&self, path: &[usize]) -> Vec<(&Event, Host)> {
         let mut host = Host::new(&self.config);
-        let step = |&at: &usize| {
-            if let Ok(Some(next)) = raftlab_explorer::catch_panic(|| self.next_state(&host, at)) {
+        let mut steps = Vec::new();
+        for &action in path {
+            if let Ok(Some(next)) = raftlab_explorer::catch_panic(|| self.next_state(&host, action))
+            {
                 host = next;
             }
-            (&self.events[at], host.clone())
-        };
-        path.iter().map(step).collect()
+            steps.push((&self.events[action], host.clone()));
+        }
+        steps
     }
 }
 
 /// Returns the lowest id that no waiting read has.
 fn unused_read_id(host: &Host) -> Option<ReadId> {
     let is_waiting = |id: &ReadId| {
-        host.raft().reads().is_some_and(|reads| {
-            let is_in_round = reads
-                .open
-                .as_ref()
-                .is_some_and(|open| open.reads.contains(id));
-            is_in_round
-                || reads.waiting.contains(id)
-                || reads.logged.iter().any(|read| read.id == *id)
-        })
+        let Some(reads) = host.raft().reads() else {
+            return false;
+        };
+        let is_in_round = reads
+            .open
+            .as_ref()
+            .is_some_and(|open| open.reads.contains(id));
+        is_in_round || reads.waiting.contains(id) || reads.logged.iter().any(|read| read.id == *id)
     };
     (1..=READS_MAX).map(ReadId).find(|id| !is_waiting(id))
 }
@@ -549,6 +552,8 @@ impl Model for OneServer {
         let waits_for_write = is_follower && host.is_writing() && self.row.queue() == 0;
         let waits_for_chunk = host.has_chunks() && self.row.has(FastChunks);
         let takes_input = !waits_for_write && !waits_for_chunk;
+
+        // A message from a peer's twin would lead to the same state, apart from the names.
         let twins = if takes_input {
             symmetry::twins(host)
         } else {
@@ -569,20 +574,20 @@ impl Model for OneServer {
         }
     }
 
-    fn next_state(&self, host: &Host, at: usize) -> Option<Host> {
-        host.after(&self.events[at])
+    fn next_state(&self, host: &Host, action: usize) -> Option<Host> {
+        host.after(&self.events[action])
     }
 
     fn within_boundary(&self, host: &Host) -> bool {
         let raft = host.raft();
+        let row = &self.row;
         let round = raft.reads().map_or(0, |reads| reads.round.0);
-        let is_small = self
-            .row
-            .numbers(self.row.terms)
-            .any(|term| term == raft.term().0)
-            && raft.log().last().index.0 <= self.row.entries
-            && self.row.numbers(ROUNDS_MAX).any(|number| number == round);
-        !host.broken.is_empty() || is_small && host.is_queue_within(self.row.queue())
+        let is_small = row.numbers(row.terms).any(|term| term == raft.term().0)
+            && raft.log().last().index.0 <= row.entries
+            && row.numbers(ROUNDS_MAX).any(|number| number == round);
+
+        // A violation must be reported even if its step has left the bounds.
+        !host.broken.is_empty() || (is_small && host.is_queue_within(row.queue()))
     }
 
     fn properties(&self) -> Vec<Property<Self>> {

@@ -1,6 +1,6 @@
 //! Turns `RULES.md` and `PROOF.md` into queries in SMT-LIB. This module runs no solver.
 //!
-//! The proof holds if each of its [obligations](Proof::obligations) is unsatisfiable. Solvers rarely find a model of a
+//! The proof holds if each of its [verification conditions](VerificationCondition) is unsatisfiable. Solvers rarely find a model of a
 //! formula with such quantifiers. So examples and counterexamples are searched in a [small instance](Proof::small), where
 //! each quantifier is a finite list.
 
@@ -12,7 +12,7 @@ use crate::language::{
     Statement, Type,
 };
 
-/// The page with the rules.
+/// The page with the obligations.
 pub const RULES_PAGE: Page = Page {
     name: "model/spec/RULES.md",
     text: include_str!("../RULES.md"),
@@ -31,12 +31,12 @@ const SMALL_NAMES: Page = Page {
 /// The statements of both pages.
 pub struct Proof {
     specification: Specification,
-    /// Name of the rule that a step need not obey.
+    /// Name of the obligation that a step need not obey.
     without: Option<String>,
 }
 
-/// One part of the proof.
-pub struct Obligation<'a> {
+/// A verification condition: one part of the proof, as a query for the solver.
+pub struct VerificationCondition<'a> {
     /// The statement to prove.
     pub statement: &'a Statement,
     /// The case in which it is proved, such as `start` or `crash`.
@@ -54,7 +54,7 @@ pub struct SmallQuery {
 }
 
 impl Proof {
-    /// Reads the proof. The rule named by `without` is no longer required of a step.
+    /// Reads the proof. The obligation named by `without` is no longer required of a step.
     ///
     /// # Errors
     ///
@@ -72,22 +72,22 @@ impl Proof {
         &self.specification
     }
 
-    /// Returns the statements of one kind. The rule that was left out is not among them.
+    /// Returns the statements of one kind. The obligation that was left out is not among them.
     pub fn all(&self, keyword: Keyword) -> impl Iterator<Item = &Statement> {
         self.specification
             .all(keyword)
             .filter(|statement| Some(&statement.name) != self.without.as_ref())
     }
 
-    /// Returns all that must be proved.
+    /// Returns the verification conditions: everything that the solver must prove.
     ///
     /// # Errors
     ///
     /// Returns an error if a lemma uses something that is not proved before it.
-    pub fn obligations(&self) -> Result<Vec<Obligation<'_>>, Error> {
+    pub fn obligations(&self) -> Result<Vec<VerificationCondition<'_>>, Error> {
         let step = self.facts(&[Keyword::Axiom, Keyword::Assume, Keyword::Rule]);
         let mut known = self.facts(&[Keyword::Invariant]);
-        let mut obligations = Vec::new();
+        let mut conditions = Vec::new();
 
         // Each lemma holds for any step from a state within the invariant.
         for lemma in self.all(Keyword::Lemma) {
@@ -107,7 +107,7 @@ impl Proof {
                 }
                 _ => &known,
             };
-            obligations.push(self.obligation(lemma, "any step", &[&step, used], lemma.call()));
+            conditions.push(self.condition(lemma, "any step", &[&step, used], lemma.call()));
             known.push(lemma.call());
         }
 
@@ -123,7 +123,7 @@ impl Proof {
             });
         };
         let any_case = Expr::Or(self.facts(&[Keyword::Case]));
-        obligations.push(self.obligation(
+        conditions.push(self.condition(
             first_case,
             "or any other case",
             &[&step, &known],
@@ -133,7 +133,7 @@ impl Proof {
         // Each part of the invariant holds at the start, and after a step of each case.
         let start = self.start();
         for part in self.all(Keyword::Invariant) {
-            obligations.push(self.obligation(part, "start", &[&start], part.call()));
+            conditions.push(self.condition(part, "start", &[&start], part.call()));
             let holds_after = Expr::Call {
                 name: part.name.clone(),
                 arguments: Vec::new(),
@@ -141,19 +141,19 @@ impl Proof {
             };
             for case in self.all(Keyword::Case) {
                 let facts = [&step[..], &known, &[case.call()]];
-                obligations.push(self.obligation(part, &case.name, &facts, holds_after.clone()));
+                conditions.push(self.condition(part, &case.name, &facts, holds_after.clone()));
             }
         }
 
         // The invariant implies each theorem.
         let state = self.facts(&[Keyword::Axiom, Keyword::Invariant]);
         for theorem in self.all(Keyword::Theorem) {
-            obligations.push(self.obligation(theorem, "any state", &[&state], theorem.call()));
+            conditions.push(self.condition(theorem, "any state", &[&state], theorem.call()));
         }
-        Ok(obligations)
+        Ok(conditions)
     }
 
-    /// Returns a query for a step in the small instance that starts within the invariant, obeys the rules, and makes the
+    /// Returns a query for a step in the small instance that starts within the invariant, obeys the obligations, and makes the
     /// formula `wanted` true. Its commands print the expressions in `values`.
     ///
     /// The small instance has the servers `n1` to `n3`, the numbers 0 to 3, eight entries, four snapshots, and the
@@ -197,13 +197,13 @@ impl Proof {
     }
 
     /// Returns the claim that `goal` follows from the `facts`.
-    fn obligation<'a>(
+    fn condition<'a>(
         &self,
         statement: &'a Statement,
         case: &'a str,
         facts: &[&[Expr]],
         goal: Expr,
-    ) -> Obligation<'a> {
+    ) -> VerificationCondition<'a> {
         let mut prelude = String::from("(set-logic UFLIA)\n(define-sort Number () Int)\n");
         for (ty, values) in &self.specification.types {
             if values.is_empty() {
@@ -220,7 +220,7 @@ impl Proof {
             }
         }
         query.assert(&Expr::Not(goal.into()));
-        Obligation {
+        VerificationCondition {
             statement,
             case,
             query: query.into_text(),
@@ -231,20 +231,20 @@ impl Proof {
     fn is_relevant(&self, fact: &Expr, goal: &Statement) -> bool {
         let is_selective =
             goal.keyword == Keyword::Invariant || matches!(goal.body, Body::Lemma { .. });
-        let is_off_topic = |topic: &Expr| {
-            let contains = |name| {
-                topic
-                    .parts()
-                    .iter()
-                    .any(|member| member.reference() == name)
-            };
-            contains(fact.reference()) && !contains(Some(&goal.name))
-        };
-        !(is_selective
-            && self
-                .all(Keyword::Topic)
-                .filter_map(Statement::value)
-                .any(is_off_topic))
+        if !is_selective {
+            return true;
+        }
+
+        // A fact that belongs to a topic is used only for the goals of that topic.
+        for topic in self.all(Keyword::Topic).filter_map(Statement::value) {
+            let members: Vec<_> = topic.parts().into_iter().map(Expr::reference).collect();
+            let has_fact = members.contains(&fact.reference());
+            let has_goal = members.contains(&Some(goal.name.as_str()));
+            if has_fact && !has_goal {
+                return false;
+            }
+        }
+        true
     }
 
     /// Returns all statements of these kinds, as formulas.
@@ -266,6 +266,7 @@ impl Proof {
             else {
                 continue;
             };
+
             let has_first_value =
                 Expr::Compare(Comparison::Equal, state.call().into(), first.clone().into());
             if state.parameters.is_empty() {

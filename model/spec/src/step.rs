@@ -1,4 +1,4 @@
-//! A step of the real core in the words of `RULES.md`. The rules themselves are generated from that page.
+//! A step of the real core in the words of `RULES.md`. The obligations themselves are generated from that page.
 //!
 //! This mapping is trusted, and it must not share a mistake with the core. So it reads the core's fields, entries and
 //! messages as plain data, and computes everything else itself: the term at an index, the latest configuration, a
@@ -17,10 +17,10 @@ use raftlab_core::{
 pub use self::log::ConfigScan;
 use self::log::{LogView, Slot};
 use self::message::Note;
-pub use self::rule::RULES;
-use self::rule::Words;
+pub use self::obligation::OBLIGATIONS;
+use self::obligation::Words;
 
-/// Each rule as a constant, and the trait through which the rules read a step.
+/// Each obligation as a constant, and the trait through which the obligations read a step.
 #[allow(clippy::all, clippy::pedantic, reason = "generated code")]
 #[allow(
     missing_docs,
@@ -28,32 +28,32 @@ use self::rule::Words;
     unused_comparisons,
     reason = "generated code"
 )]
-pub mod rule {
-    use super::{StepRule, between, majority};
-    include!(concat!(env!("OUT_DIR"), "/rules.rs"));
+pub mod obligation {
+    use super::{ProofObligation, between, majority};
+    include!(concat!(env!("OUT_DIR"), "/obligations.rs"));
 }
 
 /// Number of entries before the first written one that are compared. In a search, that is the whole log.
 const COMPARED: u64 = 8;
 
-/// A rule of `RULES.md`.
+/// A condition that each step of a server must meet: one of the "rules of a step" in `RULES.md`.
 #[derive(Debug)]
-pub struct StepRule {
-    /// Name.
+pub struct ProofObligation {
+    /// Name in `RULES.md`, such as `term-never-falls`.
     pub name: &'static str,
-    /// The rule in one sentence.
+    /// The obligation in one sentence.
     pub statement: &'static str,
     /// Source: § is the paper, and D the dissertation.
     pub section: &'static str,
     /// Names of the [`Rule`](raftlab_core::Rule)s in the core that uphold it.
     pub guards: &'static [&'static str],
-    /// True if the proof relies on this rule. Otherwise the core is only checked against it.
+    /// True if the proof relies on this obligation. Otherwise the core is only checked against it.
     pub is_proved: bool,
-    check: fn(&Step) -> bool,
+    check: fn(&Transition) -> bool,
 }
 
-/// One step of one server.
-pub struct Step<'a> {
+/// One step of one server: its state before and after, its input, and its effects.
+pub struct Transition<'a> {
     before: &'a Raft,
     after: &'a Raft,
     /// The log before the step. Before a crash, it includes entries whose compaction was not on disk.
@@ -66,12 +66,12 @@ pub struct Step<'a> {
     stored: Vec<Note<'a>>,
     scan: Option<&'a ConfigScan>,
     unchanged: OnceCell<u64>,
-    /// True if a rule has asked for something that the server does not have, such as an entry that is only in its
-    /// snapshot. The rule then counts as broken.
+    /// True if an obligation has asked for something that the server does not have, such as an entry that is only in its
+    /// snapshot. The obligation then counts as broken.
     is_blind: Cell<bool>,
 }
 
-/// What has happened to the server.
+/// The reason for a transition.
 #[derive(Clone, Copy)]
 enum Cause<'a> {
     Input(&'a Input, &'a Effects),
@@ -80,24 +80,26 @@ enum Cause<'a> {
     Unknown,
 }
 
-impl StepRule {
-    /// Returns the rule with this name.
-    pub fn named(name: &str) -> Option<&'static StepRule> {
-        RULES.iter().find(|rule| rule.name == name)
+impl ProofObligation {
+    /// Returns the obligation with this name.
+    pub fn named(name: &str) -> Option<&'static ProofObligation> {
+        OBLIGATIONS
+            .iter()
+            .find(|obligation| obligation.name == name)
     }
 }
 
-impl<'a> Step<'a> {
+impl<'a> Transition<'a> {
     /// Describes one call of [`Raft::step`].
     pub fn new(
         before: &'a Raft,
         input: &'a Input,
         after: &'a Raft,
         effects: &'a Effects,
-    ) -> Step<'a> {
-        let mut step = Step {
+    ) -> Transition<'a> {
+        let mut step = Transition {
             cause: Cause::Input(input, effects),
-            ..Step::between(before, after)
+            ..Transition::between(before, after)
         };
         if let Input::Receive { from, message } = input {
             step.received = Note::of_message(*from, before.id(), message);
@@ -108,9 +110,9 @@ impl<'a> Step<'a> {
         step
     }
 
-    /// Describes a change without its input and effects. That suffices for some rules, such as `term-never-falls`.
-    pub fn between(before: &'a Raft, after: &'a Raft) -> Step<'a> {
-        Step {
+    /// Describes a change without its input and effects. That suffices for some obligations, such as `term-never-falls`.
+    pub fn between(before: &'a Raft, after: &'a Raft) -> Transition<'a> {
+        Transition {
             before,
             after,
             log: LogView::of_server(before),
@@ -126,11 +128,11 @@ impl<'a> Step<'a> {
     }
 
     /// Describes a crash of a server whose snapshot is on its disk, and the restart after it.
-    pub fn crash(before: &'a Raft, after: &'a Raft) -> Step<'a> {
+    pub fn crash(before: &'a Raft, after: &'a Raft) -> Transition<'a> {
         let saved = before.snapshot().map(|snapshot| &**snapshot);
-        Step {
+        Transition {
             cause: Cause::Crash(saved),
-            ..Step::between(before, after)
+            ..Transition::between(before, after)
         }
     }
 
@@ -140,18 +142,18 @@ impl<'a> Step<'a> {
         before: &'a Raft,
         uncompacted: &'a Durable,
         after: &'a Raft,
-    ) -> Step<'a> {
-        Step {
+    ) -> Transition<'a> {
+        Transition {
             log: LogView::of_log(&uncompacted.log),
             cause: Cause::Crash(uncompacted.snapshot.as_deref()),
-            ..Step::between(before, after)
+            ..Transition::between(before, after)
         }
     }
 
     /// Lets the step continue the search for configurations where the server's earlier steps have ended it.
     #[must_use]
-    pub fn continuing(self, scan: Option<&'a ConfigScan>) -> Step<'a> {
-        Step { scan, ..self }
+    pub fn continuing(self, scan: Option<&'a ConfigScan>) -> Transition<'a> {
+        Transition { scan, ..self }
     }
 
     /// Adds messages to those that the step sends.
@@ -173,24 +175,28 @@ impl<'a> Step<'a> {
         }
     }
 
-    /// Returns whether the step obeys a rule.
-    pub fn obeys(&self, rule: &StepRule) -> bool {
-        let holds = (rule.check)(self);
+    /// Returns whether the step obeys an obligation.
+    pub fn obeys(&self, obligation: &ProofObligation) -> bool {
+        let holds = (obligation.check)(self);
         let was_blind = self.is_blind.take();
         holds && !was_blind
     }
 
-    /// Returns the rules that the step breaks.
-    pub fn broken(&self) -> impl Iterator<Item = &'static StepRule> {
-        RULES.iter().filter(|rule| !self.obeys(rule))
+    /// Returns the obligations that the step breaks.
+    pub fn broken(&self) -> impl Iterator<Item = &'static ProofObligation> {
+        OBLIGATIONS
+            .iter()
+            .filter(|obligation| !self.obeys(obligation))
     }
 
-    /// Says what the step changes, such as "n1 changes its vote from n2 to n3".
+    /// Describes what the step changes, such as "n1 changes its vote from n2 to n3".
     pub fn describe(&self) -> String {
+        let names = ["term", "vote", "commitIndex", "last entry"];
         let values = |raft: &Raft| {
-            let vote = raft
-                .voted_for()
-                .map_or("nobody".to_string(), |vote| vote.to_string());
+            let vote = match raft.voted_for() {
+                Some(candidate) => candidate.to_string(),
+                None => "nobody".to_string(),
+            };
             let last = LogView::of_server(raft).last();
             [
                 raft.term().to_string(),
@@ -199,16 +205,13 @@ impl<'a> Step<'a> {
                 last.to_string(),
             ]
         };
-        let names = ["term", "vote", "commitIndex", "last entry"];
+        let old_values = values(self.before);
+        let new_values = values(self.after);
 
         let mut changes = Vec::new();
-        for ((name, was), is) in names
-            .iter()
-            .zip(values(self.before))
-            .zip(values(self.after))
-        {
-            if was != is {
-                changes.push(format!("its {name} from {was} to {is}"));
+        for ((name, old), new) in names.iter().zip(old_values).zip(new_values) {
+            if old != new {
+                changes.push(format!("its {name} from {old} to {new}"));
             }
         }
         if changes.is_empty() {
@@ -225,7 +228,7 @@ impl<'a> Step<'a> {
         }
     }
 
-    /// Returns a value that a rule has asked for. If there is none, the rule counts as broken.
+    /// Returns a value that an obligation has asked for. If there is none, the obligation counts as broken.
     fn seen<T: Default>(&self, value: Option<T>) -> T {
         if value.is_none() {
             self.is_blind.set(true);
@@ -250,6 +253,7 @@ impl<'a> Step<'a> {
                 first_written = first_written.min(after.0);
             }
         }
+
         let mut compared = between(start.max(first_written.saturating_sub(COMPARED)), end);
         let first_changed =
             compared.find(|&index| self.log.slot(index) != self.log_after.slot(index));
@@ -259,7 +263,7 @@ impl<'a> Step<'a> {
 
 /// Returns the voters of the latest configuration in a server's log or snapshot.
 pub(crate) fn latest_voters(raft: &Raft) -> Vec<NodeId> {
-    let step = &Step::between(raft, raft);
+    let step = &Transition::between(raft, raft);
     step.voters(step.config()).flatten().collect()
 }
 
@@ -269,7 +273,7 @@ fn between(low: u64, high: u64) -> impl Iterator<Item = u64> {
 }
 
 /// Returns whether `counts` holds for more than half of the voters.
-fn majority<Server>(voters: impl Iterator<Item = Server>, counts: impl Fn(Server) -> bool) -> bool {
+fn majority<Voter>(voters: impl Iterator<Item = Voter>, counts: impl Fn(Voter) -> bool) -> bool {
     let mut total = 0;
     let mut counted = 0;
     for voter in voters {

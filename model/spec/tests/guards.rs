@@ -1,10 +1,10 @@
-//! The search of one server notices each guard that the rules name.
+//! The search of one server notices each guard that the obligations name.
 
 use raftlab_core::Rule;
-use raftlab_spec::RULES;
+use raftlab_spec::OBLIGATIONS;
 use raftlab_spec::one_server::{Extra, OneServer, QUICK, Row, bursts};
 
-/// The core's guards for leases, each with the rule that needs it.
+/// The core's guards for leases, each with the obligation that needs it.
 const LEASE_GUARDS: [(&str, &str); 9] = [
     ("lease-within-drift", "lease-within-promises"),
     ("lease-as-promised", "lease-within-promises"),
@@ -34,27 +34,32 @@ fn broken_without(guard: Rule) -> Option<Vec<&'static str>> {
         _ if guard >= Rule::ConfigAtAppend => &[Extra::Changes],
         _ => &[],
     };
-    QUICK
-        .iter()
-        .filter(|row| row.with == needs)
-        .find_map(|row| {
-            let model = OneServer::new(*row, Some(guard));
-            let report = model.explorer().threads(1).run().unwrap();
-            let (_, host) = model.replay(&report.violations().next()?.path).pop()?;
-            Some(host.broken.iter().map(|(name, _)| *name).collect())
-        })
+
+    for row in QUICK.iter().filter(|row| row.with == needs) {
+        let model = OneServer::new(*row, Some(guard));
+        let report = model.explorer().threads(1).run().unwrap();
+        if let Some(violation) = report.violations().next()
+            && let Some((_, host)) = model.replay(&violation.path).pop()
+        {
+            return Some(host.broken.iter().map(|(name, _)| *name).collect());
+        }
+    }
+    None
 }
 
 #[test]
 fn without_a_guard_its_rule_is_broken() {
-    let guarded = RULES
-        .iter()
-        .flat_map(|rule| rule.guards.iter().map(|guard| (*guard, rule.name)));
+    let guarded = OBLIGATIONS.iter().flat_map(|obligation| {
+        obligation
+            .guards
+            .iter()
+            .map(|guard| (*guard, obligation.name))
+    });
     let guarded = guarded
         .chain([("applied-entries-skipped", "apply-in-order")])
         .chain(LEASE_GUARDS);
 
-    // Without these guards, another rule can break, or the core can panic, in as few steps.
+    // Without these guards, another obligation can break, or the core can panic, in as few steps.
     let may_break_others = [
         "config-at-append",
         "last-term-of-snapshot",
@@ -63,11 +68,11 @@ fn without_a_guard_its_rule_is_broken() {
         "prev-entry-matches",
         "stale-snapshot-ignored",
     ];
-    for (guard, rule) in guarded {
+    for (guard, obligation) in guarded {
         let broken = broken_without(Rule::named(guard).expect(guard));
         let broken = broken.unwrap_or_else(|| panic!("nothing breaks without {guard}"));
         assert!(
-            broken.contains(&rule) || may_break_others.contains(&guard),
+            broken.contains(&obligation) || may_break_others.contains(&guard),
             "{guard} breaks {broken:?}"
         );
     }
@@ -80,12 +85,12 @@ fn long_bursts_notice_a_missing_guard() {
         (Rule::RoundAfterRead, "round-after-read"),
         (Rule::LeaseAsPromised, "lease-within-promises"),
     ];
-    for (guard, rule) in guards {
+    for (guard, obligation) in guards {
         let violation = (0..12)
             .find_map(|seed| bursts::walk(seed, Some(guard)).err())
-            .expect(rule);
+            .expect(obligation);
         assert!(
-            violation.broken.iter().any(|(name, _)| *name == rule),
+            violation.broken.iter().any(|(name, _)| *name == obligation),
             "{violation:?}"
         );
     }
@@ -95,23 +100,17 @@ fn long_bursts_notice_a_missing_guard() {
 #[test]
 fn a_row_has_the_same_states_on_any_number_of_threads() {
     for with in [&[Extra::Queue][..], &[Extra::Changes]] {
-        let model = OneServer::new(
-            Row {
-                voters: 3,
-                terms: 2,
-                entries: 1,
-                with,
-            },
-            None,
-        );
+        let row = Row {
+            voters: 3,
+            terms: 2,
+            entries: 1,
+            with,
+        };
+        let model = OneServer::new(row, None);
+
         let counts = [1, 4].map(|threads| {
-            model
-                .explorer()
-                .threads(threads)
-                .run()
-                .unwrap()
-                .progress
-                .states
+            let report = model.explorer().threads(threads).run().unwrap();
+            report.progress.states
         });
         assert_eq!(counts[0], counts[1], "{with:?}");
     }

@@ -1,6 +1,6 @@
 //! The translator refuses mistakes, and names their line.
 
-use raftlab_spec::RULES;
+use raftlab_spec::OBLIGATIONS;
 use raftlab_spec::language::{Expr, Keyword, Page, Specification, rust};
 use raftlab_spec::proof::Proof;
 
@@ -172,6 +172,9 @@ fn each_claim_of_the_proof_has_a_sentence() {
     }
     assert_eq!(
         proof.all(Keyword::Rule).count(),
-        RULES.iter().filter(|rule| rule.is_proved).count()
+        OBLIGATIONS
+            .iter()
+            .filter(|obligation| obligation.is_proved)
+            .count()
     );
 }

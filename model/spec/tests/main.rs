@@ -1,4 +1,4 @@
-//! Tests of the rules, their translation, and the search of one server.
+//! Tests of the obligations, their translation, and the search of one server.
 
 mod guards;
 mod language;

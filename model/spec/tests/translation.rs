@@ -1,24 +1,24 @@
-//! The Rust translation of the rules and the SMT-LIB translation mean the same.
+//! The Rust translation of the obligations and the SMT-LIB translation mean the same.
 //!
-//! A *table* gives each word a random value. The generated Rust code and a real solver then say which rules hold. Most
-//! random tables would not get past the first condition of a rule, so the test walks from table to table, and keeps those
-//! in which one changed value flips a rule.
+//! A *table* gives each word a random value. The generated Rust code and a real solver then say which obligations hold. Most
+//! random tables would not get past the first condition of an obligation, so the test walks from table to table, and keeps those
+//! in which one changed value flips an obligation.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-use raftlab_spec::RULES;
+use raftlab_spec::OBLIGATIONS;
 use raftlab_spec::language::smt::{Encoding, Query};
 use raftlab_spec::language::{Body, Specification, Statement, Type, rust};
+use raftlab_spec::obligation::{Kind, Role, Words, evaluate};
 use raftlab_spec::proof::RULES_PAGE;
-use raftlab_spec::rule::{Kind, Role, Words, evaluate};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
 const STEPS: usize = 10_000;
-/// Each rule must be kept in at least this many steps, and broken in as many.
+/// Each obligation must be kept in at least this many steps, and broken in as many.
 const EACH_WAY_MIN: usize = 20;
 /// Number of values of each type without listed values. Numbers are below it, too.
 const SIZE: u64 = 3;
@@ -130,23 +130,24 @@ impl Table {
     fn assertion(&self, specification: &Specification) -> String {
         let mut text = String::from("(assert (and");
         for word in tabulated(specification) {
-            for (cell, value) in (0..).zip(&self.0[&rust::identifier(&word.name)]) {
-                let mut call = format!("|${}|", word.name);
-                if let [parameter] = &word.parameters[..] {
-                    call = format!("({call} {})", literal(specification, &parameter.ty, cell));
-                } else if let [first, second] = &word.parameters[..] {
-                    let first = literal(specification, &first.ty, cell / SIZE);
-                    call = format!(
-                        "({call} {first} {})",
-                        literal(specification, &second.ty, cell % SIZE)
-                    );
-                }
-                write!(
-                    text,
-                    " (= {call} {})",
-                    literal(specification, &word.result, *value)
-                )
-                .unwrap();
+            let symbol = format!("|${}|", word.name);
+            let values = &self.0[&rust::identifier(&word.name)];
+            for (cell, value) in (0..).zip(values) {
+                // The number of a cell has one digit for each argument, in base `SIZE`.
+                let call = match &word.parameters[..] {
+                    [parameter] => {
+                        format!("({symbol} {})", literal(specification, &parameter.ty, cell))
+                    }
+                    [first, second] => {
+                        let first = literal(specification, &first.ty, cell / SIZE);
+                        let second = literal(specification, &second.ty, cell % SIZE);
+                        format!("({symbol} {first} {second})")
+                    }
+                    _ => symbol.clone(),
+                };
+
+                let value = literal(specification, &word.result, *value);
+                write!(text, " (= {call} {value})").unwrap();
             }
         }
         text + "))\n"
@@ -189,11 +190,10 @@ fn literal(specification: &Specification, ty: &Type, value: u64) -> String {
 fn prelude(specification: &Specification) -> String {
     let mut text =
         String::from("(define-sort Number () Int)\n(define-sort Servers () (_ BitVec 3))\n");
-    for (name, values) in specification
-        .types
-        .iter()
-        .filter(|(name, _)| *name != "Servers")
-    {
+    for (name, values) in &specification.types {
+        if name == "Servers" {
+            continue;
+        }
         if values.is_empty() {
             writeln!(
                 text,
@@ -204,6 +204,7 @@ fn prelude(specification: &Specification) -> String {
             writeln!(text, "(define-sort {name} () Int)").unwrap();
         }
     }
+
     text + "(define-fun |$member| ((n Server) (q Servers)) Bool
               (distinct #b000 (bvand q (ite (= n Server0) #b001 (ite (= n Server1) #b010 #b100)))))
             (define-fun |$isMajority| ((q Servers) (x Config)) Bool
@@ -211,54 +212,52 @@ fn prelude(specification: &Specification) -> String {
                 (ite (= x Config0) a (ite (= x Config1) (and a b) (or (and a b) (and a c) (and b c))))))\n"
 }
 
-/// Returns tables, each with the results of the Rust code. Each differs from another one by a value that flips a rule.
+/// Returns tables, each with the results of the Rust code. Each differs from another one by a value that flips an obligation.
 fn boundary_tables(specification: &Specification) -> Vec<(Table, Vec<bool>)> {
     let mut random = ChaCha8Rng::seed_from_u64(1);
     let words: Vec<&Statement> = tabulated(specification).collect();
     let mut table = Table::random(specification, &mut random);
     let mut results = evaluate(&table);
 
-    let mut flips = vec![0; RULES.len()];
+    let mut flips = vec![0; OBLIGATIONS.len()];
     let mut found = Vec::new();
     while found.len() < STEPS {
+        // Change one random value.
         let word = words[random.next_u32() as usize % words.len()];
         let cells = table.0.get_mut(&rust::identifier(&word.name)).unwrap();
         let cell = random.next_u32() as usize % cells.len();
         cells[cell] = random_value(specification, &word.result, &mut random);
         let earlier = std::mem::replace(&mut results, evaluate(&table));
 
-        // Rules that flip easily must not crowd out the others.
-        let share = 2 * STEPS / RULES.len();
-        if let Some(rule) =
-            (0..RULES.len()).find(|&rule| earlier[rule] != results[rule] && flips[rule] < share)
-        {
-            flips[rule] += 1;
+        // Obligations that flip easily must not crowd out the others.
+        let share = 2 * STEPS / OBLIGATIONS.len();
+        let flipped = (0..OBLIGATIONS.len()).find(|&obligation| {
+            earlier[obligation] != results[obligation] && flips[obligation] < share
+        });
+        if let Some(obligation) = flipped {
+            flips[obligation] += 1;
             found.push((table.clone(), results.clone()));
         }
     }
     found
 }
 
-/// Returns the translation of all rules, and of the words.
-fn translated_rules(specification: &Specification) -> String {
+/// Returns the translation of all obligations, and of the words.
+fn translated_obligations(specification: &Specification) -> String {
     let mut query = Query::new(specification, Encoding::Unbounded, &prelude(specification));
-    for statement in tabulated(specification).chain(specification.rules()) {
+    for statement in tabulated(specification).chain(specification.obligations()) {
         query.term(&statement.call());
     }
     query.into_text()
 }
 
-/// Returns two questions for the solver: can the kept rules all hold, and can any of the broken ones hold?
+/// Returns two questions for the solver: can the kept obligations all hold, and can any of the broken ones hold?
 fn questions(specification: &Specification, table: &Table, results: &[bool]) -> String {
     let mut kept = String::new();
     let mut broken = String::new();
-    for (rule, holds) in RULES.iter().zip(results) {
-        write!(
-            if *holds { &mut kept } else { &mut broken },
-            " |${}|",
-            rule.name
-        )
-        .unwrap();
+    for (obligation, holds) in OBLIGATIONS.iter().zip(results) {
+        let symbols = if *holds { &mut kept } else { &mut broken };
+        write!(symbols, " |${}|", obligation.name).unwrap();
     }
 
     let values = table.assertion(specification);
@@ -271,7 +270,7 @@ fn questions(specification: &Specification, table: &Table, results: &[bool]) -> 
 #[test]
 fn the_tables_keep_and_break_each_rule() {
     let tables = boundary_tables(&Specification::parse(&[RULES_PAGE]).unwrap());
-    for (position, rule) in RULES.iter().enumerate() {
+    for (position, obligation) in OBLIGATIONS.iter().enumerate() {
         let kept = tables
             .iter()
             .filter(|(_, results)| results[position])
@@ -279,7 +278,7 @@ fn the_tables_keep_and_break_each_rule() {
         assert!(
             kept.min(STEPS - kept) >= EACH_WAY_MIN,
             "`{}` is kept in {kept} of {STEPS} steps",
-            rule.name
+            obligation.name
         );
     }
 }
@@ -288,7 +287,7 @@ fn the_tables_keep_and_break_each_rule() {
 #[ignore = "needs z3"]
 fn the_solver_agrees_with_the_rust_code() {
     let specification = Specification::parse(&[RULES_PAGE]).unwrap();
-    let rules = translated_rules(&specification);
+    let obligations = translated_obligations(&specification);
     let tables = boundary_tables(&specification);
 
     let mut solver = Command::new("z3")
@@ -298,13 +297,14 @@ fn the_solver_agrees_with_the_rust_code() {
         .spawn()
         .expect("z3 runs");
     let mut input = solver.stdin.take().unwrap();
+
+    // Write on another thread: the solver blocks if its answers are not read.
     let output = std::thread::scope(|scope| {
         scope.spawn(|| {
-            input.write_all(rules.as_bytes()).unwrap();
+            input.write_all(obligations.as_bytes()).unwrap();
             for (table, results) in &tables {
-                input
-                    .write_all(questions(&specification, table, results).as_bytes())
-                    .unwrap();
+                let text = questions(&specification, table, results);
+                input.write_all(text.as_bytes()).unwrap();
             }
             drop(input);
         });
@@ -317,7 +317,7 @@ fn the_solver_agrees_with_the_rust_code() {
         assert_eq!(
             answers,
             ["sat", "unsat"],
-            "{rules}{}",
+            "{obligations}{}",
             questions(&specification, table, results)
         );
     }

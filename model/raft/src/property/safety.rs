@@ -1,7 +1,7 @@
 //! The functions behind [`PROPERTIES`](crate::PROPERTIES). On a violation, each returns what it found.
 
 use raftlab_core::{Entry, Index, Membership, Raft, Role, Voters};
-use raftlab_spec::{Step, StepRule};
+use raftlab_spec::{Transition, ProofObligation};
 
 use super::{CheckResult, CoreStep};
 use crate::server::{Observed, StaleRead};
@@ -33,8 +33,8 @@ pub fn election_safety(a: Observed, b: Observed) -> CheckResult {
 }
 
 /// Checks a rule of `RULES.md` that needs only the states before and after a step.
-pub fn obeys(rule: &StepRule, before: Observed, after: Observed) -> CheckResult {
-    let step = Step::between(before.raft, after.raft);
+pub fn obeys(rule: &ProofObligation, before: Observed, after: Observed) -> CheckResult {
+    let step = Transition::between(before.raft, after.raft);
     check(step.obeys(rule), || step.describe())
 }
 
@@ -52,7 +52,7 @@ pub fn obeys_all(
     let (Some(before), Some(input)) = (before, input) else {
         return Ok(());
     };
-    breaks_no_rule(&Step::new(before, input, raft, effects).continuing(scan))
+    breaks_no_rule(&Transition::new(before, input, raft, effects).continuing(scan))
 }
 
 /// Checks all rules of `RULES.md` for a crash of `before`, which restarts as `after`.
@@ -61,10 +61,10 @@ pub fn obeys_all(
 ///
 /// Returns the first rule that is broken, and what has changed.
 pub fn restart_obeys_rules(before: &Raft, after: &Raft) -> CheckResult {
-    breaks_no_rule(&Step::crash(before, after))
+    breaks_no_rule(&Transition::crash(before, after))
 }
 
-fn breaks_no_rule(step: &Step) -> CheckResult {
+fn breaks_no_rule(step: &Transition) -> CheckResult {
     step.broken().next().map_or(Ok(()), |rule| {
         Err(format!(
             "`{}` is broken: {} In this step, {}",

@@ -209,6 +209,7 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
                 place,
             });
         }
+
         if let Some(variable) = self.scope.iter().find(|variable| variable.name == name) {
             return Ok(Typed {
                 expr: Expr::Variable(variable.clone()),
@@ -219,6 +220,7 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
         if self.specification.variables.contains_key(name) {
             return Err(place.error(format!("no quantifier or parameter binds `{name}` here")));
         }
+
         for (ty, values) in &self.specification.types {
             if let Some(position) = values.iter().position(|value| value == name) {
                 let expr = Expr::Listed {
@@ -232,6 +234,7 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
                 });
             }
         }
+
         self.call(name, place)
     }
 
@@ -309,11 +312,11 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
         let place = self.tokens.place();
         let name = self.tokens.name()?;
 
-        let set = self
+        let is_matching_set = self
             .specification
             .find(name)
-            .filter(|set| set.keyword == Keyword::Set);
-        if set.is_none_or(|set| set.parameters[0].ty != variable.ty) {
+            .is_some_and(|set| set.keyword == Keyword::Set && set.parameters[0].ty == variable.ty);
+        if !is_matching_set {
             return Err(place.error(format!(
                 "`{name}` is not a set of values of type {}",
                 variable.ty

@@ -20,7 +20,7 @@
 //! | `define term = …` | the value of a word that an earlier page has declared |
 //! | `state Term(n): Number = 0 next …` | a variable of the cluster: its first value, and its value after a step |
 //! | `let name(n): Number = …` | an abbreviation |
-//! | `rule name = …` | a named formula. [`Keyword`] lists the other kinds |
+//! | `rule name = …` | a proof obligation. [`Keyword`] lists the other kinds of named formula |
 //!
 //! From the weakest to the strongest, the operators are `implies`, `or`, `and`, `not`, and the comparisons, which can
 //! form a chain. Quantifiers and `if` reach as far as they can. A prime after the name of a state variable, or of a

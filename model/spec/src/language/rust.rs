@@ -1,6 +1,6 @@
-//! Translates the rules into Rust, so that checking a step costs no more than hand-written code would.
+//! Translates the obligations into Rust, so that checking a step costs no more than hand-written code would.
 //!
-//! The words and constants become the methods of a trait `Words`. Each rule and abbreviation becomes a function that is
+//! The words and constants become the methods of a trait `Words`. Each obligation and abbreviation becomes a function that is
 //! generic over that trait.
 
 use std::collections::BTreeSet;
@@ -10,11 +10,11 @@ use super::syntax::{
     Comparison, Error, Expr, Keyword, Quantifier, Range, Specification, Statement, Type,
 };
 
-/// Returns the Rust code for the rules of a specification.
+/// Returns the Rust code for the obligations of a specification.
 ///
 /// # Errors
 ///
-/// Returns an error if a rule quantifies over a whole type, which no program can list, or if it lacks its sentence.
+/// Returns an error if an obligation quantifies over a whole type, which no program can list, or if it lacks its sentence.
 pub fn translate(specification: &Specification) -> Result<String, Error> {
     let translator = Translator { specification };
     let used = translator.used_statements();
@@ -26,7 +26,7 @@ pub fn translate(specification: &Specification) -> Result<String, Error> {
             code += &translator.function(statement, value)?;
         }
     }
-    code += &translator.list_of_rules()?;
+    code += &translator.list_of_obligations()?;
     Ok(code)
 }
 
@@ -53,18 +53,16 @@ struct Translator<'a> {
 }
 
 impl<'a> Translator<'a> {
-    /// Returns the rules and all that they need, in the order of the page. The rest serves only the proof.
+    /// Returns the obligations and all that they need, in the order of the page. The rest serves only the proof.
     fn used_statements(&self) -> Vec<&'a Statement> {
-        let mut used: BTreeSet<&str> = self
-            .specification
-            .rules()
-            .map(|rule| rule.name.as_str())
-            .collect();
-        let mut unvisited: Vec<&Expr> = self
-            .specification
-            .rules()
-            .filter_map(Statement::value)
-            .collect();
+        let mut used = BTreeSet::new();
+        let mut unvisited: Vec<&Expr> = Vec::new();
+        for obligation in self.specification.obligations() {
+            used.insert(obligation.name.as_str());
+            unvisited.extend(obligation.value());
+        }
+
+        // Follow each name to its definition, once.
         while let Some(expr) = unvisited.pop() {
             unvisited.extend(expr.parts());
             if let Some(name) = expr.reference()
@@ -73,21 +71,19 @@ impl<'a> Translator<'a> {
                 unvisited.extend(self.specification.get(name).value());
             }
         }
-        self.specification
-            .statements
-            .iter()
+
+        let statements = self.specification.statements.iter();
+        statements
             .filter(|statement| used.contains(statement.name.as_str()))
             .collect()
     }
 
     fn enums(&self) -> String {
         let mut code = String::new();
-        for (name, values) in self
-            .specification
-            .types
-            .iter()
-            .filter(|(_, values)| !values.is_empty())
-        {
+        for (name, values) in &self.specification.types {
+            if values.is_empty() {
+                continue;
+            }
             let qualified: Vec<String> = values
                 .iter()
                 .map(|value| format!("{name}::{value}"))
@@ -103,17 +99,13 @@ impl<'a> Translator<'a> {
         code
     }
 
+    /// Returns the trait `Words`, with an associated type for each opaque type and a method for each free function.
     fn words_trait(&self, used: &[&Statement]) -> String {
         let mut code = String::from("pub trait Words: Copy {\n");
         for (name, values) in &self.specification.types {
-            let is_used = used.iter().any(|word| {
-                let types = word
-                    .parameters
-                    .iter()
-                    .map(|parameter| &parameter.ty)
-                    .chain([&word.result]);
-                types.map(Type::to_string).any(|used| used == *name)
-            });
+            let is_used = used
+                .iter()
+                .any(|statement| has_in_signature(statement, name));
             if values.is_empty() && is_used {
                 let _ = writeln!(code, "    type {name}: Copy + PartialEq;");
             }
@@ -133,6 +125,7 @@ impl<'a> Translator<'a> {
                 let _ = writeln!(code, "    fn {name}(self{parameters}) -> {result};");
             }
         }
+
         code + "    fn voters(self, config: Self::Config) -> impl Iterator<Item = Self::Server>;\n}\n"
     }
 
@@ -146,42 +139,47 @@ impl<'a> Translator<'a> {
         ))
     }
 
-    /// Returns a constant for each rule, the list of all, and a function that evaluates all.
-    fn list_of_rules(&self) -> Result<String, Error> {
+    /// Returns a constant for each obligation, the list of all, and a function that evaluates all.
+    fn list_of_obligations(&self) -> Result<String, Error> {
         let mut code = String::new();
         let mut constants = Vec::new();
         let mut calls = Vec::new();
-        for rule in self.specification.rules() {
-            let Some((statement, notes)) = rule.text.split_once(" *(") else {
-                return Err(rule.place.error(
+        for obligation in self.specification.obligations() {
+            let Some((statement, notes)) = obligation.text.split_once(" *(") else {
+                return Err(obligation.place.error(
                     "a rule needs a sentence above it, and then *(section; guards: `a`, `b`)*",
                 ));
             };
+
+            // The notes look like this: §5.2; guards: `a`, `b`)*
             let section = notes.split([';', ')']).next().unwrap_or_default();
             let guards: Vec<&str> = notes.split('`').skip(1).step_by(2).collect();
-            let is_proved = rule.keyword == Keyword::Rule;
-            let name = &rule.name;
+            let is_proved = obligation.keyword == Keyword::Rule;
+            let name = &obligation.name;
             let function = identifier(name);
             let constant = function.to_uppercase();
 
             let _ = writeln!(
                 code,
-                "pub const {constant}: StepRule = StepRule {{ name: {name:?}, statement: {statement:?}, \
+                "pub const {constant}: ProofObligation = ProofObligation {{ name: {name:?}, statement: {statement:?}, \
                  section: {section:?}, guards: &{guards:?}, is_proved: {is_proved}, check: |step| {function}(step) }};"
             );
             constants.push(constant);
             calls.push(format!("{function}(words)"));
         }
 
-        let _ = writeln!(code, "/// All rules, in the order of `RULES.md`.");
         let _ = writeln!(
             code,
-            "pub const RULES: &[StepRule] = &[{}];",
+            "/// All proof obligations, in the order of `RULES.md`."
+        );
+        let _ = writeln!(
+            code,
+            "pub const OBLIGATIONS: &[ProofObligation] = &[{}];",
             constants.join(", ")
         );
         let _ = writeln!(
             code,
-            "/// Returns for each of the [`RULES`] whether it holds."
+            "/// Returns for each of the [`OBLIGATIONS`] whether it holds."
         );
         let _ = writeln!(
             code,
@@ -267,11 +265,9 @@ impl<'a> Translator<'a> {
                     Quantifier::All => "all",
                     Quantifier::Some => "any",
                 };
-                format!(
-                    "{values}.{method}(|{}| {})",
-                    variables[0].name,
-                    parts[parts.len() - 1]
-                )
+                let variable = &variables[0].name;
+                let body = &parts[parts.len() - 1];
+                format!("{values}.{method}(|{variable}| {body})")
             }
         })
     }
@@ -284,6 +280,14 @@ impl<'a> Translator<'a> {
             _ => format!("{function}(words, {arguments})"),
         }
     }
+}
+
+/// Returns whether a parameter or the result of a statement has the type with this name.
+fn has_in_signature(statement: &Statement, type_name: &str) -> bool {
+    let parameters = statement.parameters.iter().map(|parameter| &parameter.ty);
+    parameters
+        .chain([&statement.result])
+        .any(|ty| ty.to_string() == type_name)
 }
 
 fn operator(comparison: Comparison) -> &'static str {

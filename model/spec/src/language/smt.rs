@@ -38,6 +38,7 @@ enum Moment {
 impl<'a> Query<'a> {
     /// Starts a query with `prelude`, which must declare all types. It may also define statements, by their symbols.
     pub fn new(specification: &'a Specification, encoding: Encoding, prelude: &str) -> Query<'a> {
+        // Each symbol in the prelude looks like `|$name|`.
         let defined = prelude
             .split('|')
             .filter_map(|symbol| symbol.strip_prefix('$'))
@@ -68,6 +69,7 @@ impl<'a> Query<'a> {
     }
 
     fn translate(&mut self, expr: &Expr, moment: Moment) -> String {
+        // Most expressions are an operator that is applied to their parts. The others return early.
         let operator = match expr {
             Expr::Truth(truth) => return truth.to_string(),
             Expr::Number(number) => return self.literal(*number, &Type::Number),
@@ -160,17 +162,11 @@ impl<'a> Query<'a> {
             Range::Any { triggers } => return self.with_triggers(body, triggers, moment),
             Range::Set(set) => format!("({} {name})", self.symbol(set, moment)),
             Range::Between { low, high } => {
-                let is_above = format!(
-                    "({} {} {name})",
-                    self.comparison(Comparison::Less),
-                    self.translate(low, moment)
-                );
-                let is_within = format!(
-                    "({} {name} {})",
-                    self.comparison(Comparison::AtMost),
-                    self.translate(high, moment)
-                );
-                format!("(and {is_above} {is_within})")
+                let low = self.translate(low, moment);
+                let high = self.translate(high, moment);
+                let less = self.comparison(Comparison::Less);
+                let at_most = self.comparison(Comparison::AtMost);
+                format!("(and ({less} {low} {name}) ({at_most} {name} {high}))")
             }
         };
         match quantifier {
@@ -205,6 +201,7 @@ impl<'a> Query<'a> {
             return format!("({binder} ({}) {body})", sorted_variables(variables));
         };
 
+        // In a finite encoding, write out the formula once for each value of each variable.
         let mut formula = body;
         for Variable { name, ty } in variables {
             let mut instances = String::new();
@@ -258,6 +255,8 @@ impl<'a> Query<'a> {
             Body::State { next, .. } if is_primed => Some(self.translate(next, Moment::BeforeStep)),
             _ => statement.value().map(|value| self.translate(value, moment)),
         };
+
+        // A statement without a definition becomes an uninterpreted function.
         let result = &statement.result;
         if let Some(definition) = definition {
             let parameters = sorted_variables(&statement.parameters);

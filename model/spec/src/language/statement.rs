@@ -25,6 +25,11 @@ const KEYWORDS: [(&str, Keyword); 15] = [
     ("topic", Keyword::Topic),
 ];
 
+fn keyword_named(name: &str) -> Option<Keyword> {
+    let (_, keyword) = KEYWORDS.iter().find(|(spelling, _)| *spelling == name)?;
+    Some(*keyword)
+}
+
 /// The name and the parameters with which a statement starts.
 struct Head {
     name: String,
@@ -70,13 +75,11 @@ impl Specification {
     ///
     /// Returns an error for wrong syntax, an unknown name, or a wrong type.
     pub fn parse_expression(&self, text: &str) -> Result<Expr, Error> {
-        let mut tokens = Tokens::new(
-            text,
-            Place {
-                page: "expression",
-                line: 1,
-            },
-        );
+        let place = Place {
+            page: "expression",
+            line: 1,
+        };
+        let mut tokens = Tokens::new(text, place);
         let expression = FormulaParser::new(self, &mut tokens, &[]).any_type()?;
         tokens.expect_end()?;
         Ok(expression)
@@ -104,40 +107,43 @@ impl Specification {
         } = passage;
         let place = tokens.place();
 
-        let position = match tokens.name()? {
-            "type" => return self.declare_types(&mut tokens).map(|()| None),
-            "variable" => return self.declare_variables(&mut tokens).map(|()| None),
+        let first_word = tokens.name()?;
+        let position = match first_word {
+            "type" => {
+                self.declare_types(&mut tokens)?;
+                return Ok(None);
+            }
+            "variable" => {
+                self.declare_variables(&mut tokens)?;
+                return Ok(None);
+            }
             "define" => self.define_word(&mut tokens)?,
-            first => {
-                let known = KEYWORDS.iter().find(|(spelling, _)| *spelling == first);
-                let &(_, keyword) = known
-                    .ok_or_else(|| place.error(format!("no statement starts with `{first}`")))?;
+            _ => {
+                let Some(keyword) = keyword_named(first_word) else {
+                    return Err(place.error(format!("no statement starts with `{first_word}`")));
+                };
                 if matches!(keyword, Keyword::Constant | Keyword::Word | Keyword::Set) {
-                    return self
-                        .declare_free(keyword, &mut tokens, &comment)
-                        .map(|()| None);
+                    self.declare_free(keyword, &mut tokens, &comment)?;
+                    return Ok(None);
                 }
 
                 let head = self.parse_head(&mut tokens)?;
                 let result = self.parse_result(&mut tokens)?;
                 let is_claim = !matches!(keyword, Keyword::Let | Keyword::State);
                 if is_claim && (!head.parameters.is_empty() || result != Type::Bool) {
-                    return Err(
-                        place.error(format!("a `{first}` has neither parameters nor a type"))
-                    );
+                    let message = format!("a `{first_word}` has neither parameters nor a type");
+                    return Err(place.error(message));
                 }
-                self.add(
-                    keyword,
-                    head,
-                    result,
-                    if keyword.is_rule() {
-                        &paragraph
-                    } else {
-                        &comment
-                    },
-                )?
+
+                let text = if keyword.is_obligation() {
+                    &paragraph
+                } else {
+                    &comment
+                };
+                self.add(keyword, head, result, text)?
             }
         };
+
         Ok(Some(Unparsed {
             position,
             body: tokens,
@@ -232,6 +238,7 @@ impl Specification {
         if !declared_types.eq(parameters.iter().map(|parameter| &parameter.ty)) {
             return Err(place.error(format!("`{name}` is declared with other parameters")));
         }
+
         word.parameters = parameters;
         word.place = place;
         // Marks the word as defined, until the second pass has its real body.

@@ -55,7 +55,7 @@ pub enum Type {
 /// A parameter or a quantified variable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Variable {
-    /// Name.
+    /// Name by which formulas refer to it.
     pub name: String,
     /// Declared type.
     pub ty: Type,
@@ -68,7 +68,7 @@ pub struct Statement {
     pub keyword: Keyword,
     /// Name, which no other statement has.
     pub name: String,
-    /// The comment above the statement. For a rule, the paragraph above its block.
+    /// The comment above the statement. For an obligation, the paragraph above its block.
     pub text: String,
     /// Line on which the statement starts.
     pub place: Place,
@@ -78,7 +78,7 @@ pub struct Statement {
     pub result: Type,
     /// Definition of the value.
     pub body: Body,
-    /// What the value depends on, directly or through other statements.
+    /// The most that the value depends on, directly or through other statements.
     pub time: Time,
 }
 
@@ -95,9 +95,9 @@ pub enum Keyword {
     State,
     /// An abbreviation.
     Let,
-    /// A rule that each step must obey, and that the proof relies on.
+    /// The keyword `rule`: an obligation that each step must meet, and that the proof relies on.
     Rule,
-    /// A rule that each step must obey, and about which nothing is proved.
+    /// The keyword `checked`: an obligation that each step must meet, and about which nothing is proved.
     Checked,
     /// A trusted fact about constants.
     Axiom,
@@ -113,7 +113,7 @@ pub enum Keyword {
     Example,
     /// A kind of step. The solver proves the invariant for one at a time.
     Case,
-    /// A conjunction of facts that most of the proof does not need. To leave them out only makes the solver faster.
+    /// A conjunction of facts that most of the proof does not need. Leaving them out only makes the solver faster.
     Topic,
 }
 
@@ -140,7 +140,7 @@ pub enum Body {
     },
 }
 
-/// What a value depends on. Each variant includes those before it.
+/// The things that a value can depend on. Each variant includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Time {
     /// Only constants.
@@ -285,17 +285,17 @@ impl Specification {
             .filter(move |statement| statement.keyword == keyword)
     }
 
-    /// Returns the rules, proved or only checked, in the order of the pages.
-    pub fn rules(&self) -> impl Iterator<Item = &Statement> {
+    /// Returns the obligations, proved or only checked, in the order of the pages.
+    pub fn obligations(&self) -> impl Iterator<Item = &Statement> {
         self.statements
             .iter()
-            .filter(|statement| statement.keyword.is_rule())
+            .filter(|statement| statement.keyword.is_obligation())
     }
 }
 
 impl Keyword {
-    /// Returns whether this is a rule of either kind.
-    pub fn is_rule(self) -> bool {
+    /// Returns whether this is an obligation of either kind.
+    pub fn is_obligation(self) -> bool {
         matches!(self, Keyword::Rule | Keyword::Checked)
     }
 }

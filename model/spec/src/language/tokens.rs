@@ -38,6 +38,7 @@ pub(super) fn passages(page: Page<'_>) -> Result<Vec<Passage<'_>>, Error> {
             page: page.name,
             line: index + 1,
         };
+
         if line.starts_with("```") {
             open_block = if open_block.is_some() {
                 None
@@ -51,6 +52,7 @@ pub(super) fn passages(page: Page<'_>) -> Result<Vec<Passage<'_>>, Error> {
         } else if let Some(text) = line.strip_prefix("-- ") {
             comment.push(text);
         } else if line.starts_with(' ') {
+            // An indented line continues the statement above it.
             let continued = passages
                 .last_mut()
                 .ok_or_else(|| place.error("this line continues no statement"))?;

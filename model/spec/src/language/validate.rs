@@ -12,16 +12,13 @@ pub(super) fn validate(specification: &mut Specification) -> Result<(), Error> {
         in_progress: Vec::new(),
     };
     let mut witnesses = BTreeSet::new();
+
     let mut found = Vec::new();
     for statement in &specification.statements {
         found.push(times.check(statement)?);
         if let Some(value) = statement.value() {
-            check_majorities(
-                statement,
-                value,
-                statement.keyword.is_rule(),
-                &mut witnesses,
-            )?;
+            let is_demanded = statement.keyword.is_obligation();
+            check_majorities(statement, value, is_demanded, &mut witnesses)?;
         }
     }
 
@@ -35,7 +32,7 @@ pub(super) fn validate(specification: &mut Specification) -> Result<(), Error> {
 struct Times<'a> {
     specification: &'a Specification,
     known: BTreeMap<&'a str, Time>,
-    /// Statements whose definitions are being followed. To meet one of them again is a circle.
+    /// Statements whose definitions are being followed. If the search meets one of them again, it has found a cycle.
     in_progress: Vec<&'a str>,
 }
 
@@ -97,7 +94,7 @@ impl<'a> Times<'a> {
         let mut time = Time::Never;
         if let Some(name) = expr.reference() {
             let used = self.specification.get(name);
-            if used.keyword.is_rule() {
+            if used.keyword.is_obligation() {
                 return Err(within
                     .place
                     .error(format!("the rule `{name}` cannot be part of a formula")));
@@ -124,7 +121,7 @@ impl<'a> Times<'a> {
     }
 }
 
-/// Checks that a majority occurs only where a rule *demands* one, and that each has its own witness.
+/// Checks that a majority occurs only where an obligation *demands* one, and that each has its own witness.
 ///
 /// The proof replaces "there is a majority" by "the witness is a majority". That is right only for a premise, and not
 /// under a negation or in a condition.
@@ -150,6 +147,7 @@ fn check_majorities<'a>(
     for (position, part) in expr.parts().into_iter().enumerate() {
         let stays_demanded = match expr {
             Expr::And(_) | Expr::Or(_) | Expr::Quantified { .. } => true,
+            // The first part is the condition.
             Expr::Implies(..) | Expr::If { .. } => position > 0,
             _ => false,
         };

@@ -1,8 +1,8 @@
-//! Tests the rules on one server at the sizes of production, which no exhaustive search reaches.
+//! Tests the obligations on one server at the sizes of production, which no exhaustive search reaches.
 //!
-//! **Problem.** A fixed buffer, a cap on a queue or a narrow counter is harmless in every small world.
+//! **Problem.** A fixed buffer, a cap on a queue or a narrow counter is harmless within small bounds.
 //!
-//! **Idea.** A rule speaks of one step, so it can be checked in any state, however the server got there. A walk gives
+//! **Idea.** An obligation speaks of one step, so it can be checked in any state, however the server got there. A walk gives
 //! the server bursts of similar inputs, such as 20,000 reads. Most of them pass unchecked, which is fast. The steps at
 //! which a limit is likely to bite are checked as in the search: the first, the last, and those around powers of two.
 //!
@@ -38,7 +38,7 @@ const SETTINGS: [&[Extra]; 3] = [
 
 /// Number of bursts in a walk.
 const BURSTS: usize = 24;
-/// The rules compare each waiting read with each other. With more reads than this, only the last step of a burst is
+/// The obligations compare each waiting read with each other. With more reads than this, only the last step of a burst is
 /// checked, and the next burst answers them.
 const READS_CHECKED_MAX: usize = 1_100;
 /// Ids of new members start here.
@@ -67,7 +67,7 @@ enum Burst {
     Crash,
 }
 
-/// A step of a walk that breaks a rule, or panics.
+/// A step of a walk that breaks an obligation, or panics.
 #[derive(Clone, Debug)]
 pub struct BurstViolation {
     /// Number of voters at the start.
@@ -78,7 +78,7 @@ pub struct BurstViolation {
     pub step: u64,
     /// The event of the step.
     pub event: Event,
-    /// Rules and premises that the step breaks. There are none if it panics.
+    /// Obligations and premises that the step breaks. There are none if it panics.
     pub broken: Vec<Broken>,
     /// Message of the panic, if there was one.
     pub panic: Option<String>,
@@ -98,7 +98,7 @@ struct Walk {
 ///
 /// # Errors
 ///
-/// Returns the first step that breaks a rule or a premise, or panics.
+/// Returns the first step that breaks an obligation or a premise, or panics.
 pub fn walk(seed: u64, without: Option<Rule>) -> Result<u64, Box<BurstViolation>> {
     let row = Row {
         voters: nth(&VOTERS, seed),
@@ -134,7 +134,7 @@ impl Walk {
         let changes = length.min(300);
 
         if self.host.raft().is_leader() {
-            let own = [
+            let common = [
                 Burst::Commands(length),
                 Burst::Reads(length),
                 Burst::Replies,
@@ -147,7 +147,7 @@ impl Walk {
                 Burst::Crash,
             ];
             let is_rare = self.below(4) == 0;
-            self.pick(if is_rare { &rare } else { &own })
+            self.pick(if is_rare { &rare } else { &common })
         } else {
             self.pick(&[
                 Burst::Election,
@@ -171,11 +171,12 @@ impl Walk {
             let Some(event) = self.next_event(burst) else {
                 break;
             };
+
             let is_likely_limit = (number - 1..=number + 1).any(u64::is_power_of_two);
             let is_wanted = is_likely_limit
                 || matches!(burst, Burst::Election | Burst::Replies | Burst::Writes);
             let is_checked =
-                number == length || is_wanted && self.waiting_reads() <= READS_CHECKED_MAX;
+                number == length || (is_wanted && self.waiting_reads() <= READS_CHECKED_MAX);
 
             let outcome = catch_panic(|| self.take_step(&event, is_checked));
             if outcome.is_err() || !self.host.broken.is_empty() {
@@ -204,7 +205,7 @@ impl Walk {
         }
     }
 
-    /// Returns the number of reads that the rules speak of.
+    /// Returns the number of reads that the obligations speak of.
     fn waiting_reads(&self) -> usize {
         let Some(reads) = self.host.raft().reads() else {
             return 0;
@@ -269,14 +270,19 @@ impl Walk {
         };
 
         let silent: Vec<NodeId> = raft.peers().filter(|peer| !votes.contains(peer)).collect();
-        (!silent.is_empty()).then(|| receive(self.pick(&silent), term, reply))
+        if silent.is_empty() {
+            return None;
+        }
+        Some(receive(self.pick(&silent), term, reply))
     }
 
     /// Returns the reply of a random follower that has not acknowledged the whole log, or the open round of heartbeats.
     fn reply(&mut self) -> Option<Event> {
         let raft = self.host.raft();
         let reads = raft.reads()?;
-        let (term, last, round) = (raft.term(), raft.log().last().index, reads.round);
+        let term = raft.term();
+        let last = raft.log().last().index;
+        let round = reads.round;
 
         let mut late = Vec::new();
         for peer in raft.peers() {
@@ -297,15 +303,13 @@ impl Walk {
 
         let answer = AppendResult::Accepted { matched: last };
         let promise = Span(self.below(9));
-        Some(receive(
-            self.pick(&late),
-            term,
-            Body::AppendReply {
-                answer,
-                round,
-                promise,
-            },
-        ))
+        let follower = self.pick(&late);
+        let reply = Body::AppendReply {
+            answer,
+            round,
+            promise,
+        };
+        Some(receive(follower, term, reply))
     }
 
     /// Returns a request to add, promote or remove a newcomer.
@@ -341,23 +345,19 @@ impl Walk {
             payload,
         }];
         let commit = Index(prev.index.0.saturating_sub(self.below(100)));
-        receive(
-            NodeId(2),
-            term,
-            Body::AppendEntries {
-                prev,
-                entries,
-                commit,
-                round: Round(0),
-            },
-        )
+        let request = Body::AppendEntries {
+            prev,
+            entries,
+            commit,
+            round: Round(0),
+        };
+        receive(NodeId(2), term, request)
     }
 
+    /// Returns a message of a new leader, whose `count` entries follow a random entry at or after commitIndex.
     fn overwrite(&mut self, count: u64) -> Event {
-        let (commit, last) = (
-            self.host.raft().commit(),
-            self.host.raft().log().last().index,
-        );
+        let commit = self.host.raft().commit();
+        let last = self.host.raft().log().last().index;
         let kept = Index(commit.0 + self.below(last.0 - commit.0 + 1));
 
         let raft = self.host.raft();
@@ -368,27 +368,22 @@ impl Walk {
             payload: Payload::Noop,
         };
         let entries = (1..=count).map(entry).collect();
-        receive(
-            NodeId(2),
-            term,
-            Body::AppendEntries {
-                prev,
-                entries,
-                commit: kept,
-                round: Round(0),
-            },
-        )
+        let request = Body::AppendEntries {
+            prev,
+            entries,
+            commit: kept,
+            round: Round(0),
+        };
+        receive(NodeId(2), term, request)
     }
 
     /// Returns the report of a snapshot that ends at any applied entry, however many have followed.
     fn compact(&mut self) -> Option<Event> {
         let base = self.host.raft().log().base().index;
-        let applied_since = self
-            .host
-            .applied()
-            .0
-            .checked_sub(base.0)
-            .filter(|count| *count > 0)?;
+        let applied_since = self.host.applied().0.saturating_sub(base.0);
+        if applied_since == 0 {
+            return None;
+        }
         let through = Index(base.0 + 1 + self.below(applied_since));
         Some(Event::Input(Input::Compact {
             through,

@@ -1,8 +1,8 @@
 //! One driver with a slow disk, and the checks of each of its events.
 //!
-//! In the rules, a step and its writes are one. On a slow disk, a crash can lose the writes of several steps. The
+//! In the obligations, a step and its writes are one. On a slow disk, a crash can lose the writes of several steps. The
 //! [`PREMISES`] say that no other server has seen these steps, so they can be struck from the execution. A leader's steps
-//! are seen at once, and the rule `crash-keeps-log` says what it may lose. `checks/PROPERTIES.md` has the whole argument.
+//! are seen at once, and the obligation `crash-keeps-log` says what it may lose. `checks/PROPERTIES.md` has the whole argument.
 
 use std::convert::Infallible;
 use std::fmt;
@@ -15,13 +15,13 @@ use raftlab_core::{
 };
 
 use super::FAR;
-use super::lease::{LeaseHistory, LeaseStep};
-use crate::step::Step;
+use super::lease::{LeaseHistory, LeaseTransition};
+use crate::step::Transition;
 
 /// Time after [`Event::Wait`]. A lease that was earned at time 0 has just ended then.
 const LATER: Time = Time(3);
 
-/// The name and the statement of a rule or premise.
+/// The name and the statement of an obligation or premise.
 pub type Broken = (&'static str, &'static str);
 
 const WRITES_MATCH_STATE: Broken = (
@@ -49,7 +49,7 @@ const CHUNKS_ARE_PASSED_ON: Broken = (
     "The host gets chunks as the core has produced them, and reports a whole snapshot as its last chunk describes it.",
 );
 
-/// What the driver must do for the rules to apply to a server with a slow disk.
+/// The guarantees that the driver must give for the obligations to apply to a server with a slow disk.
 pub const PREMISES: [Broken; 6] = [
     WRITES_MATCH_STATE,
     EFFECTS_WAIT_FOR_DISK,
@@ -99,7 +99,7 @@ pub struct Host {
     queued: usize,
     now: Time,
     leases: LeaseHistory,
-    /// Rules and premises that the last event has broken.
+    /// Obligations and premises that the last event has broken.
     pub broken: Vec<Broken>,
 }
 
@@ -112,7 +112,7 @@ enum Visible<'a> {
     Read(&'a ReadAt),
 }
 
-/// What the core and the driver have made of one input.
+/// The reaction of the core and the driver to one input.
 struct Reaction<'a> {
     effects: &'a Effects,
     output: &'a Output,
@@ -224,12 +224,11 @@ impl Host {
     pub(super) fn messages_for(&self, peer: NodeId) -> Vec<(usize, &Message)> {
         let mut messages = Vec::new();
         for (batch, effects) in self.driver.unsynced().enumerate() {
-            messages.extend(
-                effects
-                    .messages()
-                    .filter(|(to, _)| *to == peer)
-                    .map(|(_, message)| (batch, message)),
-            );
+            for (to, message) in effects.messages() {
+                if *to == peer {
+                    messages.push((batch, message));
+                }
+            }
         }
         messages
     }
@@ -260,6 +259,8 @@ impl Host {
             broken: Vec::new(),
             ..self.clone()
         };
+
+        // Some events bypass the driver. Each of the others becomes an input for it.
         let mut confirmed_records = 0;
         let input = match event {
             Event::Crash {
@@ -273,7 +274,8 @@ impl Host {
                     reads: *reads,
                     ..self.config.features()
                 };
-                return self.crash(&(*self.config).clone().with(features).into(), 0, false);
+                let config = (*self.config).clone().with(features);
+                return self.crash(&config.into(), 0, false);
             }
             Event::Wait => return is_leader(self.raft()).then_some(Host { now: LATER, ..next }),
             Event::SkipRounds => {
@@ -286,17 +288,27 @@ impl Host {
                 &next.finish_write()?
             }
             Event::Store => &next.store_chunk()?,
-            Event::FailToStore => &std::mem::take(&mut next.chunks).first()?.failed(),
+            Event::FailToStore => {
+                // The chunks behind the one that fails are dropped, too.
+                let chunks = std::mem::take(&mut next.chunks);
+                &chunks.first()?.failed()
+            }
         };
+
         self.step(next, input, confirmed_records)
     }
 
-    /// Takes an input or finishes a write, without the copies that the rules need. Other events are ignored.
+    /// Takes an input or finishes a write, without the copies that the obligations need. Other events are ignored.
     pub(super) fn take_unchecked(&mut self, event: &Event) {
         let input = match event {
             Event::Input(input) => Some(input.clone()),
             Event::Sync => self.finish_write(),
-            _ => None,
+            Event::Store
+            | Event::FailToStore
+            | Event::Crash { .. }
+            | Event::RestartWith(_)
+            | Event::Wait
+            | Event::SkipRounds => None,
         };
         let Some(input) = input else { return };
 
@@ -309,8 +321,8 @@ impl Host {
     fn step(&self, mut next: Host, input: &Input, confirmed_records: usize) -> Option<Host> {
         let mut effects = Effects::default();
         next.driver
-            .step_observed(self.now, input.clone(), |_, of_step| {
-                effects = of_step.clone()
+            .step_observed(self.now, input.clone(), |_, observed| {
+                effects = observed.clone();
             });
         let output = next.driver.output();
 
@@ -319,14 +331,15 @@ impl Host {
             return None;
         }
 
-        // The driver can join messages with entries, so the rules judge these as they leave, too.
-        let mut step = Step::new(self.raft(), input, next.raft(), &effects);
+        // The driver can join messages with entries, so the obligations judge these as they leave, too.
+        let mut step = Transition::new(self.raft(), input, next.raft(), &effects);
         step.add_messages(output.messages.iter().filter(|sent| has_entries(sent)));
-        let broken_rules = broken(&step);
-        next.broken.extend(broken_rules);
+        let broken_obligations = broken(&step);
+        next.broken.extend(broken_obligations);
 
+        // Check the premises about what the driver does with the effects.
         let keeps_term = self.raft().term() == next.raft().term();
-        let leads = is_leader(next.raft()) || is_leader(self.raft()) && keeps_term;
+        let leads = is_leader(next.raft()) || (is_leader(self.raft()) && keeps_term);
         let reaction = Reaction {
             effects: &effects,
             output: &output,
@@ -339,7 +352,8 @@ impl Host {
             && output.chunks_to_store == effects.chunks_to_store;
         next.require(has_same_chunks, CHUNKS_ARE_PASSED_ON);
 
-        let lease_step = LeaseStep {
+        // Check the leases.
+        let lease_step = LeaseTransition {
             before: self.raft(),
             after: next.driver.raft(),
             now: self.now,
@@ -348,21 +362,20 @@ impl Host {
             output: &output,
         };
         next.broken.extend(next.leases.record(&lease_step));
-        next.broken.extend(
-            next.leases
-                .check_memory(next.driver.raft(), next.disk.promise),
-        );
+        next.check_promise();
         // Only a leader reads its clock, so the time of the others does not matter.
         if !is_leader(next.raft()) {
             next.now = Time(0);
         }
 
+        // Count the steps that wait behind the current write: the row limits their number.
         let only_writes = leads && !effects.writes().is_empty();
         if next.is_writing() && effects.waits_for_disk() && !only_writes {
             next.queued += 1;
         }
         next.carry_out(output);
 
+        // These two checks copy the disk, so they are skipped if the driver has not changed.
         let is_changed = next.driver != self.driver;
         if is_changed {
             next.require(next.writes_match_state(), WRITES_MATCH_STATE);
@@ -376,6 +389,14 @@ impl Host {
             next.require(next.can_crash_as(leader), LEADER_CAN_CRASH);
         }
         (is_changed || next != *self).then_some(next)
+    }
+
+    /// Records a violation if the server or its disk has forgotten a promise.
+    fn check_promise(&mut self) {
+        let forgotten = self
+            .leases
+            .check_memory(self.driver.raft(), self.disk.promise);
+        self.broken.extend(forgotten);
     }
 
     /// Records a premise as broken, unless it `holds`.
@@ -420,14 +441,13 @@ impl Host {
                 data,
             } = chunk;
             let is_whole = offset + data.len() as u64 == length;
-            let is_as_described = **reported
-                == Snapshot {
-                    last,
-                    membership,
-                    length,
-                    reference,
-                };
-            self.require(is_whole && is_as_described, CHUNKS_ARE_PASSED_ON);
+            let described = Snapshot {
+                last,
+                membership,
+                length,
+                reference,
+            };
+            self.require(is_whole && **reported == described, CHUNKS_ARE_PASSED_ON);
         }
         Some(report)
     }
@@ -507,6 +527,7 @@ impl Host {
                 .all(|(effect, waits_for)| has_source(&effect, waits_for))
     }
 
+    /// Returns the server after a restart with `config`, or `None` if its batch has fewer than `written` records.
     fn crash(&self, config: &Arc<Config>, written: usize, keeps_applied: bool) -> Option<Host> {
         let in_progress = self.writing.as_ref().map_or(&[][..], Batch::writes);
         let disk = with_writes(&self.disk, in_progress.get(..written)?);
@@ -515,12 +536,10 @@ impl Host {
         } else {
             Index(0)
         };
+
         let mut next = Host::start(config, disk, applied);
         next.leases = self.leases.after_crash();
-        next.broken.extend(
-            next.leases
-                .check_memory(next.driver.raft(), next.disk.promise),
-        );
+        next.check_promise();
 
         // With pending writes, the last step that counts is an earlier one, and its state is on the disk.
         let before = if self.is_writing() {
@@ -528,8 +547,8 @@ impl Host {
         } else {
             self.raft()
         };
-        let broken_rules = broken(&Step::crash(before, next.raft()));
-        next.broken.extend(broken_rules);
+        let broken_obligations = broken(&Transition::crash(before, next.raft()));
+        next.broken.extend(broken_obligations);
         next.require(
             next.raft().commit() <= next.disk.log.base().index,
             WRITES_MATCH_STATE,
@@ -537,15 +556,13 @@ impl Host {
         Some(next)
     }
 
-    /// Returns whether the rules allow that `leader`, whose effects have left, now loses all pending writes.
+    /// Returns whether the obligations allow that `leader`, whose effects have left, now loses all pending writes.
     fn can_crash_as(&self, leader: &Raft) -> bool {
         let is_no_compaction = |write: &&Write| !matches!(write, Write::Snapshot(_));
         let uncompacted = with_writes(&self.disk, self.pending().filter(is_no_compaction));
         let (restarted, _) = Raft::recover(self.config.clone(), (*self.disk).clone());
-        Step::crash_before_compaction(leader, &uncompacted, &restarted)
-            .broken()
-            .next()
-            .is_none()
+        let crash = Transition::crash_before_compaction(leader, &uncompacted, &restarted);
+        crash.broken().next().is_none()
     }
 }
 
@@ -593,9 +610,9 @@ impl fmt::Display for Event {
     }
 }
 
-fn broken(step: &Step) -> Vec<Broken> {
+fn broken(step: &Transition) -> Vec<Broken> {
     step.broken()
-        .map(|rule| (rule.name, rule.statement))
+        .map(|obligation| (obligation.name, obligation.statement))
         .collect()
 }
 
@@ -605,19 +622,19 @@ fn is_leader(raft: &Raft) -> bool {
 
 /// Returns whether a crash between the records of one step can leave more than a new term and vote.
 fn can_tear(writes: &[Write]) -> bool {
-    // A promise is no part of the state that the rules speak of.
+    // A promise is no part of the state that the obligations speak of.
     let mut records = writes
         .iter()
         .filter(|write| !matches!(write, Write::Promise(_)));
-    !matches!(
-        [records.next(), records.next(), records.next()],
-        [_, None, _]
-            | [
-                Some(Write::Vote { .. }),
-                Some(Write::Log { .. } | Write::Snapshot(_)),
-                None
-            ]
-    )
+
+    let first = records.next();
+    let Some(second) = records.next() else {
+        return false;
+    };
+
+    let is_vote_then_log = matches!(first, Some(Write::Vote { .. }))
+        && matches!(second, Write::Log { .. } | Write::Snapshot(_));
+    !is_vote_then_log || records.next().is_some()
 }
 
 fn with_writes<'a>(disk: &Durable, writes: impl IntoIterator<Item = &'a Write>) -> Durable {
@@ -643,7 +660,7 @@ fn visible(effects: &Effects) -> impl Iterator<Item = Visible<'_>> {
         .chain(reads)
 }
 
-/// Returns the visible effects that the driver releases. Messages with entries are left to the rules.
+/// Returns the visible effects that the driver releases. Messages with entries are left to the obligations.
 fn leaving(output: &Output) -> impl Iterator<Item = Visible<'_>> {
     let messages = output
         .messages

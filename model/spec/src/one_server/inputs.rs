@@ -48,13 +48,11 @@ pub(super) fn all(row: &Row) -> Vec<Event> {
     for term in row.numbers(row.terms).map(Term) {
         for body in bodies(row, term, &configs) {
             for from in servers(row).skip(1) {
-                events.push(Event::Input(Input::Receive {
-                    from,
-                    message: Message {
-                        term,
-                        body: body.clone(),
-                    },
-                }));
+                let message = Message {
+                    term,
+                    body: body.clone(),
+                };
+                events.push(Event::Input(Input::Receive { from, message }));
             }
         }
     }
@@ -94,6 +92,7 @@ fn local_inputs(row: &Row) -> Vec<Input> {
     if row.has(Reads) || row.has(LogReads) {
         inputs.extend((1..=READS_MAX).map(|id| Input::Read(ReadId(id))));
     }
+
     if row.has(Changes) {
         for id in servers(row) {
             let changes = [
@@ -107,7 +106,9 @@ fn local_inputs(row: &Row) -> Vec<Input> {
         let far_away = Membership::of(Voters::new([ME, NodeId(row.voters + 1)]));
         inputs.push(Input::Reconfigure(Change::To(far_away)));
     }
-    if let Some(newcomer) = row.newcomer().filter(|_| row.has(Join)) {
+    if row.has(Join)
+        && let Some(newcomer) = row.newcomer()
+    {
         let changes = [
             Change::AddLearner(newcomer),
             Change::Promote(newcomer),
@@ -116,12 +117,11 @@ fn local_inputs(row: &Row) -> Vec<Input> {
         inputs.extend(changes.map(Input::Reconfigure));
     }
     if row.has(AnyRequest) {
-        inputs.extend(
-            all_configurations(row)
-                .into_iter()
-                .map(|to| Input::Reconfigure(Change::To(to))),
-        );
+        for config in all_configurations(row) {
+            inputs.push(Input::Reconfigure(Change::To(config)));
+        }
     }
+
     if row.has(Snapshots) {
         for through in (1..=row.entries).map(Index) {
             inputs.push(Input::Compact {
@@ -141,11 +141,8 @@ fn all_configurations(row: &Row) -> Vec<Membership> {
         for others in all.clone() {
             let voters = Voters::new(others.voters().iter().chain([server]));
             all.push(Membership::of(voters).with_learners(others.learners()));
-            all.push(
-                others
-                    .clone()
-                    .with_learners(others.learners().chain([server])),
-            );
+            let learners = others.learners().chain([server]);
+            all.push(others.clone().with_learners(learners));
         }
     }
     all
@@ -175,6 +172,7 @@ fn configurations(row: &Row) -> Vec<Arc<Membership>> {
 
 /// Returns the messages of a term.
 fn bodies(row: &Row, term: Term, configs: &[Arc<Membership>]) -> Vec<Body> {
+    // These are all entries that a message of this term can refer to.
     let mut ids = vec![LogId::ZERO];
     for index in (1..=row.entries).map(Index) {
         let earlier_terms = row
@@ -277,22 +275,24 @@ fn snapshot_messages(ids: &[LogId], configs: &[Arc<Membership>]) -> Vec<Body> {
     let mut messages = Vec::new();
     for &last in ids {
         for offset in 0..CHUNKS {
-            messages.extend([None, Some(1), Some(2)].map(|refused| Body::SnapshotReply {
-                last,
-                held: offset,
-                refused,
-            }));
+            for refused in [None, Some(1), Some(2)] {
+                messages.push(Body::SnapshotReply {
+                    last,
+                    held: offset,
+                    refused,
+                });
+            }
+
+            let one_byte = &offset.to_le_bytes()[..1];
             for membership in configs {
-                for data in [&[][..], &offset.to_le_bytes()[..1]] {
-                    let membership = membership.clone();
-                    let chunk = Chunk {
+                for data in [&[], one_byte] {
+                    messages.push(Body::InstallSnapshot(Chunk {
                         last,
-                        membership,
+                        membership: membership.clone(),
                         offset,
                         length: CHUNKS,
                         data: data.into(),
-                    };
-                    messages.push(Body::InstallSnapshot(chunk));
+                    }));
                 }
             }
         }
@@ -302,26 +302,22 @@ fn snapshot_messages(ids: &[LogId], configs: &[Arc<Membership>]) -> Vec<Body> {
 
 /// Returns all lists of entries that can follow `prev`, with at most one configuration. The last payload is not one.
 fn continuations(prev: LogId, ids: &[LogId], payloads: &[Payload]) -> Vec<Vec<Entry>> {
+    let can_follow = |id: &&LogId| id.index.0 == prev.index.0 + 1 && id.term >= prev.term;
+
     let mut all = vec![Vec::new()];
-    for &id in ids
-        .iter()
-        .filter(|id| id.index.0 == prev.index.0 + 1 && id.term >= prev.term)
-    {
+    for &id in ids.iter().filter(can_follow) {
         for payload in payloads {
-            let later = if *payload == Payload::Noop {
+            // Only no-ops may follow a configuration.
+            let later_payloads = if *payload == Payload::Noop {
                 payloads
             } else {
                 &[Payload::Noop]
             };
-            let first = [Entry {
-                id,
-                payload: payload.clone(),
-            }];
-            all.extend(
-                continuations(id, ids, later)
-                    .iter()
-                    .map(|rest| [&first, &rest[..]].concat()),
-            );
+            for mut entries in continuations(id, ids, later_payloads) {
+                let payload = payload.clone();
+                entries.insert(0, Entry { id, payload });
+                all.push(entries);
+            }
         }
     }
     all

@@ -1,6 +1,6 @@
 //! Checks of leases (D 6.4.1). They need clocks and sums, which the language of `RULES.md` does not have.
 //!
-//! Like the rules for reads, they are checked and not proved. The searches of small clusters show that they make reads safe.
+//! Like the obligations for reads, they are checked and not proved. The searches of small clusters show that they make reads safe.
 
 use raftlab_core::{
     Body, Effects, Input, Lease, LeaseState, Message, NodeId, OpenRound, Output, Raft, ReadMode,
@@ -27,7 +27,7 @@ const PROMISE_IS_KEPT: Broken = (
     "Until its promise has expired, a server has it in memory and on disk, and helps to elect no leader.",
 );
 
-/// What the host remembers of a server's past, independently of the core.
+/// The facts that the host remembers about a server's past, independently of the core.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct LeaseHistory {
     /// Longest promise that the server has sent since its leader-contact timer last fired.
@@ -39,7 +39,7 @@ pub(super) struct LeaseHistory {
 }
 
 /// One step of a server that uses leases, or did before a restart.
-pub(super) struct LeaseStep<'a> {
+pub(super) struct LeaseTransition<'a> {
     pub before: &'a Raft,
     pub after: &'a Raft,
     pub now: Time,
@@ -71,7 +71,7 @@ impl LeaseHistory {
     }
 
     /// Adds a step to the history, and returns the checks that it breaks.
-    pub fn record(&mut self, step: &LeaseStep) -> Vec<Broken> {
+    pub fn record(&mut self, step: &LeaseTransition) -> Vec<Broken> {
         let mut broken = Vec::new();
         if !step.lease_is_earned(self.round_start) {
             broken.push(LEASE_WITHIN_PROMISES);
@@ -88,14 +88,14 @@ impl LeaseHistory {
         if takes_over || *step.input == Input::Timeout(Timer::LeaderContact) {
             self.promised = Span(0);
         }
+
+        // While a promise lasts, the server may vote only in a leadership transfer.
         let votes = step
             .effects
             .messages()
             .any(|(_, sent)| sent.body == Body::VoteReply { granted: true });
-        if self.promised > Span(0)
-            && votes
-            && !matches!(request, Some(Body::RequestVote { transfer: true, .. }))
-        {
+        let is_transfer = matches!(request, Some(Body::RequestVote { transfer: true, .. }));
+        if self.promised > Span(0) && votes && !is_transfer {
             broken.push(PROMISE_IS_KEPT);
         }
 
@@ -103,7 +103,7 @@ impl LeaseHistory {
             match sent.body {
                 Body::AppendReply { promise, .. } => self.promised = self.promised.max(promise),
                 Body::TimeoutNow => {
-                    self.has_sent_timeout_now = lease_settings(step.after).is_some()
+                    self.has_sent_timeout_now = lease_settings(step.after).is_some();
                 }
                 _ => {}
             }
@@ -113,9 +113,11 @@ impl LeaseHistory {
             broken.push(TRANSFER_ENDS_LEASE);
         }
 
-        let number = |raft| open_round(raft).map(|(number, _)| number);
-        if number(step.after) != number(step.before) {
-            self.round_start = if number(step.after).is_some() {
+        // A lease is counted from the start of its round.
+        let round_before = open_round(step.before).map(|(number, _)| number);
+        let round_after = open_round(step.after).map(|(number, _)| number);
+        if round_after != round_before {
+            self.round_start = if round_after.is_some() {
                 step.now
             } else {
                 Time(0)
@@ -125,7 +127,7 @@ impl LeaseHistory {
     }
 }
 
-impl LeaseStep<'_> {
+impl LeaseTransition<'_> {
     fn received(&self) -> Option<(NodeId, &Message)> {
         if let Input::Receive { from, message } = self.input {
             Some((*from, message))
@@ -136,23 +138,21 @@ impl LeaseStep<'_> {
 
     /// Returns what a peer has promised in its reply to the round with this number, in this step or before.
     fn promise_of(&self, peer: NodeId, number: u64) -> Span {
-        let earlier = open_round(self.before).filter(|(open, _)| *open == number);
-        let earlier = earlier
-            .and_then(|(_, round)| round.confirmed.get(&peer))
-            .copied()
-            .unwrap_or_default();
-        match self.received() {
-            Some((
-                from,
-                Message {
-                    term,
-                    body: Body::AppendReply { round, promise, .. },
-                },
-            )) if from == peer && *term == self.after.term() && round.0 >= number => {
-                earlier.max(*promise)
-            }
-            _ => earlier,
+        let earlier = match open_round(self.before) {
+            Some((open, round)) if open == number => round.confirmed.get(&peer).copied(),
+            _ => None,
+        };
+        let earlier = earlier.unwrap_or_default();
+
+        if let Some((from, message)) = self.received()
+            && from == peer
+            && message.term == self.after.term()
+            && let Body::AppendReply { round, promise, .. } = message.body
+            && round.0 >= number
+        {
+            return earlier.max(promise);
         }
+        earlier
     }
 
     /// Returns whether the leader records only promises that were made, and its lease rests on them.
@@ -166,6 +166,7 @@ impl LeaseStep<'_> {
             return false;
         }
 
+        // There is nothing to check if the lease has ended, or if an earlier step has earned it.
         let end = lease_end(self.after);
         if end <= self.now {
             return true;
@@ -177,19 +178,22 @@ impl LeaseStep<'_> {
 
         // The drift limits the error of clocks only for as long as the leader's own setting.
         let Some(Lease {
-            promise: own,
+            promise: own_promise,
             drift,
         }) = lease_settings(self.after)
         else {
             return false;
         };
-        let (number, start) = open_round(self.before)
-            .map_or((u64::MAX, self.now), |(number, _)| (number, round_start));
+        let (number, start) = match open_round(self.before) {
+            Some((number, _)) => (number, round_start),
+            // No round was open, so no peer's promise counts.
+            None => (u64::MAX, self.now),
+        };
         let waits_long_enough = |voter: &&NodeId| {
             let promise = if **voter == self.after.id() {
-                own
+                own_promise
             } else {
-                own.min(self.promise_of(**voter, number))
+                own_promise.min(self.promise_of(**voter, number))
             };
             end.0 + drift.0 <= start.0 + promise.0
         };

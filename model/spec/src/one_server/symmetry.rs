@@ -44,30 +44,25 @@ impl Names for Order<'_> {
 pub(super) fn representative(host: &Host) -> Host {
     let names = initial_peers(host);
     let peers = by_knowledge(host, &names);
-    host.renamed(&Order {
-        peers: &peers,
-        names: &names,
-    })
+    renamed(host, &peers, &names)
+}
+
+/// Returns the state in which each of the `peers` has the name at the same position in `names`.
+fn renamed(host: &Host, peers: &[NodeId], names: &[NodeId]) -> Host {
+    host.renamed(&Order { peers, names })
 }
 
 /// Returns the peers that can swap names with an earlier one, without any change to the server.
 pub(super) fn twins(host: &Host) -> Vec<NodeId> {
     let names = initial_peers(host);
     let peers = by_knowledge(host, &names);
-    let sorted = host.renamed(&Order {
-        peers: &peers,
-        names: &names,
-    });
+    let sorted = renamed(host, &peers, &names);
 
     let mut twins = Vec::new();
     for position in 1..peers.len() {
         let mut swapped = peers.clone();
         swapped.swap(position - 1, position);
-        if host.renamed(&Order {
-            peers: &swapped,
-            names: &names,
-        }) == sorted
-        {
+        if renamed(host, &swapped, &names) == sorted {
             twins.push(peers[position]);
         }
     }
@@ -97,6 +92,10 @@ fn knowledge(host: &Host, peer: NodeId) -> Knowledge<'_> {
         Role::Leader { quorum, .. } => quorum.heard.contains(&peer),
         Role::Follower { leader, .. } => *leader == Some(peer),
     };
+    let is_successor = match raft.role() {
+        Role::Leader { transfer, .. } => *transfer == Some(peer),
+        _ => false,
+    };
     let open_round = raft.reads().and_then(|reads| reads.open.as_ref());
 
     Knowledge {
@@ -105,7 +104,7 @@ fn knowledge(host: &Host, peer: NodeId) -> Knowledge<'_> {
         confirmation: open_round
             .and_then(|open| open.confirmed.get(&peer))
             .copied(),
-        is_successor: matches!(raft.role(), Role::Leader { transfer: Some(successor), .. } if *successor == peer),
+        is_successor,
         has_votes: host.votes().map(|vote| vote == Some(peer)).collect(),
         standings: host
             .configurations()

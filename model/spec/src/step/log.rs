@@ -95,10 +95,10 @@ impl<'a> LogView<'a> {
             return Some(Slot::default());
         }
 
-        let log = self
-            .kept
-            .filter(|_| index <= self.log.base().index.0)
-            .unwrap_or(self.log);
+        let log = match self.kept {
+            Some(kept) if index <= self.log.base().index.0 => kept,
+            _ => self.log,
+        };
         if index == log.base().index.0 {
             return Some(Slot {
                 term: log.base().term.0,
@@ -118,9 +118,12 @@ impl<'a> LogView<'a> {
         let entries = &entries[..entries.partition_point(|entry| entry.id.index.0 <= index)];
         let earlier = scan.and_then(|scan| scan.0.get());
 
+        // Search backwards, until a configuration or the place from which an earlier search started.
         let mut found = None;
         for entry in entries.iter().rev() {
-            if let Some(earlier) = earlier.filter(|earlier| earlier.from == entry.id) {
+            if let Some(earlier) = earlier
+                && earlier.from == entry.id
+            {
                 found = earlier.found;
                 break;
             }

@@ -1,12 +1,12 @@
-//! Reads the fields of a message that the rules care about.
+//! Reads the fields of a message that the obligations care about.
 
 use raftlab_core::{
     AppendResult, Body, Chunk, ChunkToSend, Entry, LogId, Membership, Message, NodeId, Snapshot,
 };
 
-use super::rule::Kind;
+use super::obligation::Kind;
 
-/// A message as the rules see it. The default stands for all that they ignore, such as refused votes and pre-votes.
+/// A message as the obligations see it. The default stands for all that they ignore, such as refused votes and pre-votes.
 #[derive(Clone, Copy, PartialEq)]
 pub struct Note<'a> {
     pub(super) kind: Kind,
@@ -66,6 +66,7 @@ impl<'a> Note<'a> {
             term: message.term.0,
             ..Note::default()
         };
+
         match &message.body {
             Body::RequestVote { last, .. } => Note {
                 kind: Kind::REQUEST,

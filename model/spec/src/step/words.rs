@@ -9,10 +9,10 @@ use raftlab_core::{
 
 use super::log::Slot;
 use super::message::{Description, Note};
-use super::rule::{self, Kind, Words};
-use super::{Cause, Step};
+use super::obligation::{self, Kind, Words};
+use super::{Cause, Transition};
 
-impl<'step, 'a> Words for &'step Step<'a> {
+impl<'step, 'a> Words for &'step Transition<'a> {
     type Server = Option<NodeId>;
     type Entry = Slot<'a>;
     type Config = Option<&'a Membership>;
@@ -56,11 +56,11 @@ impl<'step, 'a> Words for &'step Step<'a> {
         self.after.commit().0
     }
 
-    fn role(self) -> rule::Role {
+    fn role(self) -> obligation::Role {
         role(self.before)
     }
 
-    fn role_after(self) -> rule::Role {
+    fn role_after(self) -> obligation::Role {
         role(self.after)
     }
 
@@ -114,12 +114,8 @@ impl<'step, 'a> Words for &'step Step<'a> {
         } else {
             None
         };
-        let servers = peers
-            .into_iter()
-            .flatten()
-            .copied()
-            .chain([self.after.id()])
-            .map(Some);
+        let peers = peers.into_iter().flatten().copied();
+        let servers = peers.chain([self.after.id()]).map(Some);
         servers.filter(|server| match_index(self.after, *server) != 0)
     }
 
@@ -135,10 +131,10 @@ impl<'step, 'a> Words for &'step Step<'a> {
         let Cause::Input(Input::Persisted(saved), _) = self.cause else {
             return 0;
         };
-        saved
-            .last_entry()
-            .filter(|last| last.term == self.after.term())
-            .map_or(0, |last| last.index.0)
+        match saved.last_entry() {
+            Some(last) if last.term == self.after.term() => last.index.0,
+            _ => 0,
+        }
     }
 
     // Configurations.
@@ -344,13 +340,12 @@ impl<'step, 'a> Words for &'step Step<'a> {
     }
 
     fn stored_chunk(self) -> Self::Message {
-        // The rules know of at most one chunk in a step.
-        let only_chunk = if let [chunk] = &self.stored[..] {
-            Some(Some(chunk))
-        } else {
-            None
-        };
-        self.seen(only_chunk).unwrap_or(&self.received)
+        // The obligations know of at most one chunk in a step.
+        if let [chunk] = &self.stored[..] {
+            return chunk;
+        }
+        self.is_blind.set(true);
+        &self.received
     }
 
     fn incoming_index(self) -> u64 {
@@ -450,12 +445,14 @@ impl<'step, 'a> Words for &'step Step<'a> {
     }
 }
 
-impl<'a> Step<'a> {
+impl<'a> Transition<'a> {
     /// Returns the description of a server's snapshot. The log has a copy of its index and term, which must agree.
     fn own_snapshot(&self, raft: &'a Raft) -> Description<'a> {
-        let own = description(snapshot(raft), raft);
-        self.seen((own.last == raft.log().base()).then_some(()));
-        own
+        let description = description(snapshot(raft), raft);
+        if description.last != raft.log().base() {
+            self.is_blind.set(true);
+        }
+        description
     }
 
     /// Returns the snapshot that the host presents from its disk, if it presents one.
@@ -472,11 +469,11 @@ impl<'a> Step<'a> {
     }
 }
 
-fn role(raft: &Raft) -> rule::Role {
+fn role(raft: &Raft) -> obligation::Role {
     match raft.role() {
-        Role::Follower { .. } | Role::PreCandidate { .. } => rule::Role::FOLLOWER,
-        Role::Candidate { .. } => rule::Role::CANDIDATE,
-        Role::Leader { .. } => rule::Role::LEADER,
+        Role::Follower { .. } | Role::PreCandidate { .. } => obligation::Role::FOLLOWER,
+        Role::Candidate { .. } => obligation::Role::CANDIDATE,
+        Role::Leader { .. } => obligation::Role::LEADER,
     }
 }
 
@@ -490,13 +487,13 @@ fn votes(raft: &Raft) -> impl Iterator<Item = Option<NodeId>> {
 }
 
 fn match_index(raft: &Raft, server: Option<NodeId>) -> u64 {
-    let (
-        Role::Leader {
-            own_match, peers, ..
-        },
-        Some(server),
-    ) = (raft.role(), server)
+    let Role::Leader {
+        own_match, peers, ..
+    } = raft.role()
     else {
+        return 0;
+    };
+    let Some(server) = server else {
         return 0;
     };
     if server == raft.id() {

@@ -25,7 +25,7 @@ use raftlab_core::{Config, Driver, Durable, Index, Message, NodeId, Role, Time, 
 use raftlab_explorer::{catch_panic, panic_message};
 
 pub use self::actor::{actor_id, node};
-use self::host::Step;
+use self::host::Reaction;
 use crate::bounds::Bounds;
 use crate::event::{Event, Label, Tick};
 use crate::host_bug::HostBug;
@@ -43,7 +43,7 @@ pub struct ServerActor {
     restart_config: Arc<Config>,
     bounds: Bounds,
     initial_voters: Voters,
-    way: Option<Weakening>,
+    weakening: Option<Weakening>,
     /// The only step property to check, or `None` to check all.
     focus: Option<&'static Property>,
     /// True to report a term, log or other number that grows without end, which would keep a search from finishing.
@@ -64,17 +64,17 @@ pub struct StepOutput {
 }
 
 impl ServerActor {
-    /// Creates the actor for server `id`. `way` is a deliberate defect: a disabled rule or a host bug. If `focus` is
+    /// Creates the actor for server `id`. `weakening` is a deliberate defect: a disabled rule or a host bug. If `focus` is
     /// given, it is the only property that is checked after each step.
     pub fn new(
         id: NodeId,
         bounds: &Bounds,
-        way: Option<Weakening>,
+        weakening: Option<Weakening>,
         focus: Option<&'static Property>,
     ) -> ServerActor {
-        let without = match way {
+        let without = match weakening {
             Some(Weakening::Rule(rule)) => Some(rule),
-            _ => None,
+            Some(Weakening::HostBug(_)) | None => None,
         };
         let config = bounds.config(id, without);
         ServerActor {
@@ -82,7 +82,7 @@ impl ServerActor {
             config: config.into(),
             bounds: bounds.clone(),
             initial_voters: bounds.voters(),
-            way,
+            weakening,
             focus,
             reports_growth: false,
             start: None,
@@ -95,21 +95,23 @@ impl ServerActor {
     #[must_use]
     pub fn starting_as(self, server: Server, last: Index) -> ServerActor {
         let known = server.raft().commit().0.max(1)..=last.0 + self.bounds.max_index().0;
-        let driver = Driver::resume(server.raft().clone().with_config(Arc::clone(&self.config)));
-        let applied = &server.ghosts.applied;
-        let applied = &applied[..applied.partition_point(|entry| entry.id.index <= server.applied)];
+        let raft = server.raft().clone().with_config(Arc::clone(&self.config));
+        let driver = Driver::resume(raft);
+
+        // Rebuild the state machine from the entries that the current process has applied.
+        let ever_applied = &server.ghosts.applied;
+        let count = ever_applied.partition_point(|entry| entry.id.index <= server.applied);
         let machine = self
             .machine()
-            .map(|machine| machine.restored(applied, None));
+            .map(|machine| machine.restored(&ever_applied[..count], None));
+
+        let start = Server {
+            driver,
+            machine,
+            ..server
+        };
         ServerActor {
-            start: Some(
-                Server {
-                    driver,
-                    machine,
-                    ..server
-                }
-                .into(),
-            ),
+            start: Some(start.into()),
             known,
             ..self
         }
@@ -135,6 +137,7 @@ impl ServerActor {
         if let Some(server) = &self.start {
             return Server::clone(server);
         }
+
         let options = self.bounds.options(Index(0));
         let driver = Driver::start(
             Arc::clone(&self.config),
@@ -161,14 +164,17 @@ impl ServerActor {
         if before.violation.is_some() || !self.is_ready(before, event) {
             return (before.clone(), StepOutput::default());
         }
-        let mut step = Step::new(self, before.clone());
-        let outcome = catch_panic(|| step.handle(event));
-        let Step {
+
+        let mut reaction = Reaction::new(self, before.clone());
+        let outcome = catch_panic(|| reaction.handle(event));
+        let Reaction {
             mut server,
-            done,
-            broken,
+            output,
+            violation: interface_violation,
             ..
-        } = step;
+        } = reaction;
+
+        // Update the ghost variables.
         server.note_committed();
         if self.bounds.max_config_changes > 0 {
             server.ghosts.note_commit(
@@ -177,27 +183,31 @@ impl ServerActor {
                 &self.initial_voters,
             );
         }
+
+        // A panic leaves the server half changed, so report it with the state before the event.
         if let Err(panic) = outcome {
-            let why = panic_message(&*panic);
-            server = Server {
-                violation: Some(StepViolation {
-                    property: property::NO_PANIC,
-                    why,
-                }),
+            let violation = StepViolation {
+                property: property::NO_PANIC,
+                why: panic_message(&*panic),
+            };
+            let server = Server {
+                violation: Some(violation),
                 ..before.clone()
             };
             return (server, StepOutput::default());
         }
+
+        // Check the step properties. A restart may lose unsynced writes, so it is compared with what was on disk.
         let restarted = matches!(event, Event::Fault(fault) if fault.is_restart());
-        let violation = if restarted && !before.is_synced() {
+        let step_violation = if restarted && !before.is_synced() {
             property::broken_step(self.focus, &self.synced(before), &server, restarted)
         } else {
             property::broken_step(self.focus, before, &server, restarted)
         };
-        server.violation = violation
-            .or(broken)
+        server.violation = step_violation
+            .or(interface_violation)
             .or_else(|| self.endless_growth(&server, event));
-        (server, done)
+        (server, output)
     }
 
     /// Returns whether the server handles `event` now, or only after the disk has finished its batch.
@@ -208,11 +218,11 @@ impl ServerActor {
     /// the states, if a test of the real core shows that this makes no difference. A leader's effects need not wait, and
     /// a candidate counts its own vote when the disk has it: both handle events during a write.
     fn is_ready(&self, server: &Server, event: &Event) -> bool {
-        let is_of_the_host = matches!(
+        let is_host_event = matches!(
             event,
             Event::Fault(_) | Event::Tick(Tick::Sync | Tick::Clock)
         );
-        if server.writing.is_none() || is_of_the_host {
+        if server.writing.is_none() || is_host_event {
             return true;
         }
         if !server.driver.accepts_input() {
@@ -232,48 +242,39 @@ impl ServerActor {
     /// The limits are higher than what any correct server needs: a no-op and one more entry in each term, two rounds of
     /// heartbeats for each cause, and one more term for each change, in which a removed leader may hand over.
     fn endless_growth(&self, server: &Server, event: &Event) -> Option<StepViolation> {
-        let (raft, bounds) = (server.raft(), &self.bounds);
-        let rounds = 2 * [
+        if !self.checks_growth() {
+            return None;
+        }
+
+        let bounds = &self.bounds;
+        let max_term = bounds.max_term + 1 + u64::from(bounds.max_config_changes);
+        let max_index = bounds.max_index().0 + bounds.max_term;
+        let causes_of_rounds = [
             1,
             bounds.max_reads,
             bounds.max_heartbeats,
             bounds.max_retries,
-        ]
-        .map(u64::from)
-        .iter()
-        .sum::<u64>();
-        let sizes = [
-            (
-                "term",
-                raft.term().0,
-                bounds.max_term + 1 + u64::from(bounds.max_config_changes),
-            ),
-            (
-                "log",
-                raft.log().last().index.0,
-                bounds.max_index().0 + bounds.max_term,
-            ),
-            (
-                "number of heartbeat rounds",
-                raft.reads().map_or(0, |reads| reads.round.0),
-                rounds,
-            ),
         ];
-        let (what, size, _) = sizes
-            .into_iter()
-            .find(|(_, size, limit)| self.judges_growth() && size > limit)?;
-        let label = Label(raft.id(), event);
-        let why = format!(
-            "the {what} of {} grows to {size} and beyond, last by `{label}`",
-            raft.id()
-        );
+        let max_round = 2 * causes_of_rounds.map(u64::from).iter().sum::<u64>();
+
+        let raft = server.raft();
+        let round = raft.reads().map_or(0, |reads| reads.round.0);
+        let sizes = [
+            ("term", raft.term().0, max_term),
+            ("log", raft.log().last().index.0, max_index),
+            ("number of heartbeat rounds", round, max_round),
+        ];
+        let (what, size, _) = sizes.into_iter().find(|(_, size, limit)| size > limit)?;
+
+        let id = raft.id();
+        let label = Label(id, event);
         Some(StepViolation {
             property: property::NO_GROWTH,
-            why,
+            why: format!("the {what} of {id} grows to {size} and beyond, last by `{label}`"),
         })
     }
 
-    fn judges_growth(&self) -> bool {
+    fn checks_growth(&self) -> bool {
         self.reports_growth
             && self
                 .focus
@@ -297,9 +298,9 @@ impl ServerActor {
     }
 
     fn bug(&self) -> Option<HostBug> {
-        match self.way {
+        match self.weakening {
             Some(Weakening::HostBug(bug)) => Some(bug),
-            _ => None,
+            Some(Weakening::Rule(_)) | None => None,
         }
     }
 }

@@ -4,6 +4,7 @@
 //! silently exclude executions, and with them violations.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::str::FromStr;
 
 use raftlab_core::{
@@ -233,7 +234,8 @@ impl Bounds {
     fn limits(&self) -> Limits {
         let bytes = |entries: usize| entries as u64 * Entry::OVERHEAD_BYTES;
         // A command of the model has two bytes.
-        let of_commands = |entries: u64| entries * (Entry::OVERHEAD_BYTES + 2);
+        let command_bytes = |entries: u64| entries * (Entry::OVERHEAD_BYTES + 2);
+
         // The core has two limits for a message. If no entry is larger than a command, either has the same effect.
         let counts_bytes = self.max_entries > 1 && self.max_config_changes + self.max_resends == 0;
         Limits {
@@ -243,14 +245,14 @@ impl Bounds {
                 self.max_entries
             },
             message_bytes: if counts_bytes {
-                of_commands(self.max_entries as u64)
+                command_bytes(self.max_entries as u64)
             } else {
                 u64::MAX
             },
             chunk_bytes: bytes(self.max_chunk),
             window_bytes_min: bytes(self.min_window.unwrap_or(self.max_window)),
             window_bytes_max: bytes(self.max_window),
-            kept_bytes: of_commands(self.max_kept.into()),
+            kept_bytes: command_bytes(self.max_kept.into()),
         }
     }
 
@@ -289,52 +291,45 @@ impl Bounds {
     /// Returns an upper bound for the length of any log: one no-op per term, plus all proposals, retries, reads and
     /// changes.
     pub fn max_index(&self) -> Index {
-        let of_clients = [
+        let client_requests = [
             self.max_proposals,
             self.max_resends,
             self.max_reads,
             self.max_config_changes,
         ]
         .map(u64::from);
-        Index(self.max_term + of_clients.iter().sum::<u64>())
+        Index(self.max_term + client_requests.iter().sum::<u64>())
     }
 
     /// Returns why a search within these bounds would be meaningless, or `None` if the bounds make sense.
     pub fn trivial(&self) -> Option<&'static str> {
-        match self {
-            Bounds {
-                initial_voters: Some(initial_voters),
-                servers,
-                ..
-            } if initial_voters > servers => Some("more initial voters than servers"),
-            Bounds {
-                initial_voters: Some(0),
-                ..
-            } => Some("0 initial voters: no server can vote"),
-            Bounds { servers: 0, .. } => Some("0 servers: there is nothing to explore"),
-            Bounds { max_term: 0, .. } => {
-                Some("0 terms: no election can start, and nothing else happens without a leader")
-            }
-            Bounds {
-                max_timeouts: Some(0),
-                ..
-            } => Some("0 timeouts: no election can start"),
-            Bounds { max_chunk: 0, .. } => Some("0 entries per chunk: no snapshot can be sent"),
-            Bounds { max_entries: 0, .. } => {
-                Some("0 entries per message: nothing can be replicated")
-            }
-            Bounds { max_window: 0, .. }
-            | Bounds {
-                min_window: Some(0),
-                ..
-            } => Some("a window of 0 entries: nothing can be replicated"),
-            Bounds {
-                min_window: Some(min),
-                max_window,
-                ..
-            } if min > max_window => Some("the first window is larger than the largest one"),
-            _ => None,
-        }
+        let has_too_many_voters = self
+            .initial_voters
+            .is_some_and(|voters| voters > self.servers);
+        let has_too_large_window = self.min_window.is_some_and(|min| min > self.max_window);
+
+        let reason = if has_too_many_voters {
+            "more initial voters than servers"
+        } else if self.initial_voters == Some(0) {
+            "0 initial voters: no server can vote"
+        } else if self.servers == 0 {
+            "0 servers: there is nothing to explore"
+        } else if self.max_term == 0 {
+            "0 terms: no election can start, and nothing else happens without a leader"
+        } else if self.max_timeouts == Some(0) {
+            "0 timeouts: no election can start"
+        } else if self.max_chunk == 0 {
+            "0 entries per chunk: no snapshot can be sent"
+        } else if self.max_entries == 0 {
+            "0 entries per message: nothing can be replicated"
+        } else if self.max_window == 0 || self.min_window == Some(0) {
+            "a window of 0 entries: nothing can be replicated"
+        } else if has_too_large_window {
+            "the first window is larger than the largest one"
+        } else {
+            return None;
+        };
+        Some(reason)
     }
 }
 
@@ -348,13 +343,20 @@ impl fmt::Display for Bounds {
         if let Some(timeouts) = self.max_timeouts {
             write!(f, " · timeouts <= {timeouts}")?;
         }
-        let limits = LIMITS.map(|(name, field)| (name, *field(&mut self.clone())));
-        for (name, limit) in limits.into_iter().filter(|(_, limit)| *limit > 0) {
-            write!(f, " · {name} <= {limit}")?;
+
+        // The table of limits gives only mutable access, so read them from a copy.
+        let mut copy = self.clone();
+        for (name, field) in LIMITS {
+            let limit = *field(&mut copy);
+            if limit > 0 {
+                write!(f, " · {name} <= {limit}")?;
+            }
         }
-        let sizes = [("message", self.max_entries), ("chunk", self.max_chunk)];
-        for (name, entries) in sizes.into_iter().filter(|(_, entries)| *entries != 1) {
-            write!(f, " · entries per {name} <= {entries}")?;
+
+        for (name, entries) in [("message", self.max_entries), ("chunk", self.max_chunk)] {
+            if entries != 1 {
+                write!(f, " · entries per {name} <= {entries}")?;
+            }
         }
         if self.max_window != 1 {
             write!(f, " · window <= {}", self.max_window)?;
@@ -362,6 +364,7 @@ impl fmt::Display for Bounds {
         if let Some(entries) = self.min_window {
             write!(f, " · first window <= {entries}")?;
         }
+
         let switches = [
             ("automatic compaction", self.automatic_compaction),
             ("buffered disk", self.disk == Disk::Buffered),
@@ -369,8 +372,10 @@ impl fmt::Display for Bounds {
             ("durable state machine", self.durable_state_machine),
             ("unreduced", self.unreduced),
         ];
-        for (name, _) in switches.into_iter().filter(|(_, is_on)| *is_on) {
-            write!(f, " · {name}")?;
+        for (name, is_on) in switches {
+            if is_on {
+                write!(f, " · {name}")?;
+            }
         }
         let mut features = self.features;
         for (name, feature) in FEATURES {
@@ -384,6 +389,7 @@ impl fmt::Display for Bounds {
         if let Some(reads) = self.restart_reads {
             write!(f, " · restarts with {}", Reads(reads))?;
         }
+
         match self.network {
             NetworkKind::Set => Ok(()),
             network => write!(f, " · {network} network"),
@@ -412,12 +418,14 @@ impl Reads {
             "index reads" => Some(ReadMode::Index),
             "log reads" => Some(ReadMode::Log),
             _ => {
-                let (promise, drift) = part
+                let settings = part
                     .strip_prefix("lease reads (promise ")?
-                    .strip_suffix(')')?
-                    .split_once(", drift ")?;
-                let (promise, drift) = (Span(promise.parse().ok()?), Span(drift.parse().ok()?));
-                Some(ReadMode::Lease(Lease { promise, drift }))
+                    .strip_suffix(')')?;
+                let (promise, drift) = settings.split_once(", drift ")?;
+                Some(ReadMode::Lease(Lease {
+                    promise: Span(promise.parse().ok()?),
+                    drift: Span(drift.parse().ok()?),
+                }))
             }
         }
     }
@@ -442,36 +450,11 @@ impl Bounds {
     /// invalid.
     fn read(&mut self, part: &str) -> Option<()> {
         if let Some((name, limit)) = part.split_once(" <= ") {
-            match name {
-                "terms" => self.max_term = limit.parse().ok()?,
-                "timeouts" => self.max_timeouts = Some(limit.parse().ok()?),
-                "entries per message" => {
-                    self.max_entries = limit.parse().ok().filter(|n| *n > 0)?
-                }
-                "entries per chunk" => self.max_chunk = limit.parse().ok().filter(|n| *n > 0)?,
-                "window" => self.max_window = limit.parse().ok().filter(|n| *n > 0)?,
-                "first window" => {
-                    self.min_window = Some(
-                        limit
-                            .parse()
-                            .ok()
-                            .filter(|n| (1..=self.max_window).contains(n))?,
-                    );
-                }
-                _ => {
-                    let (_, field) = LIMITS.iter().find(|(known, _)| *known == name)?;
-                    *field(self) = limit.parse().ok()?;
-                }
-            }
+            self.read_limit(name, limit)?;
         } else if let Some(servers) = part.strip_suffix(" servers") {
-            self.servers = servers.parse().ok().filter(|n| (1..=9).contains(n))?;
+            self.servers = parse_within(servers, 1..=9)?;
         } else if let Some(initial_voters) = part.strip_suffix(" initial voters") {
-            self.initial_voters = Some(
-                initial_voters
-                    .parse()
-                    .ok()
-                    .filter(|n| (1..=9).contains(n))?,
-            );
+            self.initial_voters = Some(parse_within(initial_voters, 1..=9)?);
         } else if let Some(network) = part.strip_suffix(" network") {
             self.network = network.parse().ok()?;
         } else if let Some(reads) = Reads::parse(part) {
@@ -495,6 +478,28 @@ impl Bounds {
         }
         Some(())
     }
+
+    /// Sets the limit with this name. Returns `None` if the name is unknown, or the number is invalid.
+    fn read_limit(&mut self, name: &str, limit: &str) -> Option<()> {
+        match name {
+            "terms" => self.max_term = limit.parse().ok()?,
+            "timeouts" => self.max_timeouts = Some(limit.parse().ok()?),
+            "entries per message" => self.max_entries = parse_within(limit, 1..=usize::MAX)?,
+            "entries per chunk" => self.max_chunk = parse_within(limit, 1..=usize::MAX)?,
+            "window" => self.max_window = parse_within(limit, 1..=usize::MAX)?,
+            "first window" => self.min_window = Some(parse_within(limit, 1..=self.max_window)?),
+            _ => {
+                let (_, field) = LIMITS.iter().find(|(known, _)| *known == name)?;
+                *field(self) = limit.parse().ok()?;
+            }
+        }
+        Some(())
+    }
+}
+
+/// Parses a number, which must be in `range`.
+fn parse_within(text: &str, range: RangeInclusive<usize>) -> Option<usize> {
+    text.parse().ok().filter(|number| range.contains(number))
 }
 
 impl fmt::Display for NetworkKind {

@@ -48,7 +48,9 @@ const COUNTED: [(Kind, Limit); 14] = [
     (Kind::FailSnapshot, |bounds| bounds.max_failed_snapshots),
     (Kind::Group, |bounds| bounds.max_groups),
 ];
+/// Slot of `spent` that counts faults: the position of `Kind::Fault` in [`COUNTED`].
 const FAULTS: usize = 5;
+/// Slot of `spent` that counts reads: the position of `Kind::Read` in [`COUNTED`].
 const READS: usize = 7;
 /// Slot of `spent` that holds the log index of the last command that may have been acknowledged to a client.
 const ACKNOWLEDGED: usize = COUNTED.len();
@@ -67,6 +69,7 @@ const STOPPED: u32 = u32::MAX;
 /// Returns the maximum of each counter (timeouts, crashes and so on) and of each clock, in the order of `spent`.
 pub(crate) fn limits(bounds: &Bounds) -> Vec<u32> {
     let mut limits: Vec<u32> = COUNTED.iter().map(|(_, limit)| limit(bounds)).collect();
+    // The slot `ACKNOWLEDGED` is not a counter, so it has no limit.
     limits.push(0);
     limits.resize(CLOCKS + bounds.servers, bounds.max_ticks);
     limits
@@ -98,7 +101,9 @@ pub(crate) fn cause(bounds: &Bounds, action: &Action) -> Option<usize> {
 pub(crate) fn spend(limits: &[u32], skew: u32, cause: usize, spent: &mut [u32]) -> bool {
     match cause {
         READS_KNOWING.. => {
-            spent[ACKNOWLEDGED] as usize == cause - READS_KNOWING && charge(limits, READS, spent)
+            // Of the reads that a server offers, allow only the one that knows the last acknowledged command.
+            let known = cause - READS_KNOWING;
+            spent[ACKNOWLEDGED] as usize == known && charge(limits, READS, spent)
         }
         PAUSES.. => {
             let allowed = charge(limits, FAULTS, spent);
@@ -112,21 +117,21 @@ pub(crate) fn spend(limits: &[u32], skew: u32, cause: usize, spent: &mut [u32]) 
     }
 }
 
-fn charge(limits: &[u32], at: usize, spent: &mut [u32]) -> bool {
-    let allowed = spent[at] < limits[at];
-    spent[at] += u32::from(allowed);
+/// Increments the counter at `slot` if it is below its limit. Returns whether it was.
+fn charge(limits: &[u32], slot: usize, spent: &mut [u32]) -> bool {
+    let allowed = spent[slot] < limits[slot];
+    if allowed {
+        spent[slot] += 1;
+    }
     allowed
 }
 
 /// Returns whether the clock at `slot` may advance without leading another clock by more than `skew`. Stopped clocks
 /// are ignored.
 fn is_within_skew(spent: &[u32], slot: usize, skew: u32) -> bool {
-    let mut others = spent
-        .iter()
-        .enumerate()
-        .skip(CLOCKS)
-        .filter(|(at, clock)| *at != slot && **clock != STOPPED);
-    others.all(|(_, other)| spent[slot] < other.saturating_add(skew))
+    (CLOCKS..spent.len())
+        .filter(|&other| other != slot && spent[other] != STOPPED)
+        .all(|other| spent[slot] < spent[other].saturating_add(skew))
 }
 
 /// Returns the index of the last command that `after` has applied, if it is higher than in `before`: from then on, a
@@ -153,8 +158,8 @@ pub(crate) fn record(acknowledged: u32, spent: &mut [u32]) {
 /// position of the server at an old one, from 0.
 pub(crate) fn permuted(spent: &[u32], position: impl Fn(usize) -> usize) -> Vec<u32> {
     let mut permuted = spent.to_vec();
-    for (at, clock) in spent[CLOCKS..].iter().enumerate() {
-        permuted[CLOCKS + position(at)] = *clock;
+    for (old, clock) in spent[CLOCKS..].iter().enumerate() {
+        permuted[CLOCKS + position(old)] = *clock;
     }
     permuted
 }

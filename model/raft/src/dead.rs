@@ -78,17 +78,23 @@ fn lifetime_to_reach(server: &Server, message: &Message) -> Lifetime {
 /// one on disk.
 pub fn is_dead(server: &Server, from: NodeId, message: &Message) -> bool {
     let receiver = server.raft();
-    let (theirs, ours) = (message.term, receiver.term());
-    if theirs > server.disk.term {
+    let term = receiver.term();
+    if message.term > server.disk.term {
         return false;
     }
+    let is_earlier_term = message.term < term;
+    let is_current_term = message.term == term;
+
     // With check-quorum, any reply tells the leader that the follower is alive.
     let any_reply_counts = receiver.is_leader() && receiver.config().features().check_quorum;
     // Replies to a leader are dead if they are from an earlier term, or say nothing new about the follower.
-    let is_outdated = |of: &dyn Fn(Progress) -> bool| {
-        theirs < ours
-            || theirs == ours && !any_reply_counts && receiver.progress(from).is_none_or(of)
+    let is_outdated = |is_known: &dyn Fn(Progress) -> bool| {
+        is_earlier_term
+            || (is_current_term
+                && !any_reply_counts
+                && receiver.progress(from).is_none_or(is_known))
     };
+
     match &message.body {
         Body::RequestVote { .. }
         | Body::PreVote { .. }
@@ -96,15 +102,15 @@ pub fn is_dead(server: &Server, from: NodeId, message: &Message) -> bool {
         | Body::InstallSnapshot(_)
         | Body::Removed { .. }
         | Body::TimeoutNow => false,
-        Body::NewerTerm => theirs <= ours,
+        Body::NewerTerm => message.term <= term,
         Body::VoteReply { granted } => {
-            theirs < ours
-                || theirs == ours
-                    && (!granted
-                        || !matches!(receiver.role(), Role::Candidate { votes } if !votes.contains(&from)))
+            let lacks_vote =
+                matches!(receiver.role(), Role::Candidate { votes } if !votes.contains(&from));
+            let would_count = *granted && lacks_vote;
+            is_earlier_term || (is_current_term && !would_count)
         }
         // A granted pre-vote stays useful for the whole term: the server may start another pre-vote in it.
-        Body::PreVoteReply { asked, granted } => !granted || *asked < ours.min(server.disk.term),
+        Body::PreVoteReply { asked, granted } => !granted || *asked < term.min(server.disk.term),
         // The follower's progress in receiving a snapshot may go back. The reply is dead once the follower has the
         // whole snapshot, or the leader has a newer one. A report of no bytes is never news.
         Body::SnapshotReply {
@@ -118,15 +124,15 @@ pub fn is_dead(server: &Server, from: NodeId, message: &Message) -> bool {
                 || progress.match_index >= last.index
         }),
         // A heartbeat round may be waiting for this reply. No round starts twice.
-        Body::AppendReply { round, .. } if theirs == ours && awaits(receiver, from, *round) => {
+        Body::AppendReply { round, .. } if is_current_term && awaits(receiver, from, *round) => {
             false
         }
         Body::AppendReply { answer, .. } => is_outdated(&|progress| match *answer {
             AppendResult::Accepted { matched } => matched <= progress.match_index,
             AppendResult::Rejected { prev, .. } => {
                 let first_known = receiver.kept().unwrap_or(receiver.log()).base().index;
-                prev <= progress.match_index
-                    || matches!(progress.flow, Flow::Snapshot { .. }) && prev <= first_known
+                let sends_snapshot = matches!(progress.flow, Flow::Snapshot { .. });
+                prev <= progress.match_index || (sends_snapshot && prev <= first_known)
             }
         }),
     }
@@ -134,10 +140,13 @@ pub fn is_dead(server: &Server, from: NodeId, message: &Message) -> bool {
 
 /// Returns whether a leader still waits for an answer of `peer` to this round of heartbeats.
 fn awaits(leader: &Raft, peer: NodeId, answered: Round) -> bool {
-    leader.reads().is_some_and(|Reads { round, open, .. }| {
-        answered == *round
-            && open
-                .as_ref()
-                .is_some_and(|open| !open.confirmed.contains_key(&peer))
-    })
+    let Some(Reads {
+        round,
+        open: Some(open),
+        ..
+    }) = leader.reads()
+    else {
+        return false;
+    };
+    answered == *round && !open.confirmed.contains_key(&peer)
 }

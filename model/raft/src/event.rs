@@ -121,32 +121,31 @@ pub struct Label<'a>(pub NodeId, pub &'a Event);
 
 impl fmt::Display for Label<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Label(at, event) = self;
+        let Label(server, event) = self;
         match event {
             Event::Deliver { from, message } => {
-                write!(
-                    f,
-                    "deliver {}",
-                    Sent {
-                        from: *from,
-                        to: *at,
-                        message
-                    }
-                )
+                let sent = Sent {
+                    from: *from,
+                    to: *server,
+                    message,
+                };
+                write!(f, "deliver {sent}")
             }
-            Event::Tick(Tick::Transfer(to)) => write!(f, "transfer {at} to {to}"),
-            Event::Tick(Tick::RetryOne(follower)) => write!(f, "retry {at} to {follower}"),
+            Event::Tick(Tick::Transfer(to)) => write!(f, "transfer {server} to {to}"),
+            Event::Tick(Tick::RetryOne(follower)) => write!(f, "retry {server} to {follower}"),
             Event::Tick(Tick::Change(requested)) => {
-                write!(f, "change {at}: {}", requested.change())
+                write!(f, "change {server}: {}", requested.change())
             }
-            Event::Tick(Tick::Resend(index)) => write!(f, "resend {at}: the command at {index}"),
-            Event::Tick(Tick::Read(Index(0))) => write!(f, "read {at}"),
-            Event::Tick(Tick::Read(known)) => write!(f, "read {at} knowing {known}"),
-            Event::Tick(tick) => write!(f, "{} {at}", tick.name()),
+            Event::Tick(Tick::Resend(index)) => {
+                write!(f, "resend {server}: the command at {index}")
+            }
+            Event::Tick(Tick::Read(Index(0))) => write!(f, "read {server}"),
+            Event::Tick(Tick::Read(known)) => write!(f, "read {server} knowing {known}"),
+            Event::Tick(tick) => write!(f, "{} {server}", tick.name()),
             Event::Fault(Fault::Crash { keep, of }) if *of > 0 => {
-                write!(f, "crash {at} keeping {keep} of {of} writes")
+                write!(f, "crash {server} keeping {keep} of {of} writes")
             }
-            Event::Fault(fault) => write!(f, "{} {at}", fault.name()),
+            Event::Fault(fault) => write!(f, "{} {server}", fault.name()),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use raftlab_core::Message;
 use raftlab_explorer::{
-    Action, PROPERTIES_MAX, Permutation, Property as Explored, Reads, System, Terms,
+    Action, PROPERTIES_MAX, Permutation, Property as ExplorerProperty, Reads, System, Terms,
 };
 use stateright::Expectation;
 use stateright::actor::{ActorModel, Envelope, Id};
@@ -26,28 +26,29 @@ impl System for RaftModel {
         &self.inner
     }
 
-    fn properties(&self) -> Vec<Explored<RaftModel>> {
+    fn properties(&self) -> Vec<ExplorerProperty<RaftModel>> {
         // Bounds that need the properties of several features can exceed the explorer's limit.
         let is_crowded = self.setup.judged().count() + self.setup.witnesses.len() > PROPERTIES_MAX;
-        let (merged, single): (Vec<_>, Vec<_>) = self.setup.judged().partition(|property| {
-            is_crowded
-                && matches!(
-                    property.check,
-                    Check::Step(_) | Check::Recovery(_) | Check::Core(_)
-                )
-        });
-        let single = single
-            .into_iter()
-            .map(|property| explored(property, self.inner.actors.len()));
-        let witnesses = self
-            .setup
-            .witnesses
-            .iter()
-            .map(|witness| witnessed(witness));
-        single
-            .chain(is_crowded.then(|| all_of_steps(merged)))
-            .chain(witnesses)
-            .collect()
+
+        let mut properties = Vec::new();
+        let mut merged = Vec::new();
+        for property in self.setup.judged() {
+            let is_step_property = matches!(
+                property.check,
+                Check::Step(_) | Check::Recovery(_) | Check::Core(_)
+            );
+            if is_crowded && is_step_property {
+                merged.push(property);
+            } else {
+                properties.push(explored(property, self.inner.actors.len()));
+            }
+        }
+        if is_crowded {
+            properties.push(all_of_steps(merged));
+        }
+
+        properties.extend(self.setup.witnesses.iter().copied().map(witnessed));
+        properties
     }
 
     fn has_boundary(&self) -> bool {
@@ -79,7 +80,7 @@ impl System for RaftModel {
     }
 
     fn permute_spent(&self, spent: &[u32], by: &Permutation) -> Vec<u32> {
-        budgets::permuted(spent, |at| by.place(at))
+        budgets::permuted(spent, |position| by.place(position))
     }
 
     fn kinds(&self) -> &'static [&'static str] {
@@ -119,16 +120,16 @@ impl System for RaftModel {
         if self.setup.checks_liveness() {
             return vec![Permutation::identity(servers)];
         }
+
         // A server of the initial cluster knows the initial configuration, one that joins does not. The two kinds
         // are not interchangeable.
+        let keeps_initial_cluster = |permutation: &Permutation| {
+            let mut new_places = permutation.places().iter().take(initial_voters);
+            new_places.all(|place| *place < initial_voters)
+        };
         Permutation::all_of(0..servers, servers)
             .into_iter()
-            .filter(|by| {
-                by.places()
-                    .iter()
-                    .take(initial_voters)
-                    .all(|place| *place < initial_voters)
-            })
+            .filter(keeps_initial_cluster)
             .collect()
     }
 
@@ -153,22 +154,23 @@ impl RaftModel {
 
 /// Returns a property in the explorer's form. Step properties were checked when the step was taken, and the result is
 /// stored in the server.
-fn explored(property: &'static Property, servers: usize) -> Explored<RaftModel> {
+fn explored(property: &'static Property, servers: usize) -> ExplorerProperty<RaftModel> {
     let reads = match property.check {
-        Check::One(judge) => Reads::One(Box::new(move |_, server: &Server| {
-            judge(server.observed()).is_ok()
+        Check::One(check) => Reads::One(Box::new(move |_, server: &Server| {
+            check(server.observed()).is_ok()
         })),
-        Check::Pair(judge) if servers == 1 => Reads::One(Box::new(move |_, server: &Server| {
-            judge(server.observed(), server.observed()).is_ok()
+        // A single server forms a pair with itself.
+        Check::Pair(check) if servers == 1 => Reads::One(Box::new(move |_, server: &Server| {
+            check(server.observed(), server.observed()).is_ok()
         })),
-        Check::Pair(judge) => Reads::Pair(Box::new(
-            move |(_, a): (Id, &Server), (_, b): (Id, &Server)| {
-                judge(a.observed(), b.observed()).is_ok()
+        Check::Pair(check) => Reads::Pair(Box::new(
+            move |(_, first): (Id, &Server), (_, second): (Id, &Server)| {
+                check(first.observed(), second.observed()).is_ok()
             },
         )),
-        Check::All(judge) => Reads::All(Box::new(move |servers: &[&Server]| {
+        Check::All(check) => Reads::All(Box::new(move |servers: &[&Server]| {
             let observed: Vec<Observed> = servers.iter().map(|server| server.observed()).collect();
-            judge(&observed).is_ok()
+            check(&observed).is_ok()
         })),
         Check::Liveness(schedule) => Reads::All(Box::new(|servers: &[&Server]| {
             schedule.holds(servers).is_ok()
@@ -178,11 +180,12 @@ fn explored(property: &'static Property, servers: usize) -> Explored<RaftModel> 
                 server
                     .violation
                     .as_ref()
-                    .is_none_or(|broken| broken.property != property.name)
+                    .is_none_or(|violation| violation.property != property.name)
             }))
         }
     };
-    Explored {
+
+    ExplorerProperty {
         expectation: Expectation::Always,
         name: property.name,
         reads,
@@ -190,15 +193,15 @@ fn explored(property: &'static Property, servers: usize) -> Explored<RaftModel> 
 }
 
 /// Returns several step properties as one. A replay tells which of them is violated.
-fn all_of_steps(properties: Vec<&'static Property>) -> Explored<RaftModel> {
+fn all_of_steps(properties: Vec<&'static Property>) -> ExplorerProperty<RaftModel> {
     let is_one_of = move |name: &str| properties.iter().any(|property| property.name == name);
     let holds = move |_, server: &Server| {
         server
             .violation
             .as_ref()
-            .is_none_or(|broken| !is_one_of(broken.property))
+            .is_none_or(|violation| !is_one_of(violation.property))
     };
-    Explored {
+    ExplorerProperty {
         expectation: Expectation::Always,
         name: "all step properties",
         reads: Reads::One(Box::new(holds)),
@@ -206,19 +209,20 @@ fn all_of_steps(properties: Vec<&'static Property>) -> Explored<RaftModel> {
 }
 
 /// Returns a witness in the explorer's form: a property that must hold in some state.
-fn witnessed(witness: &'static Witness) -> Explored<RaftModel> {
+fn witnessed(witness: &'static Witness) -> ExplorerProperty<RaftModel> {
     let reads = match witness.seen {
         Seen::One(seen) => Reads::One(Box::new(move |_, server: &Server| seen(server))),
-        Seen::Step(seen) => {
-            Reads::Step(Box::new(move |_, was: &Server, is: &Server| seen(was, is)))
-        }
+        Seen::Step(seen) => Reads::Step(Box::new(move |_, before: &Server, after: &Server| {
+            seen(before, after)
+        })),
         Seen::All(seen) => Reads::All(Box::new(move |servers: &[&Server]| seen(servers))),
-        Seen::AtOnce(all) => Reads::All(Box::new(move |servers: &[&Server]| {
-            all.iter()
+        Seen::AtOnce(conditions) => Reads::All(Box::new(move |servers: &[&Server]| {
+            conditions
+                .iter()
                 .all(|seen| servers.iter().any(|server| seen(server)))
         })),
     };
-    Explored {
+    ExplorerProperty {
         expectation: Expectation::Sometimes,
         name: witness.name,
         reads,

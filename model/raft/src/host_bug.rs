@@ -94,7 +94,7 @@ impl HostBug {
         let end = raft.log().last();
         match (self, &mut message.body) {
             (HostBug::VoteComparesIndexOnly, Body::RequestVote { last, .. }) => {
-                last.term = end.term
+                last.term = end.term;
             }
             (
                 HostBug::PrevZeroAlwaysAccepted,
@@ -103,10 +103,14 @@ impl HostBug {
                     entries,
                     ..
                 },
-            ) if entries
-                .first()
-                .is_some_and(|first| first.id.index > Index(1)) =>
-            {
+            ) => {
+                // Entries that follow a compacted prefix look as if they continued the receiver's own log.
+                let follows_snapshot = entries
+                    .first()
+                    .is_some_and(|first| first.id.index > Index(1));
+                if !follows_snapshot {
+                    return;
+                }
                 *prev = end;
                 // A log with this bug identifies entries by their position alone.
                 for (entry, index) in entries.iter_mut().zip(end.index.0 + 1..) {
@@ -120,6 +124,7 @@ impl HostBug {
     /// Changes an outgoing message into what the faulty host sends.
     pub fn forge_message(self, raft: &Raft, message: &mut Message) {
         let end = raft.log().last();
+
         match (self, &mut message.body) {
             (
                 HostBug::AckReportsLastIndex,
@@ -143,13 +148,10 @@ impl HostBug {
                 *prev = end;
             }
             (HostBug::PrevZeroAlwaysAccepted, Body::InstallSnapshot(_)) => {
-                let entries = raft
-                    .log()
-                    .after(
-                        raft.log().base().index,
-                        raft.config().limits().message_entries,
-                    )
-                    .to_vec();
+                // The leader sends the entries after its snapshot, as if its log started with them.
+                let log = raft.log();
+                let max_entries = raft.config().limits().message_entries;
+                let entries = log.after(log.base().index, max_entries).to_vec();
                 message.body = Body::AppendEntries {
                     prev: LogId::ZERO,
                     entries,
@@ -157,6 +159,7 @@ impl HostBug {
                     round: Round::default(),
                 };
             }
+            // The other half of this bug: the follower accepts what it should reject.
             (HostBug::ProbeAdvancesMatch, Body::AppendReply { answer, .. }) => {
                 if let AppendResult::Rejected { prev, .. } = *answer {
                     *answer = AppendResult::Accepted { matched: prev };
@@ -177,21 +180,22 @@ impl HostBug {
 
     /// Returns whether this bug reports `writes` to the core as durable when they are written, before they are synced.
     pub fn confirms_early(self, writes: &[Write]) -> bool {
-        let votes = || {
+        let has_vote = || {
             writes
                 .iter()
                 .any(|write| matches!(write, Write::Vote { .. }))
         };
-        let appends = |only: fn(&Payload) -> bool| {
+        let appends_only = |predicate: fn(&Payload) -> bool| {
             writes.iter().any(|write| match write {
-                Write::Log { entries, .. } => entries.iter().all(|entry| only(&entry.payload)),
+                Write::Log { entries, .. } => entries.iter().all(|entry| predicate(&entry.payload)),
                 Write::Vote { .. } | Write::Snapshot(_) | Write::Promise(_) => false,
             })
         };
+
         match self {
-            HostBug::RequestVoteBeforeSync => votes(),
-            HostBug::LeaderCountsUnsynced => appends(|_| true),
-            HostBug::NoopNotSynced => appends(|payload| *payload == Payload::Noop),
+            HostBug::RequestVoteBeforeSync => has_vote(),
+            HostBug::LeaderCountsUnsynced => appends_only(|_| true),
+            HostBug::NoopNotSynced => appends_only(|payload| *payload == Payload::Noop),
             _ => false,
         }
     }
@@ -204,25 +208,21 @@ impl HostBug {
         after: &Raft,
         heard: Option<&Message>,
     ) -> Option<AppendResult> {
-        match (self, heard.map(|message| &message.body)) {
-            (HostBug::MatchSeeded, _) if after.is_leader() && !before.is_leader() => {
-                Some(AppendResult::Accepted {
-                    matched: after.log().last().index,
-                })
-            }
-            (
-                HostBug::RejectionTakenForMatch,
-                Some(Body::AppendReply {
-                    answer:
-                        AppendResult::Rejected {
-                            hint: LogId { index, .. },
-                            ..
-                        },
-                    ..
-                }),
-            ) => Some(AppendResult::Accepted { matched: *index }),
-            _ => None,
+        if self == HostBug::MatchSeeded && after.is_leader() && !before.is_leader() {
+            let matched = after.log().last().index;
+            return Some(AppendResult::Accepted { matched });
         }
+
+        if self == HostBug::RejectionTakenForMatch
+            && let Some(message) = heard
+            && let Body::AppendReply { answer, .. } = &message.body
+            && let AppendResult::Rejected { hint, .. } = answer
+        {
+            return Some(AppendResult::Accepted {
+                matched: hint.index,
+            });
+        }
+        None
     }
 
     /// Returns whether `message` is a vote request that this bug checks now, but answers later.

@@ -85,32 +85,45 @@ impl Kind {
         match action {
             ActorModelAction::Deliver { .. } => Kind::Deliver,
             ActorModelAction::Drop(_) => Kind::Lose,
-            ActorModelAction::Timeout(_, Tick::Election) => Kind::Timeout,
-            ActorModelAction::Timeout(_, Tick::Heartbeat) => Kind::Heartbeat,
-            ActorModelAction::Timeout(_, Tick::Retry | Tick::RetryOne(_)) => Kind::Retry,
-            ActorModelAction::Timeout(_, Tick::Announce) => Kind::Announce,
-            ActorModelAction::Timeout(_, Tick::Store) => Kind::Store,
-            ActorModelAction::Timeout(_, Tick::FailSnapshot) => Kind::FailSnapshot,
-            ActorModelAction::Timeout(_, Tick::Group) => Kind::Group,
-            ActorModelAction::Timeout(_, Tick::Contact) => Kind::Contact,
-            ActorModelAction::Timeout(_, Tick::Quorum) => Kind::Quorum,
-            ActorModelAction::Timeout(_, Tick::Transfer(_)) => Kind::Transfer,
-            ActorModelAction::Timeout(_, Tick::Abandon) => Kind::Abandon,
-            ActorModelAction::Timeout(_, Tick::Change(_)) => Kind::Change,
-            ActorModelAction::Timeout(_, Tick::Compact) => Kind::Compact,
-            ActorModelAction::Timeout(_, Tick::Propose) => Kind::Propose,
-            ActorModelAction::Timeout(_, Tick::Resend(_)) => Kind::Resend,
-            ActorModelAction::Timeout(_, Tick::Read(_)) => Kind::Read,
-            ActorModelAction::Timeout(_, Tick::Clock) => Kind::Clock,
-            ActorModelAction::Timeout(_, Tick::Sync) => Kind::Sync,
-            ActorModelAction::Timeout(_, Tick::Grant) => Kind::Grant,
-            ActorModelAction::SelectRandom {
-                random: Fault::Crash { .. },
-                ..
-            } => Kind::Crash,
-            ActorModelAction::SelectRandom { .. }
-            | ActorModelAction::Crash(_)
-            | ActorModelAction::Recover(_) => Kind::Fault,
+            ActorModelAction::Timeout(_, tick) => Kind::of_tick(*tick),
+            ActorModelAction::SelectRandom { random, .. } => Kind::of_fault(*random),
+            ActorModelAction::Crash(_) | ActorModelAction::Recover(_) => Kind::Fault,
+        }
+    }
+
+    fn of_tick(tick: Tick) -> Kind {
+        match tick {
+            Tick::Election => Kind::Timeout,
+            Tick::Heartbeat => Kind::Heartbeat,
+            Tick::Retry | Tick::RetryOne(_) => Kind::Retry,
+            Tick::Announce => Kind::Announce,
+            Tick::Store => Kind::Store,
+            Tick::FailSnapshot => Kind::FailSnapshot,
+            Tick::Group => Kind::Group,
+            Tick::Contact => Kind::Contact,
+            Tick::Quorum => Kind::Quorum,
+            Tick::Transfer(_) => Kind::Transfer,
+            Tick::Abandon => Kind::Abandon,
+            Tick::Change(_) => Kind::Change,
+            Tick::Compact => Kind::Compact,
+            Tick::Propose => Kind::Propose,
+            Tick::Resend(_) => Kind::Resend,
+            Tick::Read(_) => Kind::Read,
+            Tick::Clock => Kind::Clock,
+            Tick::Sync => Kind::Sync,
+            Tick::Grant => Kind::Grant,
+        }
+    }
+
+    fn of_fault(fault: Fault) -> Kind {
+        match fault {
+            Fault::Crash { .. } => Kind::Crash,
+            Fault::Tear
+            | Fault::Corrupt
+            | Fault::Wipe
+            | Fault::FailWrite
+            | Fault::FailApply
+            | Fault::Pause => Kind::Fault,
         }
     }
 

@@ -62,11 +62,13 @@ pub enum Check {
 
 impl Check {
     /// Returns whether these two servers violate the property together, and neither does so alone.
-    pub fn is_violated_by_pair(self, a: Observed, b: Observed) -> bool {
+    pub fn is_violated_by_pair(self, first: Observed, second: Observed) -> bool {
         match self {
-            Check::Pair(judge) => judge(a, b).is_err(),
-            Check::All(judge) => {
-                judge(&[a, b]).is_err() && judge(&[a]).is_ok() && judge(&[b]).is_ok()
+            Check::Pair(check) => check(first, second).is_err(),
+            Check::All(check) => {
+                check(&[first, second]).is_err()
+                    && check(&[first]).is_ok()
+                    && check(&[second]).is_ok()
             }
             _ => false,
         }
@@ -95,7 +97,9 @@ pub const PROPERTIES: &[Property] = &[
         name: "Leader Append-Only",
         section: "§5.3, Figure 3",
         statement: "a leader never overwrites or deletes entries in its log, it only appends",
-        check: Check::Step(|before, after| safety::obeys(&obligation::LEADER_APPENDS, before, after)),
+        check: Check::Step(|before, after| {
+            safety::obeys(&obligation::LEADER_APPENDS, before, after)
+        }),
     },
     Property {
         name: "Log Matching",
@@ -149,7 +153,9 @@ pub const PROPERTIES: &[Property] = &[
         name: "commitIndex monotone",
         section: "Figure 2",
         statement: "commitIndex never decreases while a process runs",
-        check: Check::Step(|before, after| safety::obeys(&obligation::COMMIT_NEVER_FALLS, before, after)),
+        check: Check::Step(|before, after| {
+            safety::obeys(&obligation::COMMIT_NEVER_FALLS, before, after)
+        }),
     },
     Property {
         name: "term monotone",
@@ -365,37 +371,48 @@ impl Property {
     /// Returns an explanation if the property is violated.
     pub fn holds(&self, servers: &[&Server]) -> CheckResult {
         match self.check {
-            Check::One(judge) => servers
-                .iter()
-                .try_for_each(|server| judge(server.observed())),
-            Check::Pair(judge) => pairs(servers).try_for_each(|(a, b)| judge(a, b)),
+            Check::One(check) => {
+                for server in servers {
+                    check(server.observed())?;
+                }
+                Ok(())
+            }
+            Check::Pair(check) => {
+                for (first, second) in pairs(servers) {
+                    check(first, second)?;
+                }
+                Ok(())
+            }
+            Check::All(check) => {
+                let observed: Vec<_> = servers.iter().map(|server| server.observed()).collect();
+                check(&observed)
+            }
             Check::Liveness(schedule) => schedule.holds(servers),
-            Check::All(judge) => judge(
-                &servers
-                    .iter()
-                    .map(|server| server.observed())
-                    .collect::<Vec<_>>(),
-            ),
             Check::Step(_)
             | Check::Recovery(_)
             | Check::Core(_)
             | Check::NoPanic
-            | Check::NoGrowth => {
-                let mut broken = servers
-                    .iter()
-                    .filter_map(|server| server.violation.as_ref());
-                broken
-                    .find(|broken| broken.property == self.name)
-                    .map_or(Ok(()), |broken| Err(broken.why.clone()))
+            | Check::NoGrowth => self.stored_result(servers),
+        }
+    }
+
+    /// Returns the result of a step property, which the servers have stored.
+    fn stored_result(&self, servers: &[&Server]) -> CheckResult {
+        for server in servers {
+            if let Some(violation) = &server.violation
+                && violation.property == self.name
+            {
+                return Err(violation.why.clone());
             }
         }
+        Ok(())
     }
 
     /// Returns two servers that violate the property together, if there are any.
     pub fn violating_pair(&self, servers: &[&Server]) -> Option<[NodeId; 2]> {
         pairs(servers)
-            .find(|(a, b)| self.check.is_violated_by_pair(*a, *b))
-            .map(|(a, b)| [a.id(), b.id()])
+            .find(|(first, second)| self.check.is_violated_by_pair(*first, *second))
+            .map(|(first, second)| [first.id(), second.id()])
     }
 
     /// Checks the property for one step of a server. `restarted` means that the server restarted in this step.
@@ -406,8 +423,8 @@ impl Property {
     /// Returns an explanation if the property is violated.
     pub fn holds_of_step(&self, before: Observed, after: Observed, restarted: bool) -> CheckResult {
         match self.check {
-            Check::Recovery(judge) => judge(before, after),
-            Check::Step(judge) if !restarted => judge(before, after),
+            Check::Recovery(check) => check(before, after),
+            Check::Step(check) if !restarted => check(before, after),
             _ => Ok(()),
         }
     }
@@ -415,11 +432,11 @@ impl Property {
 
 /// Returns the pairs that [`Check::Pair`] reads.
 fn pairs<'a>(servers: &'a [&'a Server]) -> impl Iterator<Item = (Observed<'a>, Observed<'a>)> {
-    servers.iter().flat_map(|a| {
-        let others = servers
+    servers.iter().flat_map(|server| {
+        let partners = servers
             .iter()
-            .filter(|b| b.raft().id() != a.raft().id() || servers.len() == 1);
-        others.map(|b| (a.observed(), b.observed()))
+            .filter(|other| other.raft().id() != server.raft().id() || servers.len() == 1);
+        partners.map(|partner| (server.observed(), partner.observed()))
     })
 }
 
@@ -430,13 +447,16 @@ pub(crate) fn broken_step(
     after: &Server,
     restarted: bool,
 ) -> Option<StepViolation> {
-    let judged =
-        |property: &&'static Property| focus.is_none_or(|focus| focus.name == property.name);
-    PROPERTIES.iter().filter(judged).find_map(|property| {
-        let verdict = property.holds_of_step(before.observed(), after.observed(), restarted);
-        verdict.err().map(|why| StepViolation {
-            property: property.name,
-            why,
-        })
-    })
+    for property in PROPERTIES {
+        if focus.is_some_and(|focus| focus.name != property.name) {
+            continue;
+        }
+        if let Err(why) = property.holds_of_step(before.observed(), after.observed(), restarted) {
+            return Some(StepViolation {
+                property: property.name,
+                why,
+            });
+        }
+    }
+    None
 }

@@ -199,24 +199,14 @@ impl Server {
 
     /// Returns the view that properties read.
     pub fn observed(&self) -> Observed<'_> {
-        let Server {
-            driver,
-            disk,
-            ghosts,
-            applied,
-            machine,
-            ..
-        } = self;
-        let (raft, machine) = (driver.raft(), machine.as_ref());
-        let (after, is_synced) = (Index(0), self.is_synced());
         Observed {
-            raft,
-            disk,
-            ghosts,
-            applied: *applied,
-            machine,
-            after,
-            is_synced,
+            raft: self.raft(),
+            disk: &self.disk,
+            ghosts: &self.ghosts,
+            applied: self.applied,
+            machine: self.machine.as_ref(),
+            after: Index(0),
+            is_synced: self.is_synced(),
             history: None,
         }
     }
@@ -236,17 +226,20 @@ impl Server {
     ///
     /// Records in the ghost variables what must never happen: an entry applied twice by one process, a gap, or a
     /// different entry than an earlier process applied at that index.
-    pub fn apply(&mut self, committed: &[Entry], host: Option<HostBug>) {
+    pub fn apply(&mut self, committed: &[Entry], bug: Option<HostBug>) {
         for entry in committed {
             let known = self.ghosts.applied_at(entry.id.index);
-            if entry.id.index != self.applied.next() || known.is_some_and(|known| known != entry) {
+            let is_in_order = entry.id.index == self.applied.next();
+            let differs = known.is_some_and(|known| known != entry);
+            if !is_in_order || differs {
                 self.ghosts.misapplied = Some(entry.clone());
             } else if known.is_none() {
                 self.ghosts.applied.push(entry.clone());
             }
+
             self.applied = entry.id.index;
             if let Some(machine) = &mut self.machine {
-                machine.apply(entry, host);
+                machine.apply(entry, bug);
             }
         }
     }
@@ -257,16 +250,20 @@ impl Server {
         &mut self,
         snapshot: &Snapshot,
         machine: Option<StateMachine>,
-        host: Option<HostBug>,
+        bug: Option<HostBug>,
     ) {
-        let given = snapshot::decode(&snapshot.reference);
-        self.machine = machine.map(|machine| machine.restored(&given, host));
-        let known = self.ghosts.applied.len().min(given.len());
-        if let Some(at) = (0..known).find(|at| self.ghosts.applied[*at] != given[*at]) {
-            self.ghosts.misapplied = Some(given[at].clone());
-        }
-        self.ghosts.applied.extend(given.into_iter().skip(known));
+        let entries = snapshot::decode(&snapshot.reference);
+        self.machine = machine.map(|machine| machine.restored(&entries, bug));
         self.applied = snapshot.last.index;
+
+        // The snapshot must agree with all that this server has ever applied. The rest of it counts as applied now.
+        let ghosts = &mut self.ghosts;
+        let mut pairs = entries.iter().zip(&ghosts.applied);
+        if let Some((restored, _)) = pairs.find(|(restored, applied)| restored != applied) {
+            ghosts.misapplied = Some(restored.clone());
+        }
+        let known = ghosts.applied.len();
+        ghosts.applied.extend(entries.into_iter().skip(known));
     }
 
     /// Records the current term for all entries that the server has learned to be committed since the last call.
@@ -280,7 +277,8 @@ impl Server {
     /// Answers a read from the state machine. A stale answer is recorded in the ghost variables.
     pub fn answer(&mut self, read: ReadAt) {
         // In the model, the id of a read is the last index that its client knows.
-        let (known, shown) = (Index(read.id.0), self.applied);
+        let known = Index(read.id.0);
+        let shown = self.applied;
         self.ghosts.reads_answered += 1;
         if shown < known {
             self.ghosts.stale.get_or_insert(StaleRead { known, shown });
@@ -301,23 +299,26 @@ impl Server {
 
     /// Describes what the state machine did since `before`, one line per command.
     pub fn executions_since(&self, before: &Server) -> Vec<String> {
-        let (Some(was), Some(is)) = (&before.machine, &self.machine) else {
+        let (Some(old), Some(new)) = (&before.machine, &self.machine) else {
             return Vec::new();
         };
         let id = self.raft().id();
-        let new = is.answered.get(was.answered.len()..).unwrap_or_default();
-        let line = |(at, response): &(Index, Index)| {
-            let entry = self
-                .ghosts
-                .applied_at(*at)
-                .map_or(at.to_string(), ToString::to_string);
-            if at == response {
-                format!("{id} executes {entry}")
+
+        let mut lines = Vec::new();
+        for (index, response) in new.answered.iter().skip(old.answered.len()) {
+            let entry = match self.ghosts.applied_at(*index) {
+                Some(entry) => entry.to_string(),
+                None => index.to_string(),
+            };
+            if index == response {
+                lines.push(format!("{id} executes {entry}"));
             } else {
-                format!("{id} answers {entry} from its session table, as at {response}")
+                lines.push(format!(
+                    "{id} answers {entry} from its session table, as at {response}"
+                ));
             }
-        };
-        new.iter().map(line).collect()
+        }
+        lines
     }
 }
 
@@ -332,23 +333,25 @@ impl Ghosts {
     /// Records commitIndex. If `raft` has advanced it from `before` as leader, also records the configuration whose
     /// majority it counted.
     pub fn note_commit(&mut self, raft: &Raft, before: Index, initial_voters: &Voters) {
-        let (to, used) = (raft.commit(), raft.membership());
-        self.highest_commit = self.highest_commit.max(to);
-        if to <= before || self.led_terms.last() != Some(&raft.term()) {
+        let commit = raft.commit();
+        self.highest_commit = self.highest_commit.max(commit);
+
+        let has_led_term = self.led_terms.last() == Some(&raft.term());
+        if commit <= before || !has_led_term {
             return;
         }
-        match self
-            .commit_quorums
-            .last_mut()
-            .filter(|last| last.members == *used)
+
+        let members = raft.membership();
+        if let Some(last) = self.commit_quorums.last_mut()
+            && last.members == *members
         {
-            Some(last) => last.to = to,
-            None if used.voters() == initial_voters => {}
-            None => self.commit_quorums.push(CommitQuorum {
+            last.to = commit;
+        } else if members.voters() != initial_voters {
+            self.commit_quorums.push(CommitQuorum {
                 from: before.next(),
-                to,
-                members: used.clone(),
-            }),
+                to: commit,
+                members: members.clone(),
+            });
         }
     }
 
@@ -370,21 +373,19 @@ impl Observed<'_> {
     /// These are the entries that its state machine ever applied, and those that the core knows to be committed now.
     /// A crash loses the knowledge of entries that were committed but not applied, here as in reality.
     pub fn committed(&self) -> impl Iterator<Item = (&Entry, Term)> {
-        let last_given = Index(self.after.0 + self.ghosts.applied.len() as u64);
-        let beyond = self.raft.log().between(last_given, self.raft.commit());
+        let last_applied = Index(self.after.0 + self.ghosts.applied.len() as u64);
+        let not_applied = self.raft.log().between(last_applied, self.raft.commit());
+
         let committed_in = |entry: &Entry| {
-            let position =
-                usize::try_from(entry.id.index.0 - self.after.0).unwrap_or(usize::MAX) - 1;
-            self.ghosts
-                .committed_in
-                .get(position)
-                .copied()
-                .unwrap_or(self.raft.term())
+            let offset = entry.id.index.0 - self.after.0;
+            let position = usize::try_from(offset).unwrap_or(usize::MAX) - 1;
+            let recorded = self.ghosts.committed_in.get(position);
+            recorded.copied().unwrap_or(self.raft.term())
         };
         self.ghosts
             .applied
             .iter()
-            .chain(beyond)
+            .chain(not_applied)
             .map(move |entry| (entry, committed_in(entry)))
     }
 
@@ -412,8 +413,10 @@ impl Observed<'_> {
         if entry.id.index > self.disk.log.base().index {
             return self.disk.log.get(entry.id.index) == Some(entry);
         }
-        if let Some(past) = self.history {
-            return past.holds(entry);
+
+        // The entry is compacted. Ask the history if there is one, and decode the snapshot otherwise.
+        if let Some(history) = self.history {
+            return history.holds(entry);
         }
         let whole = snapshot::whole(self.disk.snapshot.as_deref(), &self.disk.log);
         whole.iter().find(|held| held.id.index == entry.id.index) == Some(entry)
@@ -429,8 +432,11 @@ impl fmt::Display for Server {
             Role::Candidate { .. } => 'C',
             Role::Leader { .. } => 'L',
         };
+
         write!(f, "{role} {}", self.raft().term())?;
-        if let Some(vote) = self.raft().voted_for().filter(|_| !self.raft().is_leader()) {
+        if !self.raft().is_leader()
+            && let Some(vote) = self.raft().voted_for()
+        {
             write!(f, " vote={vote}")?;
         }
         write!(f, " {} commit={}", self.raft().log(), self.raft().commit())?;

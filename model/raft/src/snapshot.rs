@@ -65,12 +65,15 @@ impl Received {
         if !chunk.is_last() {
             return Some(chunk.stored());
         }
+
         // Only the entries of the first writer become readable.
         let mut state = std::mem::take(&mut self.part);
-        let first = state.get(WRITER_AT).copied();
-        writers(&mut state)
-            .filter(|writer| Some(**writer) == first)
-            .for_each(|writer| *writer = 0);
+        let first_writer = state.get(WRITER_AT).copied();
+        for writer in writers(&mut state) {
+            if Some(*writer) == first_writer {
+                *writer = 0;
+            }
+        }
         Some(chunk.completed(state.into()))
     }
 
@@ -88,7 +91,10 @@ impl Received {
     }
 
     fn take_oldest(&mut self) -> Option<Chunk> {
-        (!self.waiting.is_empty()).then(|| self.waiting.remove(0))
+        if self.waiting.is_empty() {
+            return None;
+        }
+        Some(self.waiting.remove(0))
     }
 
     /// Drops the bytes of a transfer that the core has given up. They would only make equal states differ.
@@ -114,7 +120,8 @@ impl Received {
 /// Takes a snapshot of the entries up to `through`, and returns the input that compacts the log with it.
 pub(crate) fn take(raft: &Raft, through: Index) -> Input {
     let entries = whole(raft.snapshot().map(AsRef::as_ref), raft.log());
-    let state = encode(&entries[..entries.partition_point(|entry| entry.id.index <= through)]);
+    let count = entries.partition_point(|entry| entry.id.index <= through);
+    let state = encode(&entries[..count]);
     Input::Compact {
         through,
         length: state.len() as u64,
@@ -124,17 +131,16 @@ pub(crate) fn take(raft: &Raft, through: Index) -> Input {
 
 /// Reads a chunk from the snapshot of the server `from`, and returns the receiver and the message.
 pub(crate) fn read(from: NodeId, chunk: &ChunkToSend) -> (NodeId, Message) {
-    let position = |bytes| usize::try_from(bytes).unwrap_or(usize::MAX);
+    let offset = usize::try_from(chunk.offset).unwrap_or(usize::MAX);
+    let length = usize::try_from(chunk.length).unwrap_or(usize::MAX);
+
     // The snapshot of a recorded run is not its own reference. Its missing bytes count as no-ops.
-    let bytes = chunk
-        .snapshot
-        .reference
-        .iter()
-        .copied()
-        .skip(position(chunk.offset))
-        .chain(std::iter::repeat(0));
-    let mut data: Vec<_> = bytes.take(position(chunk.length)).collect();
-    writers(&mut data).for_each(|writer| *writer = u8::try_from(from.0).unwrap_or(u8::MAX));
+    let bytes = chunk.snapshot.reference.iter().copied().skip(offset);
+    let mut data: Vec<_> = bytes.chain(std::iter::repeat(0)).take(length).collect();
+
+    for writer in writers(&mut data) {
+        *writer = u8::try_from(from.0).unwrap_or(u8::MAX);
+    }
     (chunk.to, chunk.message(data.into()))
 }
 
@@ -156,8 +162,9 @@ fn mark_of(entries: usize) -> u8 {
     u8::try_from(entries % 255 + 1).unwrap_or_default()
 }
 
+/// Encodes one entry. `marks` has the mark of its snapshot, and its writer.
 fn encoded(entry: &Entry, marks: [u8; 2]) -> Vec<u8> {
-    let (kind, carried) = match &entry.payload {
+    let (kind, payload) = match &entry.payload {
         Payload::Noop => (NOOP, [0; 4]),
         Payload::Command(command) => (COMMAND, pad(&command.0)),
         Payload::Membership(members) => {
@@ -166,62 +173,58 @@ fn encoded(entry: &Entry, marks: [u8; 2]) -> Vec<u8> {
             (MEMBERSHIP, [a, b, c, d])
         }
     };
+
     let term = u8::try_from(entry.id.term.0).unwrap_or(u8::MAX);
-    [
-        &[term, kind][..],
-        &carried,
-        &marks,
-        &[0; ENTRY_BYTES - WRITER_AT - 1],
-    ]
-    .concat()
+    let padding = [0; ENTRY_BYTES - WRITER_AT - 1];
+    [&[term, kind][..], &payload, &marks, &padding].concat()
 }
 
 /// Returns the entries that led to an encoded state.
 pub fn decode(state: &[u8]) -> Vec<Entry> {
     let mut entries = decode_any(state);
-    let own = [[0, 0], [mark_of(entries.len()), 0]];
-    for (entry, _) in entries
-        .iter_mut()
-        .zip(marks(state))
-        .filter(|(_, marks)| !own.contains(marks))
-    {
-        entry.payload = Payload::Command(Command::new(b"?"));
+
+    // An entry from another snapshot, or from another writer, decodes as garbage.
+    let intact = [[0, 0], [mark_of(entries.len()), 0]];
+    for (entry, marks) in entries.iter_mut().zip(marks(state)) {
+        if !intact.contains(&marks) {
+            entry.payload = Payload::Command(Command::new(b"?"));
+        }
     }
     entries
 }
 
 /// Returns the mark and the writer of each entry.
 fn marks(state: &[u8]) -> impl Iterator<Item = [u8; 2]> {
-    state
-        .chunks(ENTRY_BYTES)
-        .map(|bytes| [MARK_AT, WRITER_AT].map(|at| bytes.get(at).copied().unwrap_or_default()))
+    state.chunks(ENTRY_BYTES).map(|bytes| {
+        [MARK_AT, WRITER_AT].map(|offset| bytes.get(offset).copied().unwrap_or_default())
+    })
 }
 
 /// Returns the entries in some bytes, whichever snapshots they are from.
 fn decode_any(state: &[u8]) -> Vec<Entry> {
-    let decoded = |(at, bytes): (usize, &[u8])| {
+    let mut entries = Vec::new();
+    for (index, bytes) in (1..).zip(state.chunks(ENTRY_BYTES)) {
         let &[term, kind, a, b, c, d, ..] = bytes else {
-            return None;
+            continue;
         };
-        let payload = match kind {
-            NOOP => Payload::Noop,
-            COMMAND => Payload::Command(command([a, b, c, d])),
-            _ => {
-                let voters = Voters::new(servers(u16::from_be_bytes([a, b])));
-                let learners = servers(u16::from_be_bytes([c, d]));
-                Payload::Membership(Membership::of(voters).with_learners(learners).into())
-            }
-        };
-        Some(Entry {
-            id: LogId::new(Term(term.into()), Index(at as u64 + 1)),
-            payload,
-        })
-    };
-    state
-        .chunks(ENTRY_BYTES)
-        .enumerate()
-        .filter_map(decoded)
-        .collect()
+        entries.push(Entry {
+            id: LogId::new(Term(term.into()), Index(index)),
+            payload: decode_payload(kind, [a, b, c, d]),
+        });
+    }
+    entries
+}
+
+fn decode_payload(kind: u8, bytes: [u8; 4]) -> Payload {
+    match kind {
+        NOOP => Payload::Noop,
+        COMMAND => Payload::Command(command(bytes)),
+        _ => {
+            let voters = Voters::new(servers(u16::from_be_bytes([bytes[0], bytes[1]])));
+            let learners = servers(u16::from_be_bytes([bytes[2], bytes[3]]));
+            Payload::Membership(Membership::of(voters).with_learners(learners).into())
+        }
+    }
 }
 
 /// Returns the configurations among the entries of an encoded state.
@@ -244,15 +247,13 @@ pub(crate) fn renamed(state: &[u8], node: impl Fn(NodeId) -> NodeId) -> Vec<u8> 
             Payload::Command(command) => Payload::Command(renamed_value(command, &node)),
             Payload::Membership(members) => {
                 let voters = Voters::new(members.voters().iter().map(&node));
-                Payload::Membership(
-                    Membership::of(voters)
-                        .with_learners(members.learners().map(&node))
-                        .into(),
-                )
+                let learners = members.learners().map(&node);
+                Payload::Membership(Membership::of(voters).with_learners(learners).into())
             }
         };
     }
-    let renamed = |writer: u8| {
+
+    let rename_writer = |writer: u8| {
         if writer == 0 {
             0
         } else {
@@ -262,7 +263,7 @@ pub(crate) fn renamed(state: &[u8], node: impl Fn(NodeId) -> NodeId) -> Vec<u8> 
     entries
         .iter()
         .zip(marks(state))
-        .flat_map(|(entry, [mark, writer])| encoded(entry, [mark, renamed(writer)]))
+        .flat_map(|(entry, [mark, writer])| encoded(entry, [mark, rename_writer(writer)]))
         .collect()
 }
 
@@ -285,12 +286,16 @@ fn pad(bytes: &[u8]) -> [u8; 4] {
     four
 }
 
+/// Encodes a set of servers: the bit with a server's number is set.
 fn bits(servers: impl Iterator<Item = NodeId>) -> u16 {
-    servers.fold(0, |bits, id| bits | 1 << id.0)
+    servers.fold(0, |bits, id| bits | (1 << id.0))
 }
 
+/// Decodes a set of servers that [`bits`] has encoded.
 fn servers(bits: u16) -> impl Iterator<Item = NodeId> {
-    (0..16).filter(move |at| bits >> at & 1 == 1).map(NodeId)
+    (0..16)
+        .filter(move |number| bits & (1 << number) != 0)
+        .map(NodeId)
 }
 
 /// Returns the entries of a log, preceded by those that its snapshot replaced.

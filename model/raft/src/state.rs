@@ -128,26 +128,37 @@ impl Setup {
 
     /// Returns the properties to check.
     pub fn judged(&self) -> impl Iterator<Item = &'static Property> {
-        let general = PROPERTIES.iter().filter(|_| self.focus.is_none());
-        let liveness = self
-            .liveness
+        // A focus replaces all other properties. Those of a feature are checked only if the bounds allow that feature.
+        let checks_all = self.focus.is_none();
+        let has_changes = checks_all && self.bounds.max_config_changes > 0;
+        let has_compactions = checks_all && self.bounds.max_compactions > 0;
+        let has_resends = checks_all && self.bounds.max_resends > 0;
+
+        self.focus
+            .into_iter()
+            .chain(PROPERTIES.iter().filter(move |_| checks_all))
+            .chain(self.liveness.iter().copied().filter(move |_| checks_all))
+            .chain(MEMBERSHIP.iter().filter(move |_| has_changes))
+            .chain(COMPACTION.iter().filter(move |_| has_compactions))
+            .chain(SESSIONS.iter().filter(move |_| has_resends))
+    }
+
+    /// Returns the actor of the server `id`.
+    fn actor(&self, id: NodeId) -> ServerActor {
+        let actor = ServerActor::new(id, &self.bounds, self.weakening, self.focus);
+        if self.start.is_empty() {
+            return actor.reporting_growth();
+        }
+
+        // Do not report endless growth: a search that continues a recorded run may start with long logs.
+        let Some(server) = self.start.iter().find(|server| server.raft().id() == id) else {
+            return actor;
+        };
+        let last_indexes = self
+            .start
             .iter()
-            .copied()
-            .filter(|_| self.focus.is_none());
-        let changes = self.bounds.max_config_changes > 0;
-        let membership = MEMBERSHIP
-            .iter()
-            .filter(move |_| self.focus.is_none() && changes);
-        let compacts = self.bounds.max_compactions > 0;
-        let compaction = COMPACTION
-            .iter()
-            .filter(move |_| self.focus.is_none() && compacts);
-        let resends = self.bounds.max_resends > 0;
-        let sessions = SESSIONS
-            .iter()
-            .filter(move |_| self.focus.is_none() && resends);
-        let judged = self.focus.into_iter().chain(general).chain(liveness);
-        judged.chain(membership).chain(compaction).chain(sessions)
+            .map(|server| server.raft().log().last().index);
+        actor.starting_as(server.clone(), last_indexes.max().unwrap_or(Index(0)))
     }
 
     /// Returns whether a liveness property is among those to check.
@@ -171,37 +182,19 @@ impl RaftModel {
         } else {
             LossyNetwork::No
         };
-        let actor = |id| ServerActor::new(id, &setup.bounds, setup.weakening, setup.focus);
-        let start = |id: NodeId| setup.start.iter().find(|server| server.raft().id() == id);
-        let last = setup
-            .start
-            .iter()
-            .map(|server| server.raft().log().last().index)
-            .max()
-            .unwrap_or(Index(0));
-        let actors = setup.bounds.ids().map(|id| match start(id) {
-            Some(server) => actor(id).starting_as(server.clone(), last),
-            // Do not report endless growth: a search that continues a recorded run may start with long logs.
-            None if !setup.start.is_empty() => actor(id),
-            None => actor(id).reporting_growth(),
-        });
+        let actors = setup.bounds.ids().map(|id| setup.actor(id));
         let inner = ActorModel::new((), ())
             .actors(actors)
             .init_network(network)
             .lossy_network(lossy);
-        let counters = Arc::new(Counters::new(setup.witnesses.len()));
-        let (limits, has_term_order) = (
-            budgets::limits(&setup.bounds).into(),
-            setup.why_not_in_term_order().is_none(),
-        );
-        let must_keep = Arc::new(Mutex::new(setup.kept.clone()));
+
         RaftModel {
             inner,
-            limits,
-            has_term_order,
+            limits: budgets::limits(&setup.bounds).into(),
+            has_term_order: setup.why_not_in_term_order().is_none(),
+            counters: Arc::new(Counters::new(setup.witnesses.len())),
+            must_keep: Arc::new(Mutex::new(setup.kept.clone())),
             setup: setup.into(),
-            counters,
-            must_keep,
         }
     }
 
@@ -252,64 +245,74 @@ impl RaftModel {
     }
 
     /// Returns the actions that change the state, each with the state that it leads to.
-    pub fn successors(&self, world: &State) -> Vec<(Action, State)> {
+    pub fn successors(&self, state: &State) -> Vec<(Action, State)> {
         let mut actions = Vec::new();
-        self.actions(world, &mut actions);
-        let next = |action: Action| {
-            self.next(world, action.clone())
-                .filter(|next| next != world)
-                .map(|next| (action, next))
-        };
-        actions.into_iter().filter_map(next).collect()
+        self.actions(state, &mut actions);
+
+        let mut successors = Vec::new();
+        for action in actions {
+            if let Some(next) = self.next(state, action.clone())
+                && next != *state
+            {
+                successors.push((action, next));
+            }
+        }
+        successors
     }
 
     /// Returns the state after `action`, without updating the counters. `None` if stateright ignores the action because
     /// it has no effect.
-    pub fn next(&self, world: &State, action: Action) -> Option<State> {
-        let mut spent = world.spent.clone();
+    pub fn next(&self, state: &State, action: Action) -> Option<State> {
+        let mut spent = state.spent.clone();
         self.spends(&action, &mut spent);
-        let mut inner = self.inner.next_state(&world.inner, action)?;
-        for (before, after) in world.inner.actor_states.iter().zip(&inner.actor_states) {
+        let mut inner = self.inner.next_state(&state.inner, action)?;
+
+        // A later read must see each command that this step has applied.
+        for (before, after) in state.inner.actor_states.iter().zip(&inner.actor_states) {
             if !Arc::ptr_eq(before, after)
                 && let Some(index) = self.acknowledges(before, after)
             {
                 budgets::record(index, &mut spent);
             }
         }
+
+        // Forget what would only make equal states differ: the last delivered message, and the dead ones.
         if let Network::UnorderedDuplicating(_, last) = &mut inner.network {
             *last = None;
         }
         if self.setup.removes_dead() {
             remove_dead(&self.setup, &mut inner);
         }
+
         Some(State {
             inner,
             spent,
-            depth: world.depth + 1,
+            depth: state.depth + 1,
         })
     }
 
     /// Returns the messages and disk writes that `action` causes at its server.
-    pub fn explain(&self, world: &State, action: &Action) -> StepOutput {
-        at(action).map_or_else(StepOutput::default, |(id, event)| {
-            let index = usize::from(actor_id(id));
-            self.inner.actors[index]
-                .react(&world.inner.actor_states[index], &event)
-                .1
-        })
+    pub fn explain(&self, state: &State, action: &Action) -> StepOutput {
+        let Some((id, event)) = at(action) else {
+            return StepOutput::default();
+        };
+        let index = usize::from(actor_id(id));
+        let (_, output) = self.inner.actors[index].react(&state.inner.actor_states[index], &event);
+        output
     }
 
     /// Returns whether `action` stays within the bounds, such as the maximum number of crashes.
-    fn affords(&self, world: &State, action: &Action) -> bool {
-        self.spends(action, &mut world.spent.clone())
+    fn affords(&self, state: &State, action: &Action) -> bool {
+        self.spends(action, &mut state.spent.clone())
     }
 
     /// Counts `action` in `spent` if the bounds allow it. Returns whether they do.
     fn spends(&self, action: &Action, spent: &mut [u32]) -> bool {
-        let cause = budgets::cause(&self.setup.bounds, action);
-        cause.is_none_or(|cause| {
-            budgets::spend(&self.limits, self.setup.bounds.max_skew, cause, spent)
-        })
+        let bounds = &self.setup.bounds;
+        match budgets::cause(bounds, action) {
+            Some(cause) => budgets::spend(&self.limits, bounds.max_skew, cause, spent),
+            None => true,
+        }
     }
 
     /// Returns the index of the last acknowledged command, if a server's step from `before` to `after` has raised it.
@@ -317,21 +320,26 @@ impl RaftModel {
         budgets::acknowledged(&self.setup.bounds, before, after)
     }
 
-    fn judge<const AT: usize>(&self, world: &State) -> bool {
+    /// Checks the property with this index. Returns false if stateright should report `state` as a violation.
+    fn check<const INDEX: usize>(&self, state: &State) -> bool {
         let property = Property::all()
-            .nth(AT)
+            .nth(INDEX)
             .expect("as many judgements as properties");
-        if property.holds(&world.servers()).is_ok() {
+        if property.holds(&state.servers()).is_ok() {
             // stateright's simulation starts new random walks until it discovers something. To stop it, report a
             // discovery. The counters still show that no property was violated.
             let is_random_walk = self.setup.only_changes && self.setup.first_only;
             return !(is_random_walk && self.counters.is_stopped());
         }
-        let first = self.counters.note_violation(AT, world.depth);
-        if self.setup.first_only {
-            self.counters.stop();
+
+        let is_first = self.counters.note_violation(INDEX, state.depth);
+        if !self.setup.first_only {
+            return false;
         }
-        !first && self.setup.first_only
+
+        // stateright keeps the last violation that it is told of, so hide all but the first.
+        self.counters.stop();
+        !is_first
     }
 }
 
@@ -343,33 +351,37 @@ impl Model for RaftModel {
         vec![self.initial()]
     }
 
-    fn actions(&self, world: &State, actions: &mut Vec<Action>) {
+    fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         // End a stopped search by offering no more actions. The counters record that it is incomplete.
         if self.counters.is_stopped() {
             return;
         }
+
         self.counters.note_expanded();
-        self.inner.actions(&world.inner, actions);
-        actions.retain(|action| self.affords(world, action));
+        self.inner.actions(&state.inner, actions);
+        actions.retain(|action| self.affords(state, action));
         if self.setup.only_changes {
             actions.retain(|action| {
-                self.next(world, action.clone())
-                    .is_some_and(|next| next != *world)
+                self.next(state, action.clone())
+                    .is_some_and(|next| next != *state)
             });
         }
+
         for action in actions.iter() {
             self.counters.note_enabled(Kind::of(action));
         }
     }
 
-    fn next_state(&self, world: &State, action: Action) -> Option<State> {
+    fn next_state(&self, state: &State, action: Action) -> Option<State> {
         let kind = Kind::of(&action);
-        let next = self.next(world, action)?;
+        let next = self.next(state, action)?;
         self.counters.note_taken(kind, next.depth);
-        let (before, after) = (&world.inner.actor_states, &next.inner.actor_states);
-        for (at, witness) in self.setup.witnesses.iter().enumerate() {
-            if !self.counters.is_seen(at) && witness.is_seen_in(before, after) {
-                self.counters.note_seen(at, next.depth);
+
+        let before = &state.inner.actor_states;
+        let after = &next.inner.actor_states;
+        for (index, witness) in self.setup.witnesses.iter().enumerate() {
+            if !self.counters.is_seen(index) && witness.is_seen_in(before, after) {
+                self.counters.note_seen(index, next.depth);
             }
         }
         Some(next)
@@ -383,7 +395,7 @@ impl Model for RaftModel {
         let always = |property: &Property| Expected {
             expectation: Expectation::Always,
             name: property.name,
-            condition: judge_functions()[property.index()],
+            condition: check_functions()[property.index()],
         };
         self.setup.judged().map(always).collect()
     }
@@ -391,12 +403,12 @@ impl Model for RaftModel {
 
 /// Returns one function pointer per property, as stateright requires. A function pointer cannot capture the property,
 /// so its position is a constant of the function. The functions after the last property are never called.
-fn judge_functions() -> [fn(&RaftModel, &State) -> bool; 64] {
+fn check_functions() -> [fn(&RaftModel, &State) -> bool; 64] {
     const { assert!(COUNT <= 64, "there are more properties than functions") };
-    macro_rules! at {
-        ($($at:literal)*) => { [$(RaftModel::judge::<$at>),*] };
+    macro_rules! checks {
+        ($($index:literal)*) => { [$(RaftModel::check::<$index>),*] };
     }
-    at!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31
+    checks!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31
         32 33 34 35 36 37 38 39 40 41 42 43 44 45 46 47 48 49 50 51 52 53 54 55 56 57 58 59 60 61 62 63)
 }
 
@@ -433,28 +445,29 @@ impl State {
             spent,
             depth,
         } = self;
+
         let servers = inner
             .actor_states
             .iter()
             .map(|server| Arc::new(renaming.server(server)));
+        let timers = inner
+            .timers_set
+            .iter()
+            .map(|timers| renaming.timers(timers));
         let inner = ActorModelState {
             actor_states: renaming.permuted(servers),
             network: renaming.network(&inner.network),
-            timers_set: renaming.permuted(
-                inner
-                    .timers_set
-                    .iter()
-                    .map(|timers| renaming.timers(timers)),
-            ),
+            timers_set: renaming.permuted(timers),
             random_choices: renaming.permuted(inner.random_choices.iter().cloned()),
             crashed: renaming.permuted(inner.crashed.iter().copied()),
             history: (),
             actor_storages: renaming.permuted(inner.actor_storages.iter().copied()),
         };
-        let spent = budgets::permuted(spent, |at| usize::from(renaming.actor(Id::from(at)))).into();
+
+        let new_position = |position| usize::from(renaming.actor(Id::from(position)));
         State {
             inner,
-            spent,
+            spent: budgets::permuted(spent, new_position).into(),
             depth: *depth,
         }
     }
@@ -487,20 +500,18 @@ pub fn at(action: &Action) -> Option<(NodeId, Event)> {
 
 /// Returns the line that traces, tables and the Explorer print for an action.
 pub fn label(action: &Action) -> String {
-    match (action, at(action)) {
-        (_, Some((id, event))) => Label(id, &event).to_string(),
-        (ActorModelAction::Drop(Envelope { src, dst, msg }), None) => {
-            format!(
-                "lose {}",
-                Sent {
-                    from: node(*src),
-                    to: node(*dst),
-                    message: msg
-                }
-            )
-        }
-        _ => format!("{action:?}"),
+    if let Some((id, event)) = at(action) {
+        return Label(id, &event).to_string();
     }
+    if let ActorModelAction::Drop(Envelope { src, dst, msg }) = action {
+        let lost = Sent {
+            from: node(*src),
+            to: node(*dst),
+            message: msg,
+        };
+        return format!("lose {lost}");
+    }
+    format!("{action:?}")
 }
 
 /// Returns the messages of one queue, in order.
@@ -543,7 +554,7 @@ impl Hash for State {
                 unordered(set.iter().map(|envelope| (envelope, 1))).hash(state);
             }
             Network::UnorderedNonDuplicating(bag) => {
-                unordered(bag.iter().map(|(e, n)| (e, *n))).hash(state)
+                unordered(bag.iter().map(|(envelope, count)| (envelope, *count))).hash(state);
             }
             Network::Ordered(queues) => queues.hash(state),
         }
@@ -552,34 +563,32 @@ impl Hash for State {
 
 /// Returns a digest of a multiset that does not depend on its order: the number of items, and the sum of their
 /// hashes.
-fn unordered<T: Hash>(all: impl Iterator<Item = (T, usize)>) -> (u64, u64) {
-    all.fold((0, 0), |(count, sum), item| {
+fn unordered<T: Hash>(items: impl Iterator<Item = (T, usize)>) -> (u64, u64) {
+    let mut count = 0;
+    let mut sum = 0_u64;
+    for item in items {
         let mut hasher = DefaultHasher::new();
         item.hash(&mut hasher);
-        (count + 1, sum.wrapping_add(hasher.finish()))
-    })
+        count += 1;
+        sum = sum.wrapping_add(hasher.finish());
+    }
+    (count, sum)
 }
 
 impl fmt::Debug for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for server in self.servers() {
-            writeln!(
-                f,
-                "{}{}",
-                server.raft(),
-                if server.is_synced() { "" } else { " unsynced" }
-            )?;
+            let suffix = if server.is_synced() { "" } else { " unsynced" };
+            writeln!(f, "{}{suffix}", server.raft())?;
         }
+
         for Envelope { src, dst, msg } in self.messages() {
-            writeln!(
-                f,
-                "  {}",
-                Sent {
-                    from: node(src),
-                    to: node(dst),
-                    message: msg
-                }
-            )?;
+            let sent = Sent {
+                from: node(src),
+                to: node(dst),
+                message: msg,
+            };
+            writeln!(f, "  {sent}")?;
         }
         Ok(())
     }

@@ -86,44 +86,47 @@ impl StateMachine {
     }
 
     pub(crate) fn apply(&mut self, entry: &Entry, bug: Option<HostBug>) {
-        let at = entry.id.index;
+        let index = entry.id.index;
         let command = match &entry.payload {
             Payload::Command(command) if client(command).is_some() => command,
             Payload::Noop => {
-                self.sessions.open(at);
+                self.sessions.open(index);
                 return;
             }
             // Skip configurations, and real clients' commands, which occur if a search starts from a recorded run.
             Payload::Command(_) | Payload::Membership(_) => return,
         };
+
         if std::mem::take(&mut self.fails) {
             return;
         }
-        let Some(request) = self
-            .request(command, at)
-            .filter(|_| bug != Some(HostBug::NoSessions))
-        else {
-            self.executed.push((command.clone(), at));
-            self.answered.push((at, at));
+
+        // Without a session table, each copy of a command is executed.
+        let request = self.request(command, index);
+        let uses_sessions = bug != Some(HostBug::NoSessions);
+        let Some(request) = request.filter(|_| uses_sessions) else {
+            self.executed.push((command.clone(), index));
+            self.answered.push((index, index));
             return;
         };
+
         let executed = &mut self.executed;
-        let outcome = self.sessions.apply(at, request, || {
-            executed.push((command.clone(), at));
-            at
+        let outcome = self.sessions.apply(index, request, || {
+            executed.push((command.clone(), index));
+            index
         });
         if let SessionOutcome::Executed(response) | SessionOutcome::Repeated(response) = outcome {
-            self.answered.push((at, *response));
+            self.answered.push((index, *response));
         }
     }
 
     /// Returns the request as the client sent it. Opens a session if the client has none.
-    fn request(&mut self, command: &Command, at: Index) -> Option<Request> {
+    fn request(&mut self, command: &Command, index: Index) -> Option<Request> {
         let (client, number) = client(command)?;
         let session = *self
             .clients
             .entry(client)
-            .or_insert_with(|| self.sessions.open(at).session);
+            .or_insert_with(|| self.sessions.open(index).session);
         Some(Request {
             session,
             sequence: Sequence(number),
@@ -134,11 +137,15 @@ impl StateMachine {
     /// Returns the open sessions among those that were opened up to index `end`. `None` before the first command, and
     /// after a host bug has lost the session table.
     pub(crate) fn open_sessions(&self, end: Index) -> Option<Vec<SessionId>> {
-        let all = (1..=end.0).map(|at| SessionId(Index(at)));
-        (!self.clients.is_empty()).then(|| {
-            all.filter(|session| self.sessions.is_open(*session))
-                .collect()
-        })
+        if self.clients.is_empty() {
+            return None;
+        }
+        let sessions = (1..=end.0).map(|index| SessionId(Index(index)));
+        Some(
+            sessions
+                .filter(|session| self.sessions.is_open(*session))
+                .collect(),
+        )
     }
 
     /// Returns the same state machine with its servers renamed. Sessions are named by indexes, so they stay.
@@ -153,13 +160,13 @@ impl StateMachine {
         StateMachine {
             executed: executed
                 .iter()
-                .map(|(command, at)| (names.command(command), *at))
+                .map(|(command, index)| (names.command(command), *index))
                 .collect(),
             answered: answered.clone(),
             sessions: sessions.clone(),
             clients: clients
                 .iter()
-                .map(|((to, first), open)| ((names.node(*to), *first), *open))
+                .map(|((server, number), session)| ((names.node(*server), *number), *session))
                 .collect(),
             fails: *fails,
         }
@@ -173,12 +180,14 @@ pub fn value(proposer: NodeId, number: u32) -> Command {
 
 /// Returns the client that sent a command, and the number of the command in its session.
 pub(crate) fn client(command: &Command) -> Option<(Client, u64)> {
-    let (to, number) = proposer(command)?;
-    Some(if number == 2 {
-        ((to, 1), 2)
+    let (server, number) = proposer(command)?;
+
+    // Only the second proposal at a server continues a session: that of the first.
+    if number == 2 {
+        Some(((server, 1), 2))
     } else {
-        ((to, number), 1)
-    })
+        Some(((server, number), 1))
+    }
 }
 
 /// Returns the server that proposed a value, and the number of the proposal.

@@ -67,10 +67,8 @@ impl Renaming {
         let new = self.node(server.raft().id());
         let [first, restarted] = &self.configs[usize::from(actor_id(new))];
         let has_restarted = server.raft().config().features() == restarted.features();
-        server.renamed(
-            Arc::clone(if has_restarted { restarted } else { first }),
-            self,
-        )
+        let config = if has_restarted { restarted } else { first };
+        server.renamed(Arc::clone(config), self)
     }
 
     /// Returns a message with its names replaced.
@@ -90,13 +88,16 @@ impl Renaming {
             let messages = queue.iter().map(|message| self.message(message)).collect();
             ((self.actor(*src), self.actor(*dst)), messages)
         };
+
         match network {
             Network::UnorderedDuplicating(set, last) => Network::UnorderedDuplicating(
                 set.iter().map(envelope).collect(),
                 last.as_ref().map(envelope),
             ),
             Network::UnorderedNonDuplicating(bag) => Network::UnorderedNonDuplicating(
-                bag.iter().map(|(sent, n)| (envelope(sent), *n)).collect(),
+                bag.iter()
+                    .map(|(sent, count)| (envelope(sent), *count))
+                    .collect(),
             ),
             Network::Ordered(queues) => Network::Ordered(queues.iter().map(queue).collect()),
         }
@@ -127,11 +128,11 @@ impl Renaming {
     ///
     /// If the number of items differs from the number of servers.
     #[must_use]
-    pub fn permuted<T>(&self, each: impl IntoIterator<Item = T>) -> Vec<T> {
-        let mut placed: Vec<_> = self.new.iter().zip(each).collect();
+    pub fn permuted<T>(&self, items: impl IntoIterator<Item = T>) -> Vec<T> {
+        let mut placed: Vec<_> = self.new.iter().zip(items).collect();
         assert_eq!(placed.len(), self.new.len(), "one item per server");
         placed.sort_by_key(|(new, _)| **new);
-        placed.into_iter().map(|(_, one)| one).collect()
+        placed.into_iter().map(|(_, item)| item).collect()
     }
 }
 

@@ -50,50 +50,41 @@ impl Setup {
     /// Returns why this world cannot be searched in term order, or `None` if it can.
     pub fn why_not_in_term_order(&self) -> Option<&'static str> {
         let bounds = &self.bounds;
-        let needs_past = [TWO_LEADERS_AT_ONCE.name, LEADER_REELECTED.name];
-        let reasons = [
-            (bounds.max_term <= 1, "there is only one term"),
-            (bounds.unreduced, "the world is unreduced"),
-            (
-                bounds.network != NetworkKind::Set,
-                "the network does not keep messages",
-            ),
-            (!self.start.is_empty(), "the servers have a past"),
-            (
-                self.checks_liveness(),
-                "liveness depends on servers in earlier terms",
-            ),
-            (
-                bounds.max_reads > 0,
-                "a read compares moments at different servers",
-            ),
-            (bounds.lease().is_some(), "clocks run across terms"),
-            (
-                bounds.disk == Disk::Buffered,
-                "a crash can lose a term that is not on disk",
-            ),
-            (
-                bounds.max_groups > 0,
-                "a group's messages can leave in a later term",
-            ),
-            (
-                bounds.features.pre_vote,
-                "a pre-vote is answered in an earlier term",
-            ),
-            (
-                bounds.features.disregard_votes && bounds.max_config_changes > 0,
-                "a removal is told from an earlier term",
-            ),
-            (
-                self.witnesses
-                    .iter()
-                    .any(|witness| needs_past.contains(&witness.name)),
-                "a witness is about an earlier leader",
-            ),
-        ];
-        reasons
-            .into_iter()
-            .find_map(|(applies, why)| applies.then_some(why))
+        let features = bounds.features;
+        let about_earlier_leaders = [TWO_LEADERS_AT_ONCE.name, LEADER_REELECTED.name];
+        let needs_past = self
+            .witnesses
+            .iter()
+            .any(|witness| about_earlier_leaders.contains(&witness.name));
+
+        let reason = if bounds.max_term <= 1 {
+            "there is only one term"
+        } else if bounds.unreduced {
+            "the world is unreduced"
+        } else if bounds.network != NetworkKind::Set {
+            "the network does not keep messages"
+        } else if !self.start.is_empty() {
+            "the servers have a past"
+        } else if self.checks_liveness() {
+            "liveness depends on servers in earlier terms"
+        } else if bounds.max_reads > 0 {
+            "a read compares moments at different servers"
+        } else if bounds.lease().is_some() {
+            "clocks run across terms"
+        } else if bounds.disk == Disk::Buffered {
+            "a crash can lose a term that is not on disk"
+        } else if bounds.max_groups > 0 {
+            "a group's messages can leave in a later term"
+        } else if features.pre_vote {
+            "a pre-vote is answered in an earlier term"
+        } else if features.disregard_votes && bounds.max_config_changes > 0 {
+            "a removal is told from an earlier term"
+        } else if needs_past {
+            "a witness is about an earlier leader"
+        } else {
+            return None;
+        };
+        Some(reason)
     }
 }
 
@@ -101,13 +92,10 @@ impl Server {
     /// Forgets what the ghost variables say about single terms before `term`.
     pub fn forget_before(&mut self, term: Term) {
         self.ghosts.led_terms.retain(|led| *led >= term);
-        for committed_in in self
-            .ghosts
-            .committed_in
-            .iter_mut()
-            .filter(|committed_in| **committed_in < term)
-        {
-            *committed_in = Term(0);
+        for committed_in in &mut self.ghosts.committed_in {
+            if *committed_in < term {
+                *committed_in = Term(0);
+            }
         }
     }
 }
@@ -126,14 +114,11 @@ impl Terms<ServerActor> for RaftModel {
             term: Term(term),
             body: Body::NewerTerm,
         };
-        self.inner.actors[usize::from(id)].handle(
-            server,
-            &Event::Deliver {
-                from: NOBODY,
-                message,
-            },
-            out,
-        );
+        let event = Event::Deliver {
+            from: NOBODY,
+            message,
+        };
+        self.inner.actors[usize::from(id)].handle(server, &event, out);
         server.to_mut().forget_before(Term(term));
     }
 

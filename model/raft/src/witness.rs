@@ -42,30 +42,26 @@ pub enum Seen {
 // Elections, replication and crashes.
 pub const LEADER_ELECTED: &Witness =
     &one("a leader was elected", |server| server.raft().is_leader());
-pub const RIVAL_CANDIDATES: &Witness = &all("two servers campaigned in the same term", split);
+pub const RIVAL_CANDIDATES: &Witness = &all(
+    "two servers campaigned in the same term",
+    has_rival_candidates,
+);
 // Each leader appends an entry, so the logs show an earlier one even if term order has forgotten who it was.
 pub const SECOND_LEADER: &Witness = &all("a leader was elected after an earlier one", |servers| {
     let first_terms = servers
         .iter()
         .filter_map(|server| Some(server.observed().entries().first()?.id.term));
-    let leaders = servers
-        .iter()
-        .map(|server| server.raft())
-        .filter(|raft| raft.is_leader());
-    first_terms
-        .min()
-        .is_some_and(|first| leaders.map(Raft::term).max() > Some(first))
+    let Some(first_term) = first_terms.min() else {
+        return false;
+    };
+    leaders(servers).any(|leader| leader.term() > first_term)
 });
 pub const TWO_LEADERS_AT_ONCE: &Witness =
     &all("two leaders at once, of different terms", |servers| {
-        servers
-            .iter()
-            .filter(|server| server.raft().is_leader())
-            .count()
-            > 1
+        leaders(servers).count() > 1
     });
-pub const LEADER_STEPPED_DOWN: &Witness = &step("a leader stepped down", |was, is| {
-    was.raft().is_leader() && !is.raft().is_leader()
+pub const LEADER_STEPPED_DOWN: &Witness = &step("a leader stepped down", |before, after| {
+    before.raft().is_leader() && !after.raft().is_leader()
 });
 pub const VOTE_CAST: &Witness = &one("a vote was cast for another server", voted_for_another);
 pub const NOOP_COMMITTED: &Witness = &one("a no-op was committed", |server| {
@@ -87,8 +83,8 @@ pub const OLDER_TERM_NOT_COMMITTED: &Witness = &all(
     older_term_waits,
 );
 pub const TWO_ENTRIES_MISSING: &Witness = &one("a follower lacked two entries", follower_lacks_two);
-pub const LEADER_CRASHED: &Witness = &step("a leader crashed", |was, is| {
-    was.raft().is_leader() && restarted(was, is)
+pub const LEADER_CRASHED: &Witness = &step("a leader crashed", |before, after| {
+    before.raft().is_leader() && restarted(before, after)
 });
 pub const LEADER_REELECTED: &Witness = &one("a server led in two terms", led_twice);
 pub const UNSYNCED_WRITES_LOST: &Witness = &step("a crash lost unsynced writes", lost_writes);
@@ -97,12 +93,12 @@ pub const COMMIT_SURVIVED_CRASH: &Witness = &step("a committed entry survived a 
 // Pipelining, and the driver.
 pub const TWO_ENTRIES_IN_FLIGHT: &Witness = &step(
     "an entry was sent before the previous one was acknowledged",
-    |was, is| {
-        progressed(was, is, |was, is| {
-            is_pipelined(was)
-                && was.awaits_reply()
-                && is.match_index == was.match_index
-                && is.next_index > was.next_index
+    |before, after| {
+        progressed(before, after, |old, new| {
+            is_pipelined(old)
+                && old.awaits_reply()
+                && new.match_index == old.match_index
+                && new.next_index > old.next_index
         })
     },
 );
@@ -114,20 +110,20 @@ pub const WINDOW_FULL: &Witness = &one("an entry waited for a full window", |ser
 });
 pub const PIPELINE_REJECTED: &Witness = &step(
     "a leader went back from pipelining to probing",
-    |was, is| {
-        progressed(was, is, |was, is| {
-            is_pipelined(was) && is.flow == Flow::Probe
+    |before, after| {
+        progressed(before, after, |old, new| {
+            is_pipelined(old) && new.flow == Flow::Probe
         })
     },
 );
-pub const WINDOW_GREW: &Witness = &step("a window grew", |was, is| {
-    progressed(was, is, |was, is| {
-        !has_room_for_two(was) && has_room_for_two(is)
+pub const WINDOW_GREW: &Witness = &step("a window grew", |before, after| {
+    progressed(before, after, |old, new| {
+        !has_room_for_two(old) && has_room_for_two(new)
     })
 });
-pub const WINDOW_HALVED: &Witness = &step("a window was halved", |was, is| {
-    progressed(was, is, |was, is| {
-        has_room_for_two(was) && !has_room_for_two(is)
+pub const WINDOW_HALVED: &Witness = &step("a window was halved", |before, after| {
+    progressed(before, after, |old, new| {
+        has_room_for_two(old) && !has_room_for_two(new)
     })
 });
 pub const LAST_COMMIT_LEARNED: &Witness =
@@ -138,63 +134,80 @@ pub const LAST_COMMIT_LEARNED: &Witness =
             && raft.commit() == raft.log().last().index
     });
 pub const MESSAGES_JOINED: &Witness = &step("two AppendEntries could leave as one", joined);
-pub const REPLY_SUPERSEDED: &Witness =
-    &step("one reply acknowledged two AppendEntries", |was, is| {
+pub const REPLY_SUPERSEDED: &Witness = &step(
+    "one reply acknowledged two AppendEntries",
+    |before, after| {
         let is_same_term =
-            was.raft().term() == is.raft().term() && was.disk.log != *was.raft().log();
-        was.group == Group::Started && !is.raft().is_leader() && is_same_term && grew(was, is) > 0
-    });
+            before.raft().term() == after.raft().term() && before.disk.log != *before.raft().log();
+        before.group == Group::Started
+            && !after.raft().is_leader()
+            && is_same_term
+            && grew(before, after) > 0
+    },
+);
 pub const LEADER_WROTE_INLINE: &Witness =
     &one("a leader accepted no input during a write", |server| {
         server.raft().is_leader() && !server.driver.accepts_input()
     });
 
 // Pre-vote, check-quorum and leadership transfer.
-pub const PRE_VOTE_WON: &Witness = &step("a pre-candidate became a candidate", |was, is| {
-    is_pre_candidate(was) && matches!(is.raft().role(), Role::Candidate { .. })
+pub const PRE_VOTE_WON: &Witness = &step("a pre-candidate became a candidate", |before, after| {
+    is_pre_candidate(before) && matches!(after.raft().role(), Role::Candidate { .. })
 });
 pub const PRE_VOTE_ABANDONED: &Witness = &step(
     "a pre-candidate gave up and followed a leader",
-    |was, is| is_pre_candidate(was) && is.raft().leader().is_some(),
+    |before, after| is_pre_candidate(before) && after.raft().leader().is_some(),
 );
-pub const LEADER_CONTACT_LOST: &Witness = &step("a follower lost its leader", |was, is| {
-    in_contact(was) && !in_contact(is) && is.raft().leader().is_some()
+pub const LEADER_CONTACT_LOST: &Witness = &step("a follower lost its leader", |before, after| {
+    in_contact(before) && !in_contact(after) && after.raft().leader().is_some()
 });
-pub const STEPPED_DOWN_IN_TERM: &Witness =
-    &step("a leader stepped down without a new term", |was, is| {
-        was.raft().is_leader() && is.raft().term() == was.raft().term() && !is.raft().is_leader()
-    });
+pub const STEPPED_DOWN_IN_TERM: &Witness = &step(
+    "a leader stepped down without a new term",
+    |before, after| {
+        before.raft().is_leader()
+            && after.raft().term() == before.raft().term()
+            && !after.raft().is_leader()
+    },
+);
 // With pre-vote, only a leadership transfer makes a follower campaign without asking first (TimeoutNow).
-pub const TRANSFERRED: &Witness = &step("a follower campaigned without a pre-vote", |was, is| {
-    matches!(was.raft().role(), Role::Follower { .. })
-        && matches!(is.raft().role(), Role::Candidate { .. })
-        && was.raft().config().features().pre_vote
-});
-pub const TRANSFER_ABANDONED: &Witness = &step("a leadership transfer was abandoned", |was, is| {
-    transfer_target(was.raft()).is_some()
-        && transfer_target(is.raft()).is_none()
-        && is.raft().term() == was.raft().term()
-});
+pub const TRANSFERRED: &Witness = &step(
+    "a follower campaigned without a pre-vote",
+    |before, after| {
+        matches!(before.raft().role(), Role::Follower { .. })
+            && matches!(after.raft().role(), Role::Candidate { .. })
+            && before.raft().config().features().pre_vote
+    },
+);
+pub const TRANSFER_ABANDONED: &Witness =
+    &step("a leadership transfer was abandoned", |before, after| {
+        transfer_target(before.raft()).is_some()
+            && transfer_target(after.raft()).is_none()
+            && after.raft().term() == before.raft().term()
+    });
 pub const TRANSFER_REPLACED: &Witness = &step(
     "a second leadership transfer replaced the first",
-    |was, is| {
-        transfer_target(was.raft())
-            .zip(transfer_target(is.raft()))
+    |before, after| {
+        transfer_target(before.raft())
+            .zip(transfer_target(after.raft()))
             .is_some_and(|(first, second)| first != second)
     },
 );
 
 // Membership.
-pub const LEARNER_JOINED: &Witness = &step("a learner joined", |was, is| {
-    changed(was, is, |was, is| {
-        is.learners().count() > was.learners().count()
+pub const LEARNER_JOINED: &Witness = &step("a learner joined", |before, after| {
+    changed(before, after, |old, new| {
+        new.learners().count() > old.learners().count()
     })
 });
-pub const LEARNER_PROMOTED: &Witness = &step("a learner became a voter", |was, is| {
-    changed(was, is, |was, is| is.voters().len() > was.voters().len())
+pub const LEARNER_PROMOTED: &Witness = &step("a learner became a voter", |before, after| {
+    changed(before, after, |old, new| {
+        new.voters().len() > old.voters().len()
+    })
 });
-pub const VOTER_LEFT: &Witness = &step("a voter left", |was, is| {
-    changed(was, is, |was, is| is.voters().len() < was.voters().len())
+pub const VOTER_LEFT: &Witness = &step("a voter left", |before, after| {
+    changed(before, after, |old, new| {
+        new.voters().len() < old.voters().len()
+    })
 });
 pub const CHANGE_COMMITTED: &Witness = &one("a configuration change was committed", |server| {
     committed_changes(server) > 0
@@ -204,24 +217,27 @@ pub const TWO_CHANGES_COMMITTED: &Witness =
         committed_changes(server) > 1
     });
 pub const CHANGE_ROLLED_BACK: &Witness =
-    &step("a configuration change was rolled back", |was, is| {
-        let last = was
-            .raft()
-            .log()
-            .changes()
-            .last()
-            .and_then(|(at, _)| was.raft().log().get(at));
-        !restarted(was, is) && last.is_some_and(|change| !is.observed().entries().contains(change))
+    &step("a configuration change was rolled back", |before, after| {
+        let log = before.raft().log();
+        let Some((index, _)) = log.changes().last() else {
+            return false;
+        };
+        let Some(change) = log.get(index) else {
+            return false;
+        };
+        !restarted(before, after) && !after.observed().entries().contains(change)
     });
 pub const LEADER_REMOVED_ITSELF: &Witness =
-    &step("a leader committed its own removal", |was, is| {
-        let stepped_down = was.raft().is_leader()
-            && !is.raft().is_leader()
-            && is.raft().commit() > was.raft().commit();
-        stepped_down && is.raft().membership().standing(is.raft().id()) != Standing::Voter
+    &step("a leader committed its own removal", |before, after| {
+        let stepped_down = before.raft().is_leader()
+            && !after.raft().is_leader()
+            && after.raft().commit() > before.raft().commit();
+        stepped_down && after.raft().membership().standing(after.raft().id()) != Standing::Voter
     });
-pub const REMOVAL_TOLD: &Witness = &step("a server was told of its removal", |was, is| {
-    is.raft().is_removed() && !was.raft().is_removed() && is.raft().commit() == was.raft().commit()
+pub const REMOVAL_TOLD: &Witness = &step("a server was told of its removal", |before, after| {
+    after.raft().is_removed()
+        && !before.raft().is_removed()
+        && after.raft().commit() == before.raft().commit()
 });
 pub const NEW_SERVER_LED: &Witness = &one("a server that joined later became leader", |server| {
     let initial_voters = server.raft().config().initial_membership().voters();
@@ -229,54 +245,65 @@ pub const NEW_SERVER_LED: &Witness = &one("a server that joined later became lea
 });
 
 // Reads and leases.
-pub const READ_AFTER_ROUND: &Witness =
-    &step("a read was answered after a heartbeat round", |was, is| {
-        answered(was, is) && was.raft().reads().is_some_and(|reads| reads.open.is_some())
-    });
+pub const READ_AFTER_ROUND: &Witness = &step(
+    "a read was answered after a heartbeat round",
+    |before, after| {
+        answered(before, after)
+            && before
+                .raft()
+                .reads()
+                .is_some_and(|reads| reads.open.is_some())
+    },
+);
 pub const TWO_READS_AT_ONCE: &Witness = &one("two reads waited at once", |server| {
     unanswered(server.raft()).len() > 1
 });
 pub const READ_WAITED_FOR_NOOP: &Witness = &one("a read waited for the no-op", |server| {
-    let (raft, commit) = (server.raft(), server.raft().commit());
-    !unanswered(raft).is_empty() && raft.log().term_at(commit) != Some(raft.term())
+    let raft = server.raft();
+    !unanswered(raft).is_empty() && raft.log().term_at(raft.commit()) != Some(raft.term())
 });
-pub const READ_THROUGH_LOG: &Witness = &step("a read was answered through the log", |was, is| {
-    answered(was, is)
-        && was
-            .raft()
-            .reads()
-            .is_some_and(|reads| !reads.logged.is_empty())
-});
-pub const READ_AT_REPLACED_LEADER: &Witness =
-    &all("a replaced leader received a read", |servers| {
-        let asked = |server: &&&Server| {
-            server
+pub const READ_THROUGH_LOG: &Witness =
+    &step("a read was answered through the log", |before, after| {
+        answered(before, after)
+            && before
                 .raft()
                 .reads()
+                .is_some_and(|reads| !reads.logged.is_empty())
+    });
+pub const READ_AT_REPLACED_LEADER: &Witness =
+    &all("a replaced leader received a read", |servers| {
+        let Some(newest_term) = leaders(servers).map(Raft::term).max() else {
+            return false;
+        };
+        let has_read = |raft: &Raft| {
+            raft.reads()
                 .is_some_and(|reads| reads.open.is_some() || !reads.waiting.is_empty())
         };
-        let newest = servers
-            .iter()
-            .filter(|server| server.raft().is_leader())
-            .map(|server| server.raft().term())
-            .max();
         servers
             .iter()
-            .filter(asked)
-            .any(|server| newest.is_some_and(|newest| server.raft().term() < newest))
+            .any(|server| has_read(server.raft()) && server.raft().term() < newest_term)
     });
 pub const READ_WITHOUT_ROUND: &Witness = &step(
     "a read was answered without a heartbeat round",
-    |was, is| answered(was, is) && was.raft().reads().is_some_and(|reads| reads.open.is_none()),
+    |before, after| {
+        answered(before, after)
+            && before
+                .raft()
+                .reads()
+                .is_some_and(|reads| reads.open.is_none())
+    },
 );
-pub const LEASE_EXPIRED: &Witness = &step("a lease expired", |was, is| {
-    holds_lease(was) && !holds_lease(is) && is.raft().is_leader() && is.clock.now > was.clock.now
+pub const LEASE_EXPIRED: &Witness = &step("a lease expired", |before, after| {
+    holds_lease(before)
+        && !holds_lease(after)
+        && after.raft().is_leader()
+        && after.clock.now > before.clock.now
 });
-pub const LEASE_GIVEN_UP: &Witness = &step("a leader gave up its lease early", |was, is| {
-    holds_lease(was)
-        && !holds_lease(is)
-        && is.raft().term() == was.raft().term()
-        && is.clock == was.clock
+pub const LEASE_GIVEN_UP: &Witness = &step("a leader gave up its lease early", |before, after| {
+    holds_lease(before)
+        && !holds_lease(after)
+        && after.raft().term() == before.raft().term()
+        && after.clock == before.clock
 });
 pub const PROMISE_KEPT_AFTER_RESTART: &Witness =
     &one("a restarted server kept its lease promise", |server| {
@@ -301,71 +328,78 @@ pub const LONGER_PROMISE_KEPT: &Witness = &one(
 );
 pub const OLD_PROMISE_EXPIRED: &Witness = &step(
     "a lease promise from before a restart expired",
-    |was, is| is.raft().promise() < was.raft().promise(),
+    |before, after| after.raft().promise() < before.raft().promise(),
 );
 
 // Snapshots.
 pub const LOG_COMPACTED: &Witness = &step("a log was compacted", compacted);
 pub const SNAPSHOT_PART_RECEIVED: &Witness =
-    &step("a follower received part of a snapshot", |was, is| {
-        was.raft().incoming() != is.raft().incoming() && is.raft().incoming().is_some()
+    &step("a follower received part of a snapshot", |before, after| {
+        before.raft().incoming() != after.raft().incoming() && after.raft().incoming().is_some()
     });
 pub const SNAPSHOT_INSTALLED: &Witness = &step("a snapshot was installed", installed);
 pub const SNAPSHOT_REPLACED_LOG: &Witness =
-    &step("a snapshot replaced a conflicting log", |was, is| {
-        installed(was, is)
-            && !is
-                .observed()
-                .entries()
-                .starts_with(&was.observed().entries())
+    &step("a snapshot replaced a conflicting log", |before, after| {
+        installed(before, after) && lost_entries(before, after)
     });
 pub const RESTARTED_FROM_SNAPSHOT: &Witness =
-    &step("a server restarted from a snapshot", |was, is| {
-        restarted(was, is) && is.raft().snapshot().is_some()
+    &step("a server restarted from a snapshot", |before, after| {
+        restarted(before, after) && after.raft().snapshot().is_some()
     });
-pub const COMPACTED_SERVER_ELECTED: &Witness =
-    &step("a server with a compacted log was elected", |was, is| {
-        !was.raft().is_leader() && is.raft().is_leader() && was.raft().snapshot().is_some()
-    });
+pub const COMPACTED_SERVER_ELECTED: &Witness = &step(
+    "a server with a compacted log was elected",
+    |before, after| {
+        !before.raft().is_leader() && after.raft().is_leader() && before.raft().snapshot().is_some()
+    },
+);
 pub const GREW_AND_SHRANK: &Witness = &step(
     "a cluster grew from three voters to five and shrank again, under two leaders",
     grew_and_shrank,
 );
 pub const COMMITTED_AFTER_SNAPSHOT: &Witness = &step(
     "a follower with a snapshot learned of a commit",
-    |was, is| {
-        let has_one =
-            was.raft().snapshot().is_some() && is.raft().snapshot() == was.raft().snapshot();
-        has_one && learned_a_commit(was, is)
+    |before, after| {
+        let keeps_snapshot = before.raft().snapshot().is_some()
+            && after.raft().snapshot() == before.raft().snapshot();
+        keeps_snapshot && learned_a_commit(before, after)
     },
 );
-pub const CHANGE_COMPACTED: &Witness = &step("a configuration change was compacted", |was, is| {
-    compacted(was, is) && was.raft().log().changes().count() > is.raft().log().changes().count()
-});
+pub const CHANGE_COMPACTED: &Witness =
+    &step("a configuration change was compacted", |before, after| {
+        compacted(before, after)
+            && before.raft().log().changes().count() > after.raft().log().changes().count()
+    });
 pub const CONFIGURATION_IN_SNAPSHOT: &Witness =
-    &step("a snapshot brought a new configuration", |was, is| {
-        installed(was, is) && was.raft().membership() != is.raft().membership()
+    &step("a snapshot brought a new configuration", |before, after| {
+        installed(before, after) && before.raft().membership() != after.raft().membership()
     });
 pub const TWO_CHUNKS_IN_FLIGHT: &Witness = &one("two chunks were on their way at once", |server| {
     let chunk = server.raft().config().limits().chunk_bytes;
     server
         .raft()
         .all_progress()
-        .any(|(_, progress)| matches!(progress.flow, Flow::Snapshot { held, sent } if sent > held + chunk))
+        .any(|(_, progress)| match progress.flow {
+            Flow::Snapshot { held, sent } => sent > held + chunk,
+            Flow::Probe | Flow::Replicate { .. } => false,
+        })
 });
-pub const CHUNK_REFUSED: &Witness = &step("a leader went back to an earlier chunk", |was, is| {
-    let went_back = |was: Progress, is: Progress| matches!((was.flow, is.flow), (Flow::Snapshot { sent: before, .. }, Flow::Snapshot { sent, .. }) if sent < before);
-    was.raft().snapshot() == is.raft().snapshot() && progressed(was, is, went_back)
-});
+pub const CHUNK_REFUSED: &Witness =
+    &step("a leader went back to an earlier chunk", |before, after| {
+        let went_back = |old: Progress, new: Progress| match (old.flow, new.flow) {
+            (Flow::Snapshot { sent: old_sent, .. }, Flow::Snapshot { sent, .. }) => sent < old_sent,
+            _ => false,
+        };
+        before.raft().snapshot() == after.raft().snapshot() && progressed(before, after, went_back)
+    });
 pub const KEPT_ENTRY_SENT: &Witness = &step(
     "a leader sent an entry that its snapshot covers",
-    |was, is| {
-        let base = was.raft().log().base().index;
-        progressed(was, is, |was, is| {
-            is_pipelined(is)
-                && was.next_index <= base
-                && is.next_index > is.match_index.next()
-                && is.match_index < base
+    |before, after| {
+        let base = before.raft().log().base().index;
+        progressed(before, after, |old, new| {
+            is_pipelined(new)
+                && old.next_index <= base
+                && new.next_index > new.match_index.next()
+                && new.match_index < base
         })
     },
 );
@@ -379,69 +413,78 @@ pub const APPLIED_WHILE_SAVING: &Witness = &one(
 );
 pub const COMPACTION_WAITED: &Witness = &step(
     "a snapshot waited until a follower had caught up",
-    |was, is| {
-        was.saving.is_none()
-            && is.saving.is_some()
-            && is.applied == was.applied
-            && is.raft().is_leader()
+    |before, after| {
+        before.saving.is_none()
+            && after.saving.is_some()
+            && after.applied == before.applied
+            && after.raft().is_leader()
     },
 );
-pub const SNAPSHOT_TRIED_AGAIN: &Witness =
-    &step("a snapshot was begun again after a failure", |was, is| {
+pub const SNAPSHOT_TRIED_AGAIN: &Witness = &step(
+    "a snapshot was begun again after a failure",
+    |before, after| {
         // The first attempt begins with the first applied entry.
-        was.applied.0 > 0
-            && was.saving.is_none()
-            && is.saving.is_some()
-            && is.raft().snapshot().is_none()
-    });
+        before.applied.0 > 0
+            && before.saving.is_none()
+            && after.saving.is_some()
+            && after.raft().snapshot().is_none()
+    },
+);
 pub const STORED_SNAPSHOT_UNUSED: &Witness = &one(
     "a follower got the entries of a snapshot while it stored it",
     |server| {
         let raft = server.raft();
-        server
-            .received
-            .waiting()
-            .iter()
-            .any(raftlab_core::Chunk::is_last)
-            && raft
-                .incoming()
-                .is_some_and(|incoming| raft.log().contains(incoming.last))
+        let Some(incoming) = raft.incoming() else {
+            return false;
+        };
+        let mut waiting = server.received.waiting().iter();
+        waiting.any(raftlab_core::Chunk::is_last) && raft.log().contains(incoming.last)
     },
 );
-pub const STORED_WITHOUT_LEADER: &Witness =
-    &step("a pre-candidate finished storing a snapshot", |was, is| {
-        is_pre_candidate(is) && installed(was, is)
-    });
+pub const STORED_WITHOUT_LEADER: &Witness = &step(
+    "a pre-candidate finished storing a snapshot",
+    |before, after| is_pre_candidate(after) && installed(before, after),
+);
 
 // Client retries.
 pub const APPLIED_ENTRY_SKIPPED: &Witness = &step(
     "a durable state machine was not given an entry again",
-    |was, is| was.raft().commit() < was.applied && is.raft().commit() > was.raft().commit(),
+    |before, after| {
+        before.raft().commit() < before.applied && after.raft().commit() > before.raft().commit()
+    },
 );
 pub const DUPLICATE_SKIPPED: &Witness = &one(
     "a command was committed twice and executed once",
     |server| {
-        server.machine.as_ref().is_some_and(|machine| {
-            let was_executed = |at| machine.executed.iter().any(|(_, index)| *index == at);
-            let mut answered = machine.answered.iter();
-            answered.any(|(at, first)| at != first && was_executed(*first) && !was_executed(*at))
-        })
+        let Some(machine) = &server.machine else {
+            return false;
+        };
+        let was_executed = |index| {
+            machine
+                .executed
+                .iter()
+                .any(|(_, executed)| *executed == index)
+        };
+        let mut responses = machine.answered.iter();
+        responses
+            .any(|(index, first)| index != first && was_executed(*first) && !was_executed(*index))
     },
 );
-pub const RETRY_ANSWERED: &Witness = &step("the session table answered a retry", |was, is| {
-    is.raft().is_leader() && !retries_answered(was, is).is_empty()
-});
+pub const RETRY_ANSWERED: &Witness =
+    &step("the session table answered a retry", |before, after| {
+        after.raft().is_leader() && !retries_answered(before, after).is_empty()
+    });
 pub const RETRY_AT_NEW_LEADER: &Witness = &step(
     "a client retried at another leader",
     appended_retry_from_another,
 );
 pub const RETRY_AFTER_CRASH: &Witness = &step(
     "a session table rebuilt after a crash answered a retry",
-    |was, is| {
-        let executed_before = |at: &Index| at.0 <= was.ghosts.applied.len() as u64;
-        retries_answered(was, is)
+    |before, after| {
+        let executed_before = |index: &Index| index.0 <= before.ghosts.applied.len() as u64;
+        retries_answered(before, after)
             .iter()
-            .any(|first| *first > was.applied && executed_before(first))
+            .any(|first| *first > before.applied && executed_before(first))
     },
 );
 
@@ -496,7 +539,7 @@ impl Witness {
             Seen::Step(seen) => before
                 .iter()
                 .zip(after)
-                .any(|(was, is)| !Arc::ptr_eq(was, is) && seen(was, is)),
+                .any(|(old, new)| !Arc::ptr_eq(old, new) && seen(old, new)),
             Seen::All(seen) => seen(&after.iter().map(|server| &**server).collect::<Vec<_>>()),
             Seen::AtOnce(all) => all
                 .iter()
@@ -505,11 +548,20 @@ impl Witness {
     }
 }
 
-/// Returns whether `how` holds for a leader's progress of some follower before this step and after it.
-fn progressed(was: &Server, is: &Server, how: impl Fn(Progress, Progress) -> bool) -> bool {
-    is.raft()
-        .all_progress()
-        .any(|(peer, new)| was.raft().progress(peer).is_some_and(|old| how(old, *new)))
+/// Returns whether `condition` holds for a leader's progress of some follower before this step and after it.
+fn progressed(
+    before: &Server,
+    after: &Server,
+    condition: impl Fn(Progress, Progress) -> bool,
+) -> bool {
+    for (peer, new) in after.raft().all_progress() {
+        if let Some(old) = before.raft().progress(peer)
+            && condition(old, *new)
+        {
+            return true;
+        }
+    }
+    false
 }
 
 fn is_pipelined(progress: Progress) -> bool {
@@ -522,43 +574,56 @@ fn has_room_for_two(progress: Progress) -> bool {
 }
 
 /// Returns whether both inputs of a group made a leader pipeline one entry to the same follower.
-fn joined(was: &Server, is: &Server) -> bool {
+fn joined(before: &Server, after: &Server) -> bool {
     let continues = |(to, message): &(NodeId, raftlab_core::Message)| {
         let Body::AppendEntries { prev, entries, .. } = &message.body else {
             return false;
         };
-        let sent = is.raft().progress(*to).map_or(0, |progress| {
-            progress.next_index.prev().0.saturating_sub(prev.index.0)
-        });
+        let Some(progress) = after.raft().progress(*to) else {
+            return false;
+        };
+        // The first input has sent one entry, and by now the leader has sent two.
+        let sent = progress.next_index.prev().0.saturating_sub(prev.index.0);
         entries.len() == 1 && sent == 2
     };
-    was.group == Group::Started && was.driver.clone().output().messages.iter().any(continues)
+    before.group == Group::Started
+        && before
+            .driver
+            .clone()
+            .output()
+            .messages
+            .iter()
+            .any(continues)
 }
 
-/// Returns whether a leader changed its configuration in this step, and `how` holds for the old configuration and the
+/// Returns whether a leader changed its configuration in this step, and `condition` holds for the old configuration and the
 /// new one.
-fn changed(was: &Server, is: &Server, how: fn(&Membership, &Membership) -> bool) -> bool {
-    is.raft().is_leader()
-        && is.raft().term() == was.raft().term()
-        && how(was.raft().membership(), is.raft().membership())
+fn changed(
+    before: &Server,
+    after: &Server,
+    condition: fn(&Membership, &Membership) -> bool,
+) -> bool {
+    after.raft().is_leader()
+        && after.raft().term() == before.raft().term()
+        && condition(before.raft().membership(), after.raft().membership())
 }
 
 /// Returns whether the state machine has now applied changes from three voters to five and back to three, and these
 /// changes were proposed in more than one term.
-fn grew_and_shrank(was: &Server, is: &Server) -> bool {
-    if is.ghosts.applied.len() == was.ghosts.applied.len() {
+fn grew_and_shrank(before: &Server, after: &Server) -> bool {
+    if after.ghosts.applied.len() == before.ghosts.applied.len() {
         return false;
     }
-    let changes = is
-        .ghosts
-        .applied
-        .iter()
-        .filter_map(|entry| match &entry.payload {
-            Payload::Membership(members) => Some((members.voters().len(), entry.id.term)),
-            Payload::Noop | Payload::Command(_) => None,
-        });
-    let (sizes, terms): (Vec<usize>, BTreeSet<Term>) = changes.unzip();
-    let initial_voters = is.raft().config().initial_membership().voters().len();
+
+    let mut sizes = Vec::new();
+    let mut terms = BTreeSet::new();
+    for entry in &after.ghosts.applied {
+        if let Payload::Membership(members) = &entry.payload {
+            sizes.push(members.voters().len());
+            terms.insert(entry.id.term);
+        }
+    }
+    let initial_voters = after.raft().config().initial_membership().voters().len();
     initial_voters <= 3 && sizes.contains(&5) && sizes.last() == Some(&3) && terms.len() > 1
 }
 
@@ -567,40 +632,38 @@ fn committed_changes(server: &Server) -> usize {
     server.ghosts.applied.iter().filter(is_change).count()
 }
 
-fn answered(was: &Server, is: &Server) -> bool {
-    is.ghosts.reads_answered > was.ghosts.reads_answered
+fn answered(before: &Server, after: &Server) -> bool {
+    after.ghosts.reads_answered > before.ghosts.reads_answered
 }
 
 /// Returns the indexes at which the retried commands of this step were first executed.
-fn retries_answered(was: &Server, is: &Server) -> Vec<Index> {
-    let (Some(before), Some(after)) = (&was.machine, &is.machine) else {
+fn retries_answered(before: &Server, after: &Server) -> Vec<Index> {
+    let (Some(old), Some(new)) = (&before.machine, &after.machine) else {
         return Vec::new();
     };
-    let new = after
-        .answered
-        .get(before.answered.len()..)
-        .unwrap_or_default();
-    new.iter()
-        .filter(|(at, first)| at != first)
+    let responses = new.answered.iter().skip(old.answered.len());
+    responses
+        .filter(|(index, first)| index != first)
         .map(|(_, first)| *first)
         .collect()
 }
 
 /// Returns whether a leader appended a copy of a command that was proposed at another server in an earlier term.
-fn appended_retry_from_another(was: &Server, is: &Server) -> bool {
-    let [before @ .., last] = is.raft().log().entries() else {
+fn appended_retry_from_another(before: &Server, after: &Server) -> bool {
+    let [earlier @ .., last] = after.raft().log().entries() else {
         return false;
     };
     let Payload::Command(command) = &last.payload else {
         return false;
     };
-    let is_of_another =
-        state_machine::proposer(command).is_some_and(|(proposer, _)| proposer != is.raft().id());
-    let mut copies = before.iter().filter(|entry| entry.payload == last.payload);
-    is.raft().is_leader()
-        && grew(was, is) == 1
-        && is_of_another
-        && copies.any(|copy| copy.id.term < is.raft().term())
+
+    let is_from_another =
+        state_machine::proposer(command).is_some_and(|(proposer, _)| proposer != after.raft().id());
+    let mut copies = earlier.iter().filter(|entry| entry.payload == last.payload);
+    after.raft().is_leader()
+        && grew(before, after) == 1
+        && is_from_another
+        && copies.any(|copy| copy.id.term < after.raft().term())
 }
 
 fn holds_lease(server: &Server) -> bool {
@@ -625,15 +688,15 @@ fn in_contact(server: &Server) -> bool {
     )
 }
 
-fn split(servers: &[&Server]) -> bool {
+fn has_rival_candidates(servers: &[&Server]) -> bool {
     let candidates = servers
         .iter()
         .filter(|server| matches!(server.raft().role(), Role::Candidate { .. }));
     let mut terms: Vec<Term> = candidates.map(|server| server.raft().term()).collect();
-    let all = terms.len();
+    let count = terms.len();
     terms.sort_unstable();
     terms.dedup();
-    terms.len() < all
+    terms.len() < count
 }
 
 /// Returns whether an entry from an earlier term is on a majority but not committed, as in Figure 8 before its last
@@ -642,21 +705,27 @@ fn split(servers: &[&Server]) -> bool {
 /// In a weakened world, two servers may lead the same term. The one with the highest name then decides. Nothing else
 /// in this crate depends on the order of names.
 fn older_term_waits(servers: &[&Server]) -> bool {
-    let leader = servers
+    let Some(leader) = leaders(servers).max_by_key(|raft| raft.term()) else {
+        return false;
+    };
+    let Some(uncommitted) = leader.log().get(leader.commit().next()) else {
+        return false;
+    };
+    if uncommitted.id.term >= leader.term() {
+        return false;
+    }
+
+    let holders = servers
         .iter()
-        .filter(|server| server.raft().is_leader())
-        .max_by_key(|server| server.raft().term());
-    leader.is_some_and(|leader| {
-        let next = leader.raft().log().get(leader.raft().commit().next());
-        next.filter(|entry| entry.id.term < leader.raft().term())
-            .is_some_and(|entry| {
-                2 * servers
-                    .iter()
-                    .filter(|server| server.observed().has_durable(entry))
-                    .count()
-                    > servers.len()
-            })
-    })
+        .filter(|server| server.observed().has_durable(uncommitted));
+    2 * holders.count() > servers.len()
+}
+
+fn leaders<'a>(servers: &[&'a Server]) -> impl Iterator<Item = &'a Raft> {
+    servers
+        .iter()
+        .map(|server| server.raft())
+        .filter(|raft| raft.is_leader())
 }
 
 fn voted_for_another(server: &Server) -> bool {
@@ -672,34 +741,35 @@ fn commands(server: &Server) -> usize {
 }
 
 /// Returns whether the server compacted its own log. Installing a snapshot would also advance commitIndex.
-fn compacted(was: &Server, is: &Server) -> bool {
-    is.raft().log().base().index > was.raft().log().base().index
-        && is.raft().commit() == was.raft().commit()
+fn compacted(before: &Server, after: &Server) -> bool {
+    after.raft().log().base().index > before.raft().log().base().index
+        && after.raft().commit() == before.raft().commit()
 }
 
-fn installed(was: &Server, is: &Server) -> bool {
-    is.raft().log().base().index > was.raft().commit()
+fn installed(before: &Server, after: &Server) -> bool {
+    after.raft().log().base().index > before.raft().commit()
 }
 
-fn learned_a_commit(was: &Server, is: &Server) -> bool {
-    !is.raft().is_leader() && is.raft().commit() > was.raft().commit()
+fn learned_a_commit(before: &Server, after: &Server) -> bool {
+    !after.raft().is_leader() && after.raft().commit() > before.raft().commit()
 }
 
-fn truncated(was: &Server, is: &Server) -> bool {
-    !restarted(was, is)
-        && !is
-            .observed()
-            .entries()
-            .starts_with(&was.observed().entries())
+fn truncated(before: &Server, after: &Server) -> bool {
+    !restarted(before, after) && lost_entries(before, after)
 }
 
-fn grew(was: &Server, is: &Server) -> u64 {
-    is.raft()
-        .log()
-        .last()
-        .index
-        .0
-        .saturating_sub(was.raft().log().last().index.0)
+/// Returns whether the old log is no prefix of the new one. Entries in a snapshot count as part of the log.
+fn lost_entries(before: &Server, after: &Server) -> bool {
+    let old = before.observed();
+    let new = after.observed();
+    !new.entries().starts_with(&old.entries())
+}
+
+/// Returns the number of entries by which the log has grown.
+fn grew(before: &Server, after: &Server) -> u64 {
+    let old_last = before.raft().log().last().index;
+    let new_last = after.raft().log().last().index;
+    new_last.0.saturating_sub(old_last.0)
 }
 
 /// Returns whether a leader could send two entries in one message. A correct leader may also send them one by one.
@@ -709,48 +779,62 @@ fn follower_lacks_two(server: &Server) -> bool {
     followers.any(|progress| progress.match_index.next() < raft.log().last().index)
 }
 
-fn backed_off(was: &Server, is: &Server) -> bool {
-    progressed(was, is, |was, is| is.next_index < was.next_index)
+fn backed_off(before: &Server, after: &Server) -> bool {
+    progressed(before, after, |old, new| new.next_index < old.next_index)
 }
 
-fn committed_an_older_term(was: &Server, is: &Server) -> bool {
-    let newly = is
+fn committed_an_older_term(before: &Server, after: &Server) -> bool {
+    let newly_committed = after
         .raft()
         .log()
-        .between(was.raft().commit(), is.raft().commit());
-    is.raft().is_leader() && newly.iter().any(|entry| entry.id.term < is.raft().term())
+        .between(before.raft().commit(), after.raft().commit());
+    after.raft().is_leader()
+        && newly_committed
+            .iter()
+            .any(|entry| entry.id.term < after.raft().term())
 }
 
 /// Returns whether the server restarted. Infers this from what it lost: unsynced writes, its commitIndex, its term, or
 /// its leadership without a new term.
-fn restarted(was: &Server, is: &Server) -> bool {
-    let same_term = is.raft().term() <= was.raft().term();
+fn restarted(before: &Server, after: &Server) -> bool {
+    let old = before.raft();
+    let new = after.raft();
+
     // A leader may also step down by itself: with check-quorum, or after it committed its own removal.
-    let stays =
-        !was.raft().config().features().check_quorum && is.raft().commit() <= was.raft().commit();
-    let deposed = was.raft().is_leader() && same_term && !is.raft().is_leader() && stays;
-    deposed
-        || is.raft().commit() < was.raft().commit()
-        || is.raft().term() < was.raft().term()
-        || lost_writes(was, is)
+    let may_step_down = old.config().features().check_quorum || new.commit() > old.commit();
+    let lost_leadership =
+        old.is_leader() && !new.is_leader() && new.term() <= old.term() && !may_step_down;
+
+    lost_leadership
+        || new.commit() < old.commit()
+        || new.term() < old.term()
+        || lost_writes(before, after)
 }
 
-fn lost_writes(was: &Server, is: &Server) -> bool {
-    let in_memory = (was.raft().term(), was.raft().voted_for(), was.raft().log());
-    let recovered = (is.raft().term(), is.raft().voted_for(), is.raft().log());
-    let on_disk = (is.disk.term, is.disk.voted_for, &is.disk.log);
-    !was.is_synced()
-        && is.is_synced()
+fn lost_writes(before: &Server, after: &Server) -> bool {
+    let in_memory = (
+        before.raft().term(),
+        before.raft().voted_for(),
+        before.raft().log(),
+    );
+    let recovered = (
+        after.raft().term(),
+        after.raft().voted_for(),
+        after.raft().log(),
+    );
+    let on_disk = (after.disk.term, after.disk.voted_for, &after.disk.log);
+    !before.is_synced()
+        && after.is_synced()
         && in_memory != recovered
         && recovered == on_disk
-        && is.raft().commit() == is.raft().log().base().index
+        && after.raft().commit() == after.raft().log().base().index
 }
 
 fn led_twice(server: &Server) -> bool {
     server.raft().is_leader() && server.ghosts.led_terms.len() > 1
 }
 
-fn survived(was: &Server, is: &Server) -> bool {
-    let crashed = is.raft().commit() < was.raft().commit();
-    crashed && is.raft().log().last().index >= was.raft().commit()
+fn survived(before: &Server, after: &Server) -> bool {
+    let crashed = after.raft().commit() < before.raft().commit();
+    crashed && after.raft().log().last().index >= before.raft().commit()
 }

@@ -19,11 +19,8 @@ pub fn node(id: Id) -> NodeId {
 
 /// Returns the actor that represents a server.
 pub fn actor_id(node: NodeId) -> Id {
-    Id::from(
-        usize::try_from(node.0)
-            .unwrap_or(usize::MAX)
-            .wrapping_sub(1),
-    )
+    let number = usize::try_from(node.0).unwrap_or(usize::MAX);
+    Id::from(number.wrapping_sub(1))
 }
 
 impl ServerActor {
@@ -32,34 +29,41 @@ impl ServerActor {
     /// Sets timers and choices only when they change, and touches the state only when it changes. The checker can
     /// then recognise an event without effect.
     pub(crate) fn handle(&self, state: &mut Cow<Server>, event: &Event, out: &mut Out<Self>) {
-        let (after, done) = self.react(state, event);
-        for (to, message) in done.sent {
+        let (after, output) = self.react(state, event);
+        for (to, message) in output.sent {
             out.send(actor_id(to), message);
         }
+
         let is_changed = after != **state;
         if !is_changed && matches!(event, Event::Deliver { .. }) {
             return;
         }
-        let was = self.armed(state);
-        let now = if is_changed {
+
+        // stateright removes a timer when it fires, so that one must be set again, and needs no cancelling.
+        let armed_before = self.armed(state);
+        let armed_after = if is_changed {
             self.armed(&after)
         } else {
-            was.clone()
+            armed_before.clone()
         };
-        let fired = |tick: &Tick| *event == Event::Tick(*tick);
-        for tick in now.iter().filter(|tick| !was.contains(tick) || fired(tick)) {
-            out.set_timer(*tick, model_timeout());
+        let has_fired = |tick: &Tick| *event == Event::Tick(*tick);
+        for tick in &armed_after {
+            if !armed_before.contains(tick) || has_fired(tick) {
+                out.set_timer(*tick, model_timeout());
+            }
         }
-        for tick in was
-            .iter()
-            .filter(|tick| !now.contains(tick) && !fired(tick))
-        {
-            out.cancel_timer(*tick);
+        for tick in &armed_before {
+            if !armed_after.contains(tick) && !has_fired(tick) {
+                out.cancel_timer(*tick);
+            }
         }
+
+        // It also removes the choice of faults when it injects one.
         let faults = self.faults(&after);
         if faults != self.faults(state) || matches!(event, Event::Fault(_)) {
             out.choose_random(FAULT, faults);
         }
+
         if is_changed {
             *state.to_mut() = after;
         }
@@ -75,9 +79,9 @@ impl Actor for ServerActor {
 
     fn on_start(&self, _id: Id, _storage: &Option<()>, out: &mut Out<Self>) -> Server {
         let server = self.start();
-        self.armed(&server)
-            .into_iter()
-            .for_each(|tick| out.set_timer(tick, model_timeout()));
+        for tick in self.armed(&server) {
+            out.set_timer(tick, model_timeout());
+        }
         out.choose_random(FAULT, self.faults(&server));
         server
     }
@@ -90,14 +94,8 @@ impl Actor for ServerActor {
         message: Message,
         out: &mut Out<Self>,
     ) {
-        self.handle(
-            state,
-            &Event::Deliver {
-                from: node(src),
-                message,
-            },
-            out,
-        );
+        let from = node(src);
+        self.handle(state, &Event::Deliver { from, message }, out);
     }
 
     fn on_timeout(&self, _id: Id, state: &mut Cow<Server>, tick: &Tick, out: &mut Out<Self>) {

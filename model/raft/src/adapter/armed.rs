@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 
-use raftlab_core::{
-    Durable, Entry, Index, Membership, NodeId, Payload, Rule, Standing, Timer, Write,
-};
+use raftlab_core::{Durable, Index, Membership, NodeId, Payload, Rule, Standing, Timer, Write};
 
 use super::{ServerActor, shortcuts};
 use crate::event::{Fault, Reconfiguration, Tick};
@@ -20,87 +18,95 @@ impl ServerActor {
         if server.violation.is_some() {
             return Vec::new();
         }
-        let leads = server.raft().is_leader();
-        let runs = |timer| server.raft().runs(timer);
-        let Clock { now, stopped, .. } = server.clock;
-        let has_clock = self.bounds.lease().is_some() && !stopped;
-        let has_term = self.bounds.allows_election_after(server.raft().term());
-        let has_snapshot = if self.bounds.automatic_compaction {
+
+        let bounds = &self.bounds;
+        let raft = server.raft();
+        let mut armed = self.plain_ticks(server);
+
+        // With one follower, `Tick::Retry` is the same as the retry of that follower.
+        if bounds.unreduced && bounds.max_retries > 0 && bounds.servers > 2 {
+            let followers = bounds.ids().filter(|id| raft.runs(Timer::Retry(*id)));
+            armed.extend(followers.map(Tick::RetryOne));
+        }
+
+        // The election that a transfer starts needs a term within the bounds.
+        if bounds.max_transfers > 0 && bounds.allows_election_after(raft.term()) {
+            armed.extend(bounds.ids().map(Tick::Transfer));
+        }
+        armed.extend(self.changes(server).into_iter().map(Tick::Change));
+        armed.extend(self.resends(server).into_iter().map(Tick::Resend));
+
+        // Offer one read for each index that could be the last acknowledged one. `budgets.rs` allows only the read with
+        // the true index.
+        if bounds.max_reads > 0 {
+            let indexes = std::iter::once(0).chain(self.known.clone());
+            armed.extend(indexes.map(|known| Tick::Read(Index(known))));
+        }
+        armed
+    }
+
+    /// Returns the armed ticks that have no argument.
+    ///
+    /// Clients and operators may ask any server, and every election timer runs out. A correct core does nothing if it
+    /// is not the leader, or may not start an election.
+    fn plain_ticks(&self, server: &Server) -> Vec<Tick> {
+        let bounds = &self.bounds;
+        let raft = server.raft();
+        let mut armed = Vec::new();
+        let mut arm = |tick, is_possible| {
+            if is_possible {
+                armed.push(tick);
+            }
+        };
+
+        // The timers of the core. With leases, the clock fires the leader-contact timer.
+        let has_term = bounds.allows_election_after(raft.term());
+        let has_leases = bounds.lease().is_some();
+        let may_announce = bounds.max_announcements > 0;
+        arm(Tick::Election, raft.runs(Timer::Election) && has_term);
+        arm(
+            Tick::Heartbeat,
+            raft.is_leader() && bounds.max_heartbeats > 0,
+        );
+        arm(Tick::Retry, raft.is_leader() && bounds.max_retries > 0);
+        arm(Tick::Announce, raft.runs(Timer::Commit) && may_announce);
+        arm(
+            Tick::Contact,
+            raft.runs(Timer::LeaderContact) && !has_leases,
+        );
+        arm(Tick::Quorum, raft.runs(Timer::Quorum));
+        arm(Tick::Abandon, raft.runs(Timer::Transfer));
+
+        // Snapshots.
+        let can_compact = if bounds.automatic_compaction {
             server.saving.is_some()
         } else {
-            server.raft().can_compact(server.applied)
+            raft.can_compact(server.applied)
         };
         let has_chunks = !server.received.waiting().is_empty();
         let writes_snapshot = server.saving.is_some() || has_chunks;
-        // Clients and operators may ask any server, and every election timer runs out. A correct core does nothing if it
-        // is not the leader, or may not start an election.
-        let armed = [
-            (Tick::Election, runs(Timer::Election) && has_term),
-            (Tick::Heartbeat, leads && self.bounds.max_heartbeats > 0),
-            (Tick::Retry, leads && self.bounds.max_retries > 0),
-            (
-                Tick::Announce,
-                runs(Timer::Commit) && self.bounds.max_announcements > 0,
-            ),
-            (
-                Tick::Contact,
-                runs(Timer::LeaderContact) && self.bounds.lease().is_none(),
-            ),
-            (Tick::Quorum, runs(Timer::Quorum)),
-            (Tick::Abandon, runs(Timer::Transfer)),
-            (
-                Tick::Compact,
-                self.bounds.max_compactions > 0 && has_snapshot,
-            ),
-            (Tick::Store, has_chunks),
-            (
-                Tick::FailSnapshot,
-                self.bounds.max_failed_snapshots > 0 && writes_snapshot,
-            ),
-            (
-                Tick::Group,
-                self.bounds.max_groups > 0 && server.group == Group::None,
-            ),
-            (Tick::Propose, self.bounds.max_proposals > 0),
-            (Tick::Clock, has_clock && now < self.bounds.max_ticks),
-            (Tick::Sync, server.writing.is_some()),
-            (
-                Tick::Grant,
-                self.bug() == Some(HostBug::VoteCheckTornFromGrant) && server.postponed.is_some(),
-            ),
-        ];
-        let armed = armed
-            .into_iter()
-            .filter_map(|(tick, on)| on.then_some(tick));
-        // The election that a transfer starts needs a term within the bounds.
-        let may_transfer = has_term && self.bounds.max_transfers > 0;
-        let transfers = self
-            .bounds
-            .ids()
-            .filter(|_| may_transfer)
-            .map(Tick::Transfer);
-        // With one follower, `Tick::Retry` is the same.
-        let splits_retries =
-            self.bounds.unreduced && self.bounds.max_retries > 0 && self.bounds.servers > 2;
-        let retries = self
-            .bounds
-            .ids()
-            .filter(|follower| splits_retries && runs(Timer::Retry(*follower)));
-        // Offer one read for each index that could be the last acknowledged one. `budgets.rs` allows only the read with
-        // the true index.
-        let may_read = self.bounds.max_reads > 0;
-        let known = std::iter::once(0)
-            .chain(self.known.clone())
-            .filter(|_| may_read);
-        let reads = known.map(|known| Tick::Read(Index(known)));
-        let resends = self.resends(server).into_iter().map(Tick::Resend);
+        arm(Tick::Compact, bounds.max_compactions > 0 && can_compact);
+        arm(Tick::Store, has_chunks);
+        arm(
+            Tick::FailSnapshot,
+            bounds.max_failed_snapshots > 0 && writes_snapshot,
+        );
+
+        // The host and its clients.
+        let Clock { now, stopped, .. } = server.clock;
+        let grants_late = self.bug() == Some(HostBug::VoteCheckTornFromGrant);
+        arm(
+            Tick::Group,
+            bounds.max_groups > 0 && server.group == Group::None,
+        );
+        arm(Tick::Propose, bounds.max_proposals > 0);
+        arm(
+            Tick::Clock,
+            has_leases && !stopped && now < bounds.max_ticks,
+        );
+        arm(Tick::Sync, server.writing.is_some());
+        arm(Tick::Grant, grants_late && server.postponed.is_some());
         armed
-            .chain(retries.map(Tick::RetryOne))
-            .chain(transfers)
-            .chain(self.changes(server).map(Tick::Change))
-            .chain(resends)
-            .chain(reads)
-            .collect()
     }
 
     /// Returns the indexes of the commands in a leader's log that a client may retry. A command that is in the log
@@ -109,20 +115,18 @@ impl ServerActor {
         if self.bounds.max_resends == 0 || !server.raft().is_leader() {
             return Vec::new();
         }
+
         let observed = server.observed();
         let entries = observed.entries();
-        let is_first = |(at, entry): &(usize, &Entry)| {
-            matches!(entry.payload, Payload::Command(_))
-                && entries[..*at]
-                    .iter()
-                    .all(|before| before.payload != entry.payload)
-        };
-        entries
-            .iter()
-            .enumerate()
-            .filter(is_first)
-            .map(|(_, entry)| entry.id.index)
-            .collect()
+        let mut indexes = Vec::new();
+        for (position, entry) in entries.iter().enumerate() {
+            let is_command = matches!(entry.payload, Payload::Command(_));
+            let mut earlier = entries[..position].iter();
+            if is_command && earlier.all(|earlier| earlier.payload != entry.payload) {
+                indexes.push(entry.id.index);
+            }
+        }
+        indexes
     }
 
     /// Returns the configuration changes that the core accepts now. With `bounds.unreduced`, also returns those that it
@@ -130,38 +134,50 @@ impl ServerActor {
     ///
     /// A removed server rejoins only in an unreduced world. The leader starts with fresh progress for it, so old
     /// replies can take effect again, and none of them could be dropped (see `dead.rs`).
-    fn changes(&self, server: &Server) -> impl Iterator<Item = Reconfiguration> {
-        let raft = server.raft();
-        let asks_all = self.bounds.unreduced;
-        let may = self.bounds.max_config_changes > 0;
-        let was_removed = |id: NodeId| {
-            !self.bounds.unreduced
-                && raft.membership().standing(id) == Standing::NonMember
-                && (self.initial_voters.contains(id)
-                    || configurations(server).any(|then| then.standing(id) != Standing::NonMember))
-        };
-        let all = self.bounds.ids().filter(move |id| may && !was_removed(*id));
-        let all = all.flat_map(Reconfiguration::all_of);
+    fn changes(&self, server: &Server) -> Vec<Reconfiguration> {
+        let bounds = &self.bounds;
+        if bounds.max_config_changes == 0 {
+            return Vec::new();
+        }
+
         // In a cluster of two, keeping one server equals removing the other. Offer only one of the two changes.
-        let members = self
-            .bounds
-            .ids()
-            .filter(|id| raft.membership().standing(*id) != Standing::NonMember);
-        let has_three_members = may && members.count() > 2;
-        let named_once = |requested: &Reconfiguration| {
-            !matches!(requested, Reconfiguration::KeepOnly(_))
-                || has_three_members
-                || self.way == Some(Weakening::Rule(Rule::OneServerAtATime))
-        };
-        let is_possible =
-            |requested: &Reconfiguration| raft.check_change(&requested.change()).is_ok();
-        let (mut offered, refused): (Vec<_>, Vec<_>) =
-            all.filter(named_once).partition(is_possible);
+        let raft = server.raft();
+        let members = bounds.ids().filter(|id| is_member(raft.membership(), *id));
+        let offers_keep_only =
+            members.count() > 2 || self.weakening == Some(Weakening::Rule(Rule::OneServerAtATime));
+
+        let mut offered = Vec::new();
+        let mut refused = Vec::new();
+        for id in bounds.ids() {
+            if !bounds.unreduced && self.was_removed(server, id) {
+                continue;
+            }
+            for requested in Reconfiguration::all_of(id) {
+                if matches!(requested, Reconfiguration::KeepOnly(_)) && !offers_keep_only {
+                    continue;
+                }
+                if raft.check_change(&requested.change()).is_ok() {
+                    offered.push(requested);
+                } else {
+                    refused.push(requested);
+                }
+            }
+        }
+
         // `check_change` only predicts what the core does with a request.
-        if asks_all || !shortcuts::refuses_all(server, &refused) {
+        if bounds.unreduced || !shortcuts::refuses_all(server, &refused) {
             offered.extend(refused);
         }
-        offered.into_iter()
+        offered
+    }
+
+    /// Returns whether `id` is not a member in the view of `server`, but has been one.
+    fn was_removed(&self, server: &Server, id: NodeId) -> bool {
+        if is_member(server.raft().membership(), id) {
+            return false;
+        }
+        self.initial_voters.contains(id)
+            || configurations(server).any(|config| is_member(&config, id))
     }
 
     /// Returns the faults that can happen to the server now.
@@ -169,19 +185,28 @@ impl ServerActor {
         if server.violation.is_some() {
             return Vec::new();
         }
-        let of = server
-            .writing
-            .as_ref()
-            .map_or(0, |batch| batch.writes().len());
-        let crashes = (0..=of)
-            .map(|keep| Fault::Crash { keep, of })
-            .filter(|_| self.bounds.max_crashes > 0);
-        let added = self
-            .bug()
-            .and_then(|bug| fault_of(bug, server))
-            .filter(|_| self.bounds.max_faults > 0);
-        crashes.chain(added).collect()
+
+        // A crash can keep any prefix of the batch that the disk is writing.
+        let mut faults = Vec::new();
+        if self.bounds.max_crashes > 0 {
+            let of = server
+                .writing
+                .as_ref()
+                .map_or(0, |batch| batch.writes().len());
+            faults.extend((0..=of).map(|keep| Fault::Crash { keep, of }));
+        }
+
+        if self.bounds.max_faults > 0
+            && let Some(bug) = self.bug()
+        {
+            faults.extend(fault_of(bug, server));
+        }
+        faults
     }
+}
+
+fn is_member(config: &Membership, id: NodeId) -> bool {
+    config.standing(id) != Standing::NonMember
 }
 
 /// Returns the fault that a host bug can cause in the server's current state.
@@ -193,39 +218,53 @@ fn fault_of(bug: HostBug, server: &Server) -> Option<Fault> {
     let unsynced_snapshot = writing
         .iter()
         .any(|write| matches!(write, Write::Snapshot(_)));
-    let (fault, possible) = match bug {
-        HostBug::CorruptTailTruncated => (Fault::Corrupt, !server.disk.log.entries().is_empty()),
-        HostBug::WipedServerReturns => (Fault::Wipe, server.disk != Durable::default()),
-        HostBug::TruncateAppendTorn => (Fault::Tear, server.postponed.is_some()),
-        HostBug::WriteErrorSwallowed => (Fault::FailWrite, !server.is_synced()),
-        HostBug::RewriteAfterError => (
-            Fault::FailWrite,
-            server.raft().is_leader() && unsynced_entries,
-        ),
-        HostBug::CompactedBeforeSnapshot => (Fault::Tear, unsynced_snapshot),
-        HostBug::ClockStopsInPause => (Fault::Pause, !server.clock.stopped),
-        HostBug::ApplyErrorSwallowed => (
-            Fault::FailApply,
-            server
-                .machine
-                .as_ref()
-                .is_some_and(|machine| !machine.is_failing()),
-        ),
-        _ => return None,
-    };
-    possible.then_some(fault)
+    let has_entries = !server.disk.log.entries().is_empty();
+    let leads = server.raft().is_leader();
+    let is_applying = server
+        .machine
+        .as_ref()
+        .is_some_and(|machine| !machine.is_failing());
+
+    match bug {
+        HostBug::CorruptTailTruncated => has_entries.then_some(Fault::Corrupt),
+        HostBug::WipedServerReturns => (server.disk != Durable::default()).then_some(Fault::Wipe),
+        HostBug::TruncateAppendTorn => server.postponed.is_some().then_some(Fault::Tear),
+        HostBug::WriteErrorSwallowed => (!server.is_synced()).then_some(Fault::FailWrite),
+        HostBug::RewriteAfterError => (leads && unsynced_entries).then_some(Fault::FailWrite),
+        HostBug::CompactedBeforeSnapshot => unsynced_snapshot.then_some(Fault::Tear),
+        HostBug::ClockStopsInPause => (!server.clock.stopped).then_some(Fault::Pause),
+        HostBug::ApplyErrorSwallowed => is_applying.then_some(Fault::FailApply),
+        // These bugs need no fault of their own.
+        HostBug::VoteNotPersisted
+        | HostBug::TermNotPersisted
+        | HostBug::RequestVoteBeforeSync
+        | HostBug::AckBeforeSync
+        | HostBug::LeaderCountsUnsynced
+        | HostBug::NoopNotSynced
+        | HostBug::VoteComparesIndexOnly
+        | HostBug::VoteCheckTornFromGrant
+        | HostBug::AckReportsLastIndex
+        | HostBug::RejectionTakenForMatch
+        | HostBug::MatchSeeded
+        | HostBug::ProbeAdvancesMatch
+        | HostBug::RestartAppliesLog
+        | HostBug::AnswersBeforeApply
+        | HostBug::NowSampledBeforeReceive
+        | HostBug::PrevZeroAlwaysAccepted
+        | HostBug::NoSessions
+        | HostBug::EffectsOutliveApplied
+        | HostBug::CommittedTakenForApplied
+        | HostBug::SnapshotWithoutSessions => None,
+    }
 }
 
 /// Returns the configurations in the server's log and in its snapshot.
 fn configurations(server: &Server) -> impl Iterator<Item = Arc<Membership>> {
-    let in_log = server
-        .raft()
-        .log()
-        .changes()
-        .map(|(_, members)| Arc::clone(members));
-    let below = server
-        .raft()
-        .snapshot()
-        .map(|snapshot| snapshot::memberships(&snapshot.reference));
-    below.unwrap_or_default().into_iter().chain(in_log)
+    let raft = server.raft();
+    let in_snapshot = match raft.snapshot() {
+        Some(snapshot) => snapshot::memberships(&snapshot.reference),
+        None => Vec::new(),
+    };
+    let in_log = raft.log().changes().map(|(_, members)| Arc::clone(members));
+    in_snapshot.into_iter().chain(in_log)
 }

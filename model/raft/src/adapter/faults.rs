@@ -3,53 +3,54 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use raftlab_core::{Body, Driver, Durable, Index, Message, Time, Write};
+use raftlab_core::{Body, Driver, Durable, Index, Time, Write};
 
-use super::host::Step;
+use super::host::Reaction;
 use crate::event::Fault;
 use crate::host_bug::HostBug;
 use crate::property::{self, CoreStep};
 use crate::server::Group;
 use crate::snapshot::Received;
-use crate::state_machine::StateMachine;
 
-impl Step<'_> {
+impl Reaction<'_> {
+    /// Injects a fault, and restarts the server if the fault has stopped it.
     pub(super) fn fail(&mut self, fault: Fault) {
         match fault {
             Fault::Crash { keep, .. } => {
-                self.interrupted_writes()
-                    .iter()
-                    .take(keep)
-                    .for_each(|write| self.write(write));
-            }
-            Fault::Tear if self.actor.bug() == Some(HostBug::CompactedBeforeSnapshot) => {
-                self.tear_snapshot()
-            }
-            Fault::Tear => {
-                if let Some((
-                    _,
-                    Message {
-                        body: Body::AppendEntries { prev, .. },
-                        ..
-                    },
-                )) = &self.server.postponed
-                {
-                    self.server.disk.log.replace_after(prev.index, &[]);
+                for write in self.interrupted_writes().iter().take(keep) {
+                    self.write(write);
                 }
             }
+            Fault::Tear if self.actor.bug() == Some(HostBug::CompactedBeforeSnapshot) => {
+                self.tear_snapshot();
+            }
+            Fault::Tear => self.tear_append(),
             Fault::Corrupt => {
                 let end = self.server.disk.log.last().index.prev();
                 self.server.disk.log.replace_after(end, &[]);
             }
             Fault::Wipe => self.server.disk = Durable::default(),
-            Fault::FailWrite => return self.fail_write(),
-            Fault::Pause => {
-                self.server.clock.stopped = true;
-                return;
+            Fault::FailWrite => self.fail_write(),
+            Fault::Pause => self.server.clock.stopped = true,
+            Fault::FailApply => {
+                if let Some(machine) = &mut self.server.machine {
+                    machine.fail();
+                }
             }
-            Fault::FailApply => return self.server.machine.iter_mut().for_each(StateMachine::fail),
         }
-        self.restart();
+
+        if fault.is_restart() {
+            self.restart();
+        }
+    }
+
+    /// Writes what is on disk if the server crashes after it truncated its log, but before it appended the new entries.
+    fn tear_append(&mut self) {
+        if let Some((_, message)) = &self.server.postponed
+            && let Body::AppendEntries { prev, .. } = &message.body
+        {
+            self.server.disk.log.replace_after(prev.index, &[]);
+        }
     }
 
     /// Writes what is on disk if the server crashes after it compacted its log, but before it wrote the snapshot that
@@ -57,7 +58,8 @@ impl Step<'_> {
     fn tear_snapshot(&mut self) {
         for write in &self.interrupted_writes() {
             if let Write::Snapshot(snapshot) = write {
-                return self.server.disk.log.compact(snapshot.last);
+                self.server.disk.log.compact(snapshot.last);
+                return;
             }
             self.write(write);
         }
@@ -71,10 +73,8 @@ impl Step<'_> {
         };
         if self.actor.bug() == Some(HostBug::RewriteAfterError) {
             self.server.driver.forget_unsynced();
-            self.server
-                .driver
-                .raft_mut()
-                .forget_after(self.server.disk.log.last().index);
+            let last_durable = self.server.disk.log.last().index;
+            self.server.driver.raft_mut().forget_after(last_durable);
         } else {
             let Ok(confirmation) = batch.write(|_| Ok::<(), Infallible>(()));
             self.step(confirmation);
@@ -83,49 +83,55 @@ impl Step<'_> {
 
     /// Returns the writes of the batch that the disk is writing, and will never finish.
     fn interrupted_writes(&mut self) -> Vec<Write> {
-        self.server
-            .writing
-            .take()
-            .map(|batch| batch.writes().to_vec())
-            .unwrap_or_default()
+        match self.server.writing.take() {
+            Some(batch) => batch.writes().to_vec(),
+            None => Vec::new(),
+        }
     }
 
+    /// Starts a new process from the server's disk.
     fn restart(&mut self) {
-        let (actor, committed) = (self.actor, self.server.raft().commit());
+        let actor = self.actor;
+        let committed = self.server.raft().commit();
         let applied = if actor.bounds.durable_state_machine {
             self.server.applied
         } else {
             Index(0)
         };
-        let (config, disk) = (Arc::clone(&actor.restart_config), self.server.disk.clone());
-        let mut restart = Vec::new();
-        self.server.driver = Driver::start_observed(
-            config,
-            disk,
-            actor.bounds.options(applied),
-            Time(0),
-            |raft, effects| {
-                self.broken =
-                    property::broken_interface(actor.focus, &CoreStep::new(None, raft, effects));
-                restart.clone_from(&effects.restart);
-            },
-        );
+
+        // Recover the core, and check its first effects.
+        let config = Arc::clone(&actor.restart_config);
+        let disk = self.server.disk.clone();
+        let options = actor.bounds.options(applied);
+        let mut started_timers = Vec::new();
+        self.server.driver =
+            Driver::start_observed(config, disk, options, Time(0), |raft, effects| {
+                let step = CoreStep::new(None, raft, effects);
+                self.violation = property::broken_interface(actor.focus, &step);
+                started_timers.clone_from(&effects.restart);
+            });
+
+        // The host loses all that it had in memory.
         let server = &mut self.server;
-        (server.writing, server.saving, server.postponed) = (None, None, None);
-        (server.received, server.group, server.clock.due) = (Received::default(), Group::None, 0);
-        server
-            .ghosts
-            .committed_in
-            .truncate(server.ghosts.applied.len());
-        self.restart_contact(&restart);
+        server.writing = None;
+        server.saving = None;
+        server.postponed = None;
+        server.received = Received::default();
+        server.group = Group::None;
+        server.clock.due = 0;
+        let ever_applied = server.ghosts.applied.len();
+        server.ghosts.committed_in.truncate(ever_applied);
+
+        self.restart_contact(&started_timers);
         if !actor.bounds.durable_state_machine {
             self.restart_machine(committed);
         }
         self.carry_out();
+
         if actor.bug() == Some(HostBug::RestartAppliesLog) {
             self.server.driver.raft_mut().assume_committed();
-            let all = self.server.raft().log().entries().to_vec();
-            self.server.apply(&all, actor.bug());
+            let entries = self.server.raft().log().entries().to_vec();
+            self.server.apply(&entries, actor.bug());
         }
     }
 
@@ -133,13 +139,16 @@ impl Step<'_> {
     /// again. `committed` is the commitIndex before the restart, which one host bug mistakes for lastApplied.
     fn restart_machine(&mut self, committed: Index) {
         let kept = self.server.machine.take();
-        self.server.machine = match self.actor.bug() {
-            Some(HostBug::EffectsOutliveApplied) => kept.map(|machine| machine.effects_alone()),
-            _ => self.actor.machine(),
+        let bug = self.actor.bug();
+        self.server.machine = if bug == Some(HostBug::EffectsOutliveApplied) {
+            kept.map(|machine| machine.effects_alone())
+        } else {
+            self.actor.machine()
         };
-        self.server.applied = match self.actor.bug() {
-            Some(HostBug::CommittedTakenForApplied) => committed,
-            _ => Index(0),
+        self.server.applied = if bug == Some(HostBug::CommittedTakenForApplied) {
+            committed
+        } else {
+            Index(0)
         };
     }
 }

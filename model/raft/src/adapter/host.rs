@@ -22,58 +22,68 @@ use crate::{snapshot, state_machine};
 /// for each write.
 const INPUTS_MAX: u32 = 100;
 
-/// A step in progress.
-pub(super) struct Step<'a> {
+/// A server's reaction to one event, while it is in progress. It can take several steps of the core.
+pub(super) struct Reaction<'a> {
     pub(super) actor: &'a ServerActor,
     pub(super) server: Server,
-    pub(super) done: StepOutput,
+    pub(super) output: StepOutput,
     /// Number of core inputs in this step so far, counted to detect an endless loop.
     inputs: u32,
     /// Messages that the driver held before this step, or got in it. `None` if they are not recorded.
     owed: Option<Messages>,
     /// First violation found during this step: a broken contract between core and host, or endless growth.
-    pub(super) broken: Option<StepViolation>,
+    pub(super) violation: Option<StepViolation>,
 }
 
 /// Events as inputs of the core.
-impl<'a> Step<'a> {
-    pub(super) fn new(actor: &'a ServerActor, server: Server) -> Step<'a> {
-        Step {
+impl<'a> Reaction<'a> {
+    pub(super) fn new(actor: &'a ServerActor, server: Server) -> Reaction<'a> {
+        Reaction {
             actor,
             server,
-            done: StepOutput::default(),
+            output: StepOutput::default(),
             inputs: 0,
             owed: None,
-            broken: None,
+            violation: None,
         }
     }
 
     pub(super) fn handle(&mut self, event: &Event) {
-        let before = (self.server.group != Group::None).then(|| self.server.driver.clone());
-        // Only a busy driver collects the messages of several inputs.
-        let is_busy = before.is_some() || self.server.writing.is_some();
-        let may_lose = matches!(event, Event::Fault(_)) || self.actor.way.is_some();
+        let is_in_group = self.server.group != Group::None;
+        let driver_before = is_in_group.then(|| self.server.driver.clone());
+
+        // Only a busy driver collects the messages of several inputs, so only then can it lose one.
+        let is_busy = is_in_group || self.server.writing.is_some();
+        let may_lose = matches!(event, Event::Fault(_)) || self.actor.weakening.is_some();
         self.owed = (is_busy && !may_lose).then(|| outgoing::held_by(&self.server.driver));
+
         match event {
             Event::Deliver { from, message } => self.deliver(*from, message.clone()),
             Event::Tick(tick) => self.tick(*tick),
             Event::Fault(fault) => self.fail(*fault),
         }
+
         // An input without effect does not count towards a group: otherwise no message would ever be dead.
-        if before.is_some_and(|before| before != self.server.driver) {
-            self.server.group = if self.server.group == Group::Empty {
-                Group::Started
-            } else {
-                Group::None
+        if driver_before.is_some_and(|before| before != self.server.driver) {
+            self.server.group = match self.server.group {
+                Group::Empty => Group::Started,
+                Group::Started | Group::None => Group::None,
             };
         }
         if self.server.group == Group::None {
             self.carry_out();
         }
-        let is_event = *event != Event::Tick(Tick::Clock);
-        if is_event && self.actor.bug() == Some(HostBug::NowSampledBeforeReceive) {
+
+        // With this bug, the host reads its clock now, and uses that time for its next event.
+        let is_clock_tick = *event == Event::Tick(Tick::Clock);
+        if !is_clock_tick && self.actor.bug() == Some(HostBug::NowSampledBeforeReceive) {
             self.server.clock.sampled = self.server.clock.now;
         }
+        self.finish();
+    }
+
+    /// Checks the driver after an event, and brings the server into the form in which states are compared.
+    fn finish(&mut self) {
         let Server {
             driver,
             writing,
@@ -81,16 +91,19 @@ impl<'a> Step<'a> {
             received,
             ..
         } = &mut self.server;
+
         assert_eq!(
             driver.writing(),
             writing.as_ref().map(Batch::writes),
             "driver and disk disagree"
         );
         if let Some(owed) = &self.owed {
-            outgoing::assert_none_lost(owed, &self.done.sent, driver);
+            outgoing::assert_none_lost(owed, &self.output.sent, driver);
         }
+
         driver.order_by_receiver();
         received.drop_unless_incoming(driver.raft());
+
         // Recording leadership once per event is enough: no single event both elects a leader and deposes it.
         ghosts.note_leadership(driver.raft());
     }
@@ -107,14 +120,11 @@ impl<'a> Step<'a> {
             Tick::Transfer(to) => self.step(Input::Transfer(to)),
             Tick::Abandon => self.step(Input::Timeout(Timer::Transfer)),
             Tick::Change(requested) => self.step(Input::Reconfigure(requested.change())),
-            Tick::Compact => {
-                let through = self.server.saving.take().unwrap_or(self.server.applied);
-                self.step(snapshot::take(self.server.raft(), through));
-            }
+            Tick::Compact => self.compact(),
             Tick::Store => self.store(),
             Tick::FailSnapshot => self.fail_snapshot(),
             Tick::Propose => self.propose(),
-            Tick::Resend(place) => self.resend(place),
+            Tick::Resend(index) => self.resend(index),
             Tick::Read(Index(known)) => self.step(Input::Read(ReadId(known))),
             Tick::Clock => self.clock(),
             Tick::Sync => self.sync(),
@@ -123,6 +133,7 @@ impl<'a> Step<'a> {
         }
     }
 
+    /// Passes a message to the core, after a host bug has had its chance to change or postpone it.
     fn deliver(&mut self, from: NodeId, mut message: Message) {
         if let Some(bug) = self.actor.bug() {
             bug.corrupt_message(self.server.raft(), &mut message);
@@ -139,14 +150,21 @@ impl<'a> Step<'a> {
     }
 
     fn receive(&mut self, from: NodeId, message: Message) {
-        let before = self
-            .actor
-            .bug()
-            .map(|bug| (bug, self.server.raft().clone(), message.clone()));
+        let Some(bug) = self.actor.bug() else {
+            self.step(Input::Receive { from, message });
+            return;
+        };
+
+        let before = self.server.raft().clone();
+        let heard = (from, message.clone());
         self.step(Input::Receive { from, message });
-        if let Some((bug, before, message)) = before {
-            self.inject_acknowledgements(bug, &before, Some(&(from, message)));
-        }
+        self.inject_acknowledgements(bug, &before, Some(&heard));
+    }
+
+    /// Takes the snapshot that the driver has asked for, or else one of all applied entries, and compacts the log.
+    fn compact(&mut self) {
+        let through = self.server.saving.take().unwrap_or(self.server.applied);
+        self.step(snapshot::take(self.server.raft(), through));
     }
 
     /// Fires the retry timers of all followers. A retry changes hardly any state, so a single one is taken to equal all
@@ -174,19 +192,22 @@ impl<'a> Step<'a> {
     }
 
     fn propose(&mut self) {
-        let (next, end) = (self.server.proposed + 1, self.server.raft().log().last());
-        let value = state_machine::value(self.server.raft().id(), next);
+        let number = self.server.proposed + 1;
+        let last_before = self.server.raft().log().last();
+        let value = state_machine::value(self.server.raft().id(), number);
         self.step(Input::Propose(value));
-        if self.server.raft().log().last() != end {
-            self.server.proposed = next;
+
+        // A proposal that the core refuses must leave the server as it was.
+        if self.server.raft().log().last() != last_before {
+            self.server.proposed = number;
         }
     }
 
-    /// Proposes the command at index `place` of the log again, as a client that retries does. To Raft, a retry is a
+    /// Proposes the command at `index` of the log again, as a client that retries does. To Raft, a retry is a
     /// command like any other.
-    fn resend(&mut self, place: Index) {
+    fn resend(&mut self, index: Index) {
         let entries = self.server.observed().entries().into_owned();
-        let entry = entries.into_iter().find(|entry| entry.id.index == place);
+        let entry = entries.into_iter().find(|entry| entry.id.index == index);
         if let Some(Payload::Command(command)) = entry.map(|entry| entry.payload) {
             self.step(Input::Propose(command));
         }
@@ -213,6 +234,7 @@ impl<'a> Step<'a> {
             .actor
             .bug()
             .map(|bug| (bug, self.server.raft().clone()));
+
         let Ok(confirmation) = batch.write(|writes| {
             for write in writes {
                 self.write(write);
@@ -220,6 +242,7 @@ impl<'a> Step<'a> {
             Ok::<(), Infallible>(())
         });
         self.step(confirmation);
+
         if let Some((bug, before)) = before {
             self.inject_acknowledgements(bug, &before, None);
         }
@@ -243,28 +266,36 @@ impl<'a> Step<'a> {
 
     /// Passes `input` to the driver, with the time that the host believes it is, and checks the step of the core.
     pub(super) fn step(&mut self, input: Input) {
-        if self.goes_on_for_ever(&input) {
+        if self.is_endless(&input) {
             return;
         }
-        let (actor, now) = (self.actor, self.now());
-        let (before, given) = (self.server.raft().clone(), input.clone());
-        let (mut restart, mut early) = (Vec::new(), None);
+
+        let actor = self.actor;
+        let now = self.now();
+        let before = self.server.raft().clone();
+        let given = input.clone();
+
+        // The driver shows the core's effects only to this observer, before it joins or delays them.
+        let mut restarted_timers = Vec::new();
+        let mut effects_for_bug = None;
         self.server
             .driver
             .step_observed(now, input, |raft, effects| {
                 let step = CoreStep::new(Some((&before, &given)), raft, effects);
-                self.broken = self
-                    .broken
-                    .take()
-                    .or_else(|| property::broken_interface(actor.focus, &step));
+                if self.violation.is_none() {
+                    self.violation = property::broken_interface(actor.focus, &step);
+                }
                 if let Some(owed) = &mut self.owed {
                     owed.extend(step.sent);
                 }
-                restart.clone_from(&effects.restart);
-                early = actor.bug().map(|bug| (bug, effects.clone()));
+                restarted_timers.clone_from(&effects.restart);
+                effects_for_bug = actor.bug().map(|bug| (bug, effects.clone()));
             });
-        self.restart_contact(&restart);
-        if let Some((bug, effects)) = early.filter(|_| actor.bounds.disk == Disk::Buffered) {
+
+        self.restart_contact(&restarted_timers);
+        if actor.bounds.disk == Disk::Buffered
+            && let Some((bug, effects)) = effects_for_bug
+        {
             self.release_early(bug, effects);
         }
     }
@@ -281,7 +312,9 @@ impl<'a> Step<'a> {
     pub(super) fn restart_contact(&mut self, restart: &[Timer]) {
         let raft = self.server.raft();
         let lease = raft.config().lease().or(self.actor.bounds.lease());
-        if let Some(lease) = lease.filter(|_| restart.contains(&Timer::LeaderContact)) {
+        if let Some(lease) = lease
+            && restart.contains(&Timer::LeaderContact)
+        {
             let ticks = u32::try_from(lease.promise.max(raft.promise()).0).unwrap_or(u32::MAX);
             self.server.clock.due = self.server.clock.now.saturating_add(ticks);
         }
@@ -289,20 +322,18 @@ impl<'a> Step<'a> {
 
     /// Counts one more core input for this event. Returns whether there were so many that only an endless repetition can
     /// explain it, which is then a violation of [`NO_GROWTH`](property::NO_GROWTH).
-    fn goes_on_for_ever(&mut self, what: &dyn fmt::Debug) -> bool {
+    fn is_endless(&mut self, what: &dyn fmt::Debug) -> bool {
         self.inputs += 1;
         if self.inputs > INPUTS_MAX {
-            self.report_growth(format!(
-                "an event at {} never ends: {what:?}",
-                self.server.raft()
-            ));
+            let raft = self.server.raft();
+            self.report_growth(format!("an event at {raft} never ends: {what:?}"));
         }
         self.inputs > INPUTS_MAX
     }
 
     fn report_growth(&mut self, why: String) {
-        if self.actor.judges_growth() {
-            self.broken.get_or_insert(StepViolation {
+        if self.actor.checks_growth() {
+            self.violation.get_or_insert(StepViolation {
                 property: property::NO_GROWTH,
                 why,
             });
@@ -311,11 +342,11 @@ impl<'a> Step<'a> {
 }
 
 /// The driver's output.
-impl Step<'_> {
+impl Reaction<'_> {
     /// Carries out what the driver asks for, until it asks for nothing more. An atomic disk finishes at once.
     pub(super) fn carry_out(&mut self) {
-        let mut inputs = None;
-        while inputs.replace(self.inputs) != Some(self.inputs) && self.inputs <= INPUTS_MAX {
+        while self.inputs <= INPUTS_MAX {
+            let inputs_before = self.inputs;
             // A client whose read is refused asks another server, which the model allows at any time.
             let Output {
                 messages,
@@ -325,18 +356,22 @@ impl Step<'_> {
                 chunks_to_send,
                 chunks_to_store,
             } = self.server.driver.output();
+
             let id = self.server.raft().id();
-            self.send(
-                messages
-                    .into_iter()
-                    .chain(chunks_to_send.iter().map(|chunk| snapshot::read(id, chunk))),
-            );
+            let chunks = chunks_to_send.iter().map(|chunk| snapshot::read(id, chunk));
+            self.send(messages.into_iter().chain(chunks));
             self.apply(apply);
+
             self.server.writing = self.server.writing.take().or(batch);
             self.server.received.add(chunks_to_store);
             if self.actor.bounds.disk == Disk::Atomic {
                 self.sync();
                 self.store();
+            }
+
+            // Only a new input, such as the confirmation of a write, can cause more output.
+            if self.inputs == inputs_before {
+                break;
             }
         }
     }
@@ -345,18 +380,21 @@ impl Step<'_> {
         for (to, mut message) in messages {
             if let Some(bug) = self.actor.bug() {
                 bug.forge_message(self.server.raft(), &mut message);
-            } else if self.actor.way.is_none() {
+            } else if self.actor.weakening.is_none() {
                 outgoing::assert_valid(&message, &self.server.driver);
             }
-            self.done.sent.push((to, message));
+            self.output.sent.push((to, message));
         }
     }
 
     fn apply(&mut self, mut work: Vec<Apply>) {
-        let (server, bug) = (&mut self.server, self.actor.bug());
+        let server = &mut self.server;
+        let bug = self.actor.bug();
         if bug == Some(HostBug::AnswersBeforeApply) {
+            // Move the reads to the front.
             work.sort_by_key(|apply| !matches!(apply, Apply::Read(_)));
         }
+
         let skips = bug == Some(HostBug::CommittedTakenForApplied);
         for apply in work {
             match apply {
@@ -375,22 +413,20 @@ impl Step<'_> {
             Some(bug) => bug.disk_write(write),
             None => Some(write.clone()),
         };
-        if let Some(write) = written {
-            let before = self.server.disk.clone();
-            self.server.disk.apply(&write);
-            if self.server.disk == before && self.actor.bug().is_none() {
-                self.report_growth(format!(
-                    "{} rewrites data already on disk: {write}",
-                    self.server.raft()
-                ));
-            }
-            self.done.written.push(write);
+        let Some(write) = written else { return };
+
+        let before = self.server.disk.clone();
+        self.server.disk.apply(&write);
+        if self.server.disk == before && self.actor.bug().is_none() {
+            let raft = self.server.raft();
+            self.report_growth(format!("{raft} rewrites data already on disk: {write}"));
         }
+        self.output.written.push(write);
     }
 }
 
 /// Host bugs.
-impl Step<'_> {
+impl Reaction<'_> {
     /// Delivers acknowledgements that were never sent, if a host bug makes the leader believe in them.
     fn inject_acknowledgements(
         &mut self,
@@ -402,12 +438,15 @@ impl Step<'_> {
         let Some(forged) = bug.injected_reply(before, self.server.raft(), message) else {
             return;
         };
-        let from_all = !before.is_leader();
+
+        // A new leader believes that all followers have replied. Otherwise it is the sender of the message.
+        let is_from_all = !before.is_leader();
+        let sender = heard.map(|(from, _)| *from);
         let peers: Vec<_> = self.server.raft().peers().collect();
-        for peer in peers
-            .into_iter()
-            .filter(|peer| from_all || heard.is_some_and(|(from, _)| from == peer))
-        {
+        for peer in peers {
+            if !is_from_all && sender != Some(peer) {
+                continue;
+            }
             let body = Body::AppendReply {
                 answer: forged,
                 round: Round::default(),
@@ -429,18 +468,18 @@ impl Step<'_> {
         let is_confirmed = bug.confirms_early(effects.writes());
         let has_to_wait = !effects.writes().is_empty() || self.server.writing.is_some();
         let Ok(outbox) = effects.persist(|_| Ok::<(), Infallible>(()));
-        self.send(
-            outbox
-                .messages
-                .into_iter()
-                .filter(|(_, message)| has_to_wait && bug.leaves_early(message)),
-        );
-        if let Some(persisted) = outbox.persisted.filter(|_| is_confirmed) {
-            let (now, mut follows) = (self.now(), Effects::default());
+
+        let messages = outbox.messages.into_iter();
+        self.send(messages.filter(|(_, message)| has_to_wait && bug.leaves_early(message)));
+
+        // The early confirmation is a step of the core, whose effects may leave early in turn.
+        if is_confirmed && let Some(persisted) = outbox.persisted {
+            let now = self.now();
+            let mut next_effects = Effects::default();
             self.server
                 .driver
-                .confirm_early(now, persisted, |_, effects| follows = effects.clone());
-            self.release_early(bug, follows);
+                .confirm_early(now, persisted, |_, effects| next_effects = effects.clone());
+            self.release_early(bug, next_effects);
         }
     }
 }

@@ -44,6 +44,7 @@ pub(super) fn assert_valid(message: &Message, driver: &Driver) {
     let size: u64 = entries.iter().map(raftlab_core::Entry::size).sum();
     let fits = entries.len() <= limits.message_entries && size <= limits.message_bytes;
     assert!(fits || entries.len() == 1, "{message} is too large");
+
     let has_no_gap = (prev.index.0 + 1..)
         .zip(entries)
         .all(|(index, entry)| entry.id.index.0 == index);
@@ -52,7 +53,14 @@ pub(super) fn assert_valid(message: &Message, driver: &Driver) {
 
 /// Returns whether the receiver of `message` learns all that `other` would tell it.
 fn says_as_much(message: &Message, other: &Message) -> bool {
-    let covers = match (&message.body, &other.body) {
+    if message == other {
+        return true;
+    }
+    if message.term != other.term {
+        return false;
+    }
+
+    match (&message.body, &other.body) {
         (
             Body::AppendEntries {
                 entries,
@@ -61,15 +69,15 @@ fn says_as_much(message: &Message, other: &Message) -> bool {
                 ..
             },
             Body::AppendEntries {
-                entries: its_entries,
-                commit: its_commit,
-                round: its_round,
+                entries: other_entries,
+                commit: other_commit,
+                round: other_round,
                 ..
             },
         ) => {
-            its_entries.iter().all(|entry| entries.contains(entry))
-                && commit >= its_commit
-                && round >= its_round
+            other_entries.iter().all(|entry| entries.contains(entry))
+                && commit >= other_commit
+                && round >= other_round
         }
         (
             Body::AppendReply {
@@ -79,15 +87,17 @@ fn says_as_much(message: &Message, other: &Message) -> bool {
             },
             Body::AppendReply {
                 answer,
-                round: its_round,
+                round: other_round,
                 ..
             },
         ) => {
             let has_as_much = match answer {
-                AppendResult::Accepted { matched: had } => matched >= had,
+                AppendResult::Accepted {
+                    matched: other_matched,
+                } => matched >= other_matched,
                 AppendResult::Rejected { hint, .. } => *matched > hint.index,
             };
-            has_as_much && round >= its_round
+            has_as_much && round >= other_round
         }
         (
             Body::SnapshotReply {
@@ -96,12 +106,11 @@ fn says_as_much(message: &Message, other: &Message) -> bool {
                 refused: None,
             },
             Body::SnapshotReply {
-                last: its_last,
-                held: had,
+                last: other_last,
+                held: other_held,
                 ..
             },
-        ) => last == its_last && held > had,
+        ) => last == other_last && held > other_held,
         _ => false,
-    };
-    message == other || covers && message.term == other.term
+    }
 }

@@ -6,7 +6,7 @@
 use raftlab_core::{Body, Driver, Effects, Input, Message, NodeId, Output, Time};
 use raftlab_explorer::catch_panic;
 
-use super::host::Step;
+use super::host::Reaction;
 use super::{ServerActor, StepOutput};
 use crate::event::{Event, Reconfiguration, Tick};
 use crate::server::{Group, Server};
@@ -32,7 +32,7 @@ impl ServerActor {
                 message: message.clone(),
             };
             driver.step_observed(now(server), input, |_, effects| {
-                restarts_timer = !effects.restart.is_empty()
+                restarts_timer = !effects.restart.is_empty();
             });
 
             // Within a group of inputs, the host takes no output.
@@ -49,27 +49,29 @@ impl ServerActor {
     pub(super) fn can_wait_for_disk(&self, server: &Server, event: &Event) -> bool {
         let sync = Event::Tick(Tick::Sync);
         let compare = || {
-            let mut early = Step::new(self, server.clone());
+            // Handle the event during the write. Nothing may leave the server.
+            let mut early = Reaction::new(self, server.clone());
             early.handle(event);
-            if early.broken.is_some() || early.done != StepOutput::default() {
+            if early.violation.is_some() || early.output != StepOutput::default() {
                 return false;
             }
             if early.server == *server {
                 return true;
             }
 
+            // Finish the write, and compare the result with that of the opposite order.
             early.handle(&sync);
-            let mut late = Step::new(self, server.clone());
+            let mut late = Reaction::new(self, server.clone());
             late.handle(&sync);
             late.handle(event);
 
             // The driver may drop a reply that a later one makes useless. So may the network.
             let sends_no_more = early
-                .done
+                .output
                 .sent
                 .iter()
-                .all(|message| late.done.sent.contains(message));
-            early.broken.is_none() && early.server == late.server && sends_no_more
+                .all(|message| late.output.sent.contains(message));
+            early.violation.is_none() && early.server == late.server && sends_no_more
         };
         catch_panic(compare).unwrap_or(false)
     }
@@ -79,11 +81,14 @@ impl ServerActor {
 pub(super) fn refuses_all(server: &Server, changes: &[Reconfiguration]) -> bool {
     let ask = || {
         let mut raft = server.raft().clone();
-        changes.iter().all(|requested| {
+        for requested in changes {
             let mut effects = raft.step(now(server), Input::Reconfigure(requested.change()));
             effects.answer = None;
-            effects == Effects::default() && raft == *server.raft()
-        })
+            if effects != Effects::default() || raft != *server.raft() {
+                return false;
+            }
+        }
+        true
     };
     changes.is_empty() || catch_panic(ask).unwrap_or(false)
 }
@@ -92,14 +97,11 @@ pub(super) fn refuses_all(server: &Server, changes: &[Reconfiguration]) -> bool 
 fn at_most_tells_term(driver: &mut Driver, message: &Message) -> bool {
     let mut output = driver.output();
     if !message.body.is_reply() {
-        let term = driver.raft().term();
-        output.messages.retain(|(_, reply)| {
-            *reply
-                != Message {
-                    term,
-                    body: Body::NewerTerm,
-                }
-        });
+        let newer_term = Message {
+            term: driver.raft().term(),
+            body: Body::NewerTerm,
+        };
+        output.messages.retain(|(_, reply)| *reply != newer_term);
     }
     output == Output::default()
 }

@@ -2,123 +2,124 @@
 //!
 //! Such bugs do not violate safety, and do not show without faults. They cause needless elections, or prevent needed ones.
 
-use raftlab_core::{Body, Input, Message, NodeId, Role, Timer};
+use raftlab_core::{Body, Input, Message, NodeId, Raft, Role, Timer};
 
 use super::{CheckResult, CoreStep, transfer_target};
 
 /// Checks that no timer is restarted without cause. Such a restart can keep it from ever firing. Also checks the
 /// reverse for the election timer: a granted vote restarts it, and so do the leader's entries, even if they are rejected.
 pub fn timers_restart_for_a_cause(step: &CoreStep) -> CheckResult {
-    let (Some(before), Some(input), raft) = (step.before, step.input, step.raft) else {
+    let (Some(before), Some(input)) = (step.before, step.input) else {
         return Ok(());
     };
-    let received = received(input);
-    let hears_leader = received.is_some_and(|(from, message)| {
-        matches!(
-            message.body,
-            Body::AppendEntries { .. } | Body::InstallSnapshot(_)
-        ) && message.term == raft.term()
-            && raft.leader() == Some(from)
-    });
+    let raft = step.raft;
+
+    let hears_leader = is_from_leader(input, raft);
     let grants_vote = step
         .sent
         .iter()
         .any(|(_, sent)| sent.body == Body::VoteReply { granted: true });
     let campaigns = raft.term() > before.term() && raft.voted_for() == Some(raft.id());
+
+    // The election timer must restart.
     let replies_to_leader = hears_leader && !step.sent.is_empty();
     if (grants_vote || replies_to_leader) && !step.effects.restart.contains(&Timer::Election) {
         return Err(format!(
             "{before} does not restart its election timer after {input:?}"
         ));
     }
-    let has_cause = |timer: Timer| match timer {
-        _ if !before.runs(timer) || !raft.runs(timer) || *input == Input::Timeout(timer) => true,
-        Timer::Election => hears_leader || grants_vote || campaigns,
-        Timer::LeaderContact => hears_leader,
-        Timer::Transfer => transfer_target(before) != transfer_target(raft),
-        Timer::Heartbeat | Timer::Quorum | Timer::Commit => false,
-        // Flow control decides this. The liveness properties check that it retries in time.
-        Timer::Retry(_) => true,
+
+    for &timer in &step.effects.restart {
+        // A timer that starts, stops or has just fired is not delayed.
+        if !before.runs(timer) || !raft.runs(timer) || *input == Input::Timeout(timer) {
+            continue;
+        }
+
+        let has_cause = match timer {
+            Timer::Election => hears_leader || grants_vote || campaigns,
+            Timer::LeaderContact => hears_leader,
+            Timer::Transfer => transfer_target(before) != transfer_target(raft),
+            Timer::Heartbeat | Timer::Quorum | Timer::Commit => false,
+            // Flow control decides this. The liveness properties check that it retries in time.
+            Timer::Retry(_) => true,
+        };
+        if !has_cause {
+            return Err(format!(
+                "{before} restarts its timer {timer:?} after {input:?}"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether `input` is an AppendEntries or a chunk from the current leader of `raft`.
+fn is_from_leader(input: &Input, raft: &Raft) -> bool {
+    let Some((from, message)) = received(input) else {
+        return false;
     };
-    let restarted = step
-        .effects
-        .restart
-        .iter()
-        .find(|timer| !has_cause(**timer));
-    restarted.map_or(Ok(()), |timer| {
-        Err(format!(
-            "{before} restarts its timer {timer:?} after {input:?}"
-        ))
-    })
+    let is_replication = matches!(
+        message.body,
+        Body::AppendEntries { .. } | Body::InstallSnapshot(_)
+    );
+    is_replication && message.term == raft.term() && raft.leader() == Some(from)
 }
 
 /// Checks that a server raises its term only to that of a message, or by one for an election that it may start. A
 /// voter that has lost its leader must start one, or a pre-vote, when its timer fires.
 pub fn terms_rise_for_a_cause(step: &CoreStep) -> CheckResult {
-    let (Some(before), Some(input), raft) = (step.before, step.input, step.raft) else {
+    let (Some(before), Some(input)) = (step.before, step.input) else {
         return Ok(());
     };
-    let is_free = before.membership().voters().contains(raft.id())
+    let raft = step.raft;
+
+    let times_out = *input == Input::Timeout(Timer::Election);
+    let must_campaign = times_out
+        && before.membership().voters().contains(raft.id())
         && !before.is_removed()
         && !before.runs(Timer::LeaderContact);
-    if *input == Input::Timeout(Timer::Election)
-        && is_free
-        && matches!(raft.role(), Role::Follower { .. })
-    {
+    if must_campaign && matches!(raft.role(), Role::Follower { .. }) {
         return Err(format!("{before} starts no election when its timer fires"));
     }
-    let told = received(input).filter(|(_, message)| !matches!(message.body, Body::PreVote { .. }));
-    let known = told.map_or(before.term(), |(_, message)| {
-        message.term.max(before.term())
-    });
-    let wins_pre_vote = |voter: Option<NodeId>| {
-        let has_granted =
-            |id| matches!(before.role(), Role::PreCandidate { votes } if votes.contains(&id));
-        let grants =
-            |id| id == raft.id() || voter.is_some_and(|voter| id == voter || has_granted(id));
-        before.membership().voters().majority_satisfies(grants)
+
+    // A server may enter the term of any message but a pre-vote.
+    let mut known_term = before.term();
+    if let Some((_, message)) = received(input)
+        && !matches!(message.body, Body::PreVote { .. })
+    {
+        known_term = known_term.max(message.term);
+    }
+
+    // It may go one term further if it starts an election.
+    let may_campaign = match received(input) {
+        None => times_out && (!raft.config().features().pre_vote || wins_pre_vote_alone(before)),
+        Some((from, message)) => match message.body {
+            Body::PreVoteReply { asked, granted } => {
+                granted && asked == known_term && wins_pre_vote(before, from)
+            }
+            Body::TimeoutNow => message.term == known_term,
+            _ => false,
+        },
     };
-    let may_campaign = match (input, told) {
-        (Input::Timeout(Timer::Election), _) => {
-            !raft.config().features().pre_vote || wins_pre_vote(None)
-        }
-        (
-            _,
-            Some((
-                from,
-                Message {
-                    body:
-                        Body::PreVoteReply {
-                            asked,
-                            granted: true,
-                        },
-                    ..
-                },
-            )),
-        ) => {
-            *asked == known
-                && matches!(before.role(), Role::PreCandidate { .. })
-                && wins_pre_vote(Some(from))
-        }
-        (
-            _,
-            Some((
-                _,
-                Message {
-                    term,
-                    body: Body::TimeoutNow,
-                },
-            )),
-        ) => *term == known,
-        _ => false,
-    };
-    if raft.term() <= known || may_campaign && Some(raft.term()) == known.next() {
+    let term = raft.term();
+    if term <= known_term || (may_campaign && Some(term) == known_term.next()) {
         return Ok(());
     }
-    Err(format!(
-        "{before} enters term {} after {input:?}",
-        raft.term()
-    ))
+    Err(format!("{before} enters term {term} after {input:?}"))
+}
+
+/// Returns whether the server's own pre-vote is a majority.
+fn wins_pre_vote_alone(raft: &Raft) -> bool {
+    let voters = raft.membership().voters();
+    voters.majority_satisfies(|id| id == raft.id())
+}
+
+/// Returns whether `raft` is a pre-candidate that has a majority once `voter` grants its pre-vote.
+fn wins_pre_vote(raft: &Raft, voter: NodeId) -> bool {
+    let Role::PreCandidate { votes } = raft.role() else {
+        return false;
+    };
+    let voters = raft.membership().voters();
+    voters.majority_satisfies(|id| id == raft.id() || id == voter || votes.contains(&id))
 }
 
 /// Checks that a leader gives up leadership or a transfer only for a cause.
@@ -126,7 +127,7 @@ pub fn terms_rise_for_a_cause(step: &CoreStep) -> CheckResult {
 /// - It steps down only for a later term, for its own removal, or because it fails check-quorum. In that last case it must.
 /// - It ends a transfer only on request, after the timeout, or if the target is no longer a voter.
 pub fn leaders_step_down_for_a_cause(step: &CoreStep) -> CheckResult {
-    let (Some(before), Some(input), raft) = (step.before, step.input, step.raft) else {
+    let (Some(before), Some(input)) = (step.before, step.input) else {
         return Ok(());
     };
     let Role::Leader {
@@ -135,50 +136,68 @@ pub fn leaders_step_down_for_a_cause(step: &CoreStep) -> CheckResult {
     else {
         return Ok(());
     };
-    let hears_majority = || {
-        before
-            .membership()
-            .voters()
-            .majority_satisfies(|id| id == raft.id() || quorum.heard.contains(&id))
-    };
+    let raft = step.raft;
+
+    // A leader fails check-quorum if it has not heard from a majority, or if its own disk is stalled.
     let is_checked =
         *input == Input::Timeout(Timer::Quorum) && raft.config().features().check_quorum;
+    let is_alive = |id| id == raft.id() || quorum.heard.contains(&id);
+    let is_stalled = quorum.awaited.is_some_and(|index| index > *own_match);
     let fails_check =
-        is_checked && (!hears_majority() || quorum.awaited.is_some_and(|index| index > *own_match));
-    if let Role::Leader { quorum: after, .. } = raft.role() {
-        let may_end = |to| {
-            matches!(input, Input::Transfer(_) | Input::Timeout(Timer::Transfer))
-                || !raft.membership().voters().contains(to)
-        };
-        if let Some(to) =
-            transfer_target(before).filter(|to| transfer_target(raft) != Some(*to) && !may_end(*to))
-        {
-            return Err(format!(
-                "{before} gives up its transfer to {to} after {input:?}"
-            ));
+        is_checked && (!before.membership().voters().majority_satisfies(is_alive) || is_stalled);
+
+    let Role::Leader {
+        quorum: new_quorum, ..
+    } = raft.role()
+    else {
+        let is_committed = raft
+            .log()
+            .changes()
+            .all(|(index, _)| index <= raft.commit());
+        let is_removed = is_committed && !raft.membership().voters().contains(raft.id());
+        if fails_check || is_removed || raft.term() > before.term() {
+            return Ok(());
         }
-        let replied = received(input)
-            .filter(|(_, message)| message.term == raft.term())
-            .map(|(from, _)| from);
-        let is_earlier = |id: &NodeId| !is_checked && quorum.heard.contains(id);
-        return match after
-            .heard
-            .iter()
-            .find(|id| !is_earlier(id) && Some(**id) != replied)
-        {
-            Some(id) => Err(format!("{raft} counts {id} as alive after {input:?}")),
-            None if fails_check => Err(format!(
-                "{before} stays leader although it fails check-quorum"
-            )),
-            None => Ok(()),
-        };
+        return Err(format!("{before} steps down after {input:?}"));
+    };
+
+    // The server is still the leader.
+    transfer_ends_for_a_cause(before, input, raft)?;
+
+    // A follower counts as alive only if it has replied in this term, and since the last check.
+    let replier = match received(input) {
+        Some((from, message)) if message.term == raft.term() => Some(from),
+        _ => None,
+    };
+    for id in &new_quorum.heard {
+        let has_replied_before = !is_checked && quorum.heard.contains(id);
+        if !has_replied_before && Some(*id) != replier {
+            return Err(format!("{raft} counts {id} as alive after {input:?}"));
+        }
     }
-    let is_committed = raft.log().changes().all(|(at, _)| at <= raft.commit());
-    let is_removed = is_committed && !raft.membership().voters().contains(raft.id());
-    if fails_check || is_removed || raft.term() > before.term() {
+
+    if fails_check {
+        return Err(format!(
+            "{before} stays leader although it fails check-quorum"
+        ));
+    }
+    Ok(())
+}
+
+fn transfer_ends_for_a_cause(before: &Raft, input: &Input, raft: &Raft) -> CheckResult {
+    let Some(to) = transfer_target(before) else {
+        return Ok(());
+    };
+
+    let goes_on = transfer_target(raft) == Some(to);
+    let may_end = matches!(input, Input::Transfer(_) | Input::Timeout(Timer::Transfer))
+        || !raft.membership().voters().contains(to);
+    if goes_on || may_end {
         return Ok(());
     }
-    Err(format!("{before} steps down after {input:?}"))
+    Err(format!(
+        "{before} gives up its transfer to {to} after {input:?}"
+    ))
 }
 
 fn received(input: &Input) -> Option<(NodeId, &Message)> {

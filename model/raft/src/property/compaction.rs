@@ -1,6 +1,6 @@
 //! The property of snapshots: the function behind [`COMPACTION`](crate::COMPACTION).
 
-use raftlab_core::Membership;
+use raftlab_core::{Entry, Membership, Snapshot};
 
 use super::{CheckResult, safety};
 use crate::server::Observed;
@@ -9,25 +9,19 @@ use crate::snapshot::{decode, encode, memberships};
 /// Checks that every snapshot, in memory or on disk, equals the state of a state machine that applied the entries up
 /// to its last index, and contains the configuration in force there.
 pub fn snapshots_match(servers: &[Observed]) -> CheckResult {
-    let applied = servers
+    // All servers apply the same entries (State Machine Safety), so the longest list has them all.
+    let lists = servers
         .iter()
-        .map(|server| &server.ghosts.applied)
-        .max_by_key(|applied| applied.len());
-    let applied = applied.map_or(&[][..], Vec::as_slice);
-    let initial_voters = Membership::of(safety::initial_voters(servers).clone());
+        .map(|server| server.ghosts.applied.as_slice());
+    let applied = lists
+        .max_by_key(|applied| applied.len())
+        .unwrap_or_default();
+    let initial = Membership::of(safety::initial_voters(servers).clone());
+
     for server in servers {
-        for snapshot in [server.raft.snapshot(), server.disk.snapshot.as_ref()]
-            .into_iter()
-            .flatten()
-        {
-            let end = usize::try_from(snapshot.last.index.0).unwrap_or(usize::MAX);
-            let covered = applied.get(..end).unwrap_or_default();
-            let is_state = encode(covered) == *snapshot.reference
-                && snapshot.length == snapshot.reference.len() as u64
-                && covered.last().is_some_and(|last| last.id == snapshot.last);
-            let changes = memberships(&snapshot.reference);
-            let in_force = changes.last().map_or(&initial_voters, |members| &**members);
-            if !is_state || *snapshot.membership != *in_force {
+        let snapshots = [server.raft.snapshot(), server.disk.snapshot.as_ref()];
+        for snapshot in snapshots.into_iter().flatten() {
+            if !is_correct(snapshot, applied, &initial) {
                 return Err(format!(
                     "{} has a snapshot {snapshot} of {:?}, but the state machines applied {applied:?}",
                     server.id(),
@@ -37,4 +31,17 @@ pub fn snapshots_match(servers: &[Observed]) -> CheckResult {
         }
     }
     Ok(())
+}
+
+/// Returns whether a snapshot has the `applied` entries up to its last index, and the configuration in force there.
+fn is_correct(snapshot: &Snapshot, applied: &[Entry], initial: &Membership) -> bool {
+    let end = usize::try_from(snapshot.last.index.0).unwrap_or(usize::MAX);
+    let covered = applied.get(..end).unwrap_or_default();
+    let has_state = encode(covered) == *snapshot.reference
+        && snapshot.length == snapshot.reference.len() as u64
+        && covered.last().is_some_and(|last| last.id == snapshot.last);
+
+    let changes = memberships(&snapshot.reference);
+    let in_force = changes.last().map_or(initial, |members| &**members);
+    has_state && *snapshot.membership == *in_force
 }

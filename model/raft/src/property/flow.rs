@@ -1,6 +1,6 @@
 //! Properties of flow control. Safety does not need them, but a leader that violates them floods its followers, or stalls.
 
-use raftlab_core::{Body, Entry, Flow, Index, Input, Raft};
+use raftlab_core::{Body, Entry, Flow, Index, Input, NodeId, Raft};
 
 use super::{CheckResult, CoreStep};
 
@@ -8,10 +8,13 @@ use super::{CheckResult, CoreStep};
 /// only while the window is open.
 pub fn windows_are_respected(step: &CoreStep) -> CheckResult {
     let raft = step.raft;
+    let limit = raft.config().limits().window_bytes_max;
+
     for (peer, progress) in raft.all_progress() {
         let unacknowledged = |last| size_between(raft, progress.match_index, last);
+
         // Number of bytes that were on their way when the last message with data left.
-        let before_last = match progress.flow {
+        let bytes_before_last = match progress.flow {
             Flow::Probe => None,
             Flow::Replicate { in_flight } => {
                 let size = unacknowledged(progress.next_index.prev());
@@ -20,30 +23,17 @@ pub fn windows_are_respected(step: &CoreStep) -> CheckResult {
                         "{raft} counts {in_flight} bytes on their way to {peer}, but there are {size}"
                     ));
                 }
-                step.sent
-                    .iter()
-                    .rev()
-                    .find_map(|(to, message)| match &message.body {
-                        Body::AppendEntries { prev, entries, .. }
-                            if *to == peer && !entries.is_empty() =>
-                        {
-                            Some(unacknowledged(prev.index))
-                        }
-                        _ => None,
-                    })
+                last_prev_index(step, peer).map(unacknowledged)
             }
             Flow::Snapshot { held, .. } => {
-                let last = step
-                    .effects
-                    .chunks_to_send
-                    .iter()
-                    .rfind(|chunk| chunk.to == peer && chunk.length > 0);
+                let mut chunks = step.effects.chunks_to_send.iter();
+                let last = chunks.rfind(|chunk| chunk.to == peer && chunk.length > 0);
                 last.map(|chunk| chunk.offset.saturating_sub(held))
             }
         };
-        let limit = raft.config().limits().window_bytes_max;
-        if let Some(bytes) =
-            before_last.filter(|bytes| *bytes >= limit || !progress.window.is_open(*bytes))
+
+        if let Some(bytes) = bytes_before_last
+            && (bytes >= limit || !progress.window.is_open(bytes))
         {
             return Err(format!(
                 "{raft} sends more to {peer}, although {bytes} unacknowledged bytes fill its window"
@@ -53,23 +43,43 @@ pub fn windows_are_respected(step: &CoreStep) -> CheckResult {
     Ok(())
 }
 
+/// Returns the prevLogIndex of the last message with entries that the step sends to `peer`.
+fn last_prev_index(step: &CoreStep, peer: NodeId) -> Option<Index> {
+    for (to, message) in step.sent.iter().rev() {
+        if *to == peer
+            && let Body::AppendEntries { prev, entries, .. } = &message.body
+            && !entries.is_empty()
+        {
+            return Some(prev.index);
+        }
+    }
+    None
+}
+
 /// Checks that a compaction costs no follower a snapshot if the leader may keep the entries that it lacks, and that the
 /// leader keeps no more than it may, and no longer than needed.
 pub fn needed_entries_are_kept(step: &CoreStep) -> CheckResult {
-    let (raft, Some(before)) = (step.raft, step.before) else {
+    let Some(before) = step.before else {
         return Ok(());
     };
-    if let (Some(kept), Some(Input::Receive { .. })) = (raft.kept(), step.input) {
-        let lacks = |raft: &Raft| {
+    let raft = step.raft;
+
+    // The reply with which the last follower catches up must free the kept entries.
+    if let Some(kept) = raft.kept()
+        && matches!(step.input, Some(Input::Receive { .. }))
+    {
+        let needs_kept = |raft: &Raft| {
             raft.all_progress()
                 .any(|(_, peer)| peer.match_index < kept.last().index)
         };
-        if lacks(before) && !lacks(raft) {
+        if needs_kept(before) && !needs_kept(raft) {
             return Err(format!(
                 "{raft} still keeps entries behind its snapshot that every follower has"
             ));
         }
     }
+
+    // A compaction must keep no more than the limit.
     let Some(Input::Compact { through, .. }) = step.input else {
         return Ok(());
     };
@@ -79,6 +89,8 @@ pub fn needed_entries_are_kept(step: &CoreStep) -> CheckResult {
             "{raft} keeps more than {limit} bytes behind its snapshot"
         ));
     }
+
+    // Within that limit, it must keep all that a follower lacks.
     for (peer, progress) in raft.all_progress() {
         let matched = progress.match_index;
         let is_near = matched >= before.log().base().index

@@ -20,13 +20,15 @@ pub(super) fn ignores_impossible_cached(raft: &Raft) -> CheckResult {
     const STATES_MAX: usize = 1 << 13;
     thread_local!(static PASSED: RefCell<HashSet<Raft>> = RefCell::default());
     PASSED.with_borrow_mut(|passed| {
-        if !passed.contains(raft) {
-            ignores_impossible(raft)?;
-            if passed.len() == STATES_MAX {
-                passed.clear();
-            }
-            passed.insert(raft.clone());
+        if passed.contains(raft) {
+            return Ok(());
         }
+        ignores_impossible(raft)?;
+
+        if passed.len() == STATES_MAX {
+            passed.clear();
+        }
+        passed.insert(raft.clone());
         Ok(())
     })
 }
@@ -34,45 +36,45 @@ pub(super) fn ignores_impossible_cached(raft: &Raft) -> CheckResult {
 /// Checks that the server does not change if it receives a message that no correct leader of its term can send, or a
 /// result that its host delivers too late. Either could damage its log for good.
 fn ignores_impossible(raft: &Raft) -> CheckResult {
-    let received = |body| Input::Receive {
+    let mut after = raft.clone();
+    for (position, input) in inputs_to_ignore(raft).enumerate() {
+        let why = match catch_panic(|| drop(after.step(Time(0), input))) {
+            Ok(()) if after == *raft => continue,
+            Ok(()) => format!("and becomes {after}"),
+            Err(panic) => format!("but panics: {}", panic_message(&*panic)),
+        };
+
+        // The step has consumed the input. Building it again here is cheaper than a copy of each.
+        let input = match inputs_to_ignore(raft).nth(position) {
+            Some(Input::Receive { message, .. }) => message.to_string(),
+            Some(other) => format!("{other:?}"),
+            None => String::new(),
+        };
+        return Err(format!("{raft} does not ignore {input}, {why}"));
+    }
+    Ok(())
+}
+
+fn inputs_to_ignore(raft: &Raft) -> impl Iterator<Item = Input> {
+    let receive = |body| Input::Receive {
         from: NodeId(0),
         message: Message {
             term: raft.term(),
             body,
         },
     };
-    let inputs = || {
-        impossible(raft)
-            .into_iter()
-            .chain(late_removal(raft))
-            .map(received)
-            .chain(late(raft))
-    };
-    let mut after = raft.clone();
-    for (at, input) in inputs().enumerate() {
-        let why = match catch_panic(|| drop(after.step(Time(0), input))) {
-            Ok(()) if after == *raft => continue,
-            Ok(()) => format!("and becomes {after}"),
-            Err(panic) => format!("but panics: {}", panic_message(&*panic)),
-        };
-        let input = inputs().nth(at).map(|input| match input {
-            Input::Receive { message, .. } => message.to_string(),
-            other => format!("{other:?}"),
-        });
-        return Err(format!(
-            "{raft} does not ignore {}, {why}",
-            input.unwrap_or_default()
-        ));
-    }
-    Ok(())
+    let messages = impossible(raft).into_iter().chain(late_removal(raft));
+    messages.map(receive).chain(late(raft))
 }
 
 /// Returns the news of a removal from before the server's latest configuration, which may have added it again. A search
 /// would need several changes to get there.
 fn late_removal(raft: &Raft) -> Option<Body> {
-    let before = raft.log().changes().last()?.0.prev();
+    let (latest_change, _) = raft.log().changes().last()?;
+    let index = latest_change.prev();
+    let term = raft.log().term_at(index)?;
     Some(Body::Removed {
-        at: LogId::new(raft.log().term_at(before)?, before),
+        at: LogId::new(term, index),
     })
 }
 
@@ -82,50 +84,38 @@ fn late(raft: &Raft) -> Vec<Input> {
     let Some(snapshot) = raft.snapshot() else {
         return Vec::new();
     };
-    let (last, length) = (snapshot.last, snapshot.length);
+    let last = snapshot.last;
+
+    // Snapshots that the host has taken of entries that are compacted by now.
     let taken = |through| Input::Compact {
-        through,
-        length,
+        through: Index(through),
+        length: snapshot.length,
         reference: Arc::clone(&snapshot.reference),
     };
+    let taken = (1..=last.index.0).map(taken);
+
+    // Reports about the chunks of the present snapshot, unless the server is receiving it again.
+    let is_awaited = raft
+        .incoming()
+        .is_some_and(|incoming| incoming.last == last);
+    if is_awaited {
+        return taken.collect();
+    }
     let stored = [
         Stored::Part(last, 1),
         Stored::Whole(Arc::clone(snapshot)),
         Stored::Failed(last),
     ];
-    let is_awaited = raft
-        .incoming()
-        .is_some_and(|incoming| incoming.last == last);
-    let stored = stored
-        .into_iter()
-        .filter(|_| !is_awaited)
-        .map(Input::Stored);
-    (1..=last.index.0)
-        .map(Index)
-        .map(taken)
-        .chain(stored)
-        .collect()
+    taken.chain(stored.map(Input::Stored)).collect()
 }
 
 /// Returns messages that no correct leader of this server's term can send. Each is invalid in one way.
 fn impossible(raft: &Raft) -> Vec<Body> {
-    let (term, last, base) = (raft.term(), raft.log().last(), raft.log().base().index);
-    let (later, end) = (Term(term.0 + 1), last.index.next());
-    let append = |prev, id: Option<LogId>| {
-        let entries = id
-            .into_iter()
-            .map(|id| Entry {
-                id,
-                payload: Payload::Noop,
-            })
-            .collect();
-        Body::AppendEntries {
-            prev,
-            entries,
-            commit: Index(0),
-            round: Round::default(),
-        }
-    };
+    let term = raft.term();
+    let last = raft.log().last();
+    let next = LogId::new(term, last.index.next());
+    let of_later_term = LogId::new(Term(term.0 + 1), next.index);
+
     let voters = Arc::new(Membership::of(Voters::new([NodeId(1)])));
     let chunk = |last, offset, length, bytes| {
         Body::InstallSnapshot(Chunk {
@@ -136,15 +126,18 @@ fn impossible(raft: &Raft) -> Vec<Body> {
             data: vec![0; bytes].into(),
         })
     };
-    let next = LogId::new(term, end);
-    let mut all = vec![
-        append(last, Some(LogId::new(term, end.next()))),
-        append(last, Some(LogId::new(later, end))),
-        append(last, Some(LogId::new(Term(0), end))),
-        append(LogId::new(later, end), None),
+
+    let mut bodies = vec![
+        // An entry after a gap, and entries with impossible terms.
+        append(last, Some(LogId::new(term, next.index.next()))),
+        append(last, Some(of_later_term)),
+        append(last, Some(LogId::new(Term(0), next.index))),
+        append(of_later_term, None),
+        // Snapshots with an impossible last entry.
         chunk(LogId::ZERO, 0, 1, 1),
-        chunk(LogId::new(later, end), 0, 1, 1),
+        chunk(of_later_term, 0, 1, 1),
         chunk(LogId::new(term, Index(u64::MAX)), 0, 1, 1),
+        // Chunks beyond the end of their snapshot, an endless snapshot, and one without voters.
         chunk(next, 0, 1, 2),
         chunk(next, 2, 1, 0),
         chunk(next, 0, u64::MAX, 1),
@@ -156,18 +149,38 @@ fn impossible(raft: &Raft) -> Vec<Body> {
             data: [0].into(),
         }),
     ];
+
     // The last committed entry, but with the current term in place of an earlier one.
     let committed = LogId::new(term, raft.commit());
     if committed.index > Index(0) && !raft.log().contains(committed) {
-        all.push(chunk(committed, 0, 1, 1));
-        if committed.index > base {
+        bodies.push(chunk(committed, 0, 1, 1));
+        if committed.index > raft.log().base().index {
             let before = committed.index.prev();
             let prev = LogId::new(raft.log().term_at(before).unwrap_or_default(), before);
-            all.push(append(prev, Some(committed)));
+            bodies.push(append(prev, Some(committed)));
         }
     }
+
+    // Valid messages, but from a second leader of the same term.
     if raft.is_leader() {
-        all.extend([append(last, Some(next)), chunk(next, 0, 1, 1)]);
+        bodies.extend([append(last, Some(next)), chunk(next, 0, 1, 1)]);
     }
-    all
+    bodies
+}
+
+/// Returns an AppendEntries with one no-op, or without any entry.
+fn append(prev: LogId, noop: Option<LogId>) -> Body {
+    let entries = match noop {
+        Some(id) => vec![Entry {
+            id,
+            payload: Payload::Noop,
+        }],
+        None => Vec::new(),
+    };
+    Body::AppendEntries {
+        prev,
+        entries,
+        commit: Index(0),
+        round: Round::default(),
+    }
 }

@@ -11,7 +11,7 @@ use raftlab_core::{
 use raftlab_spec::ConfigScan;
 
 use super::impossible::ignores_impossible_cached;
-use super::membership::members_below;
+use super::membership::{members_below, previous_members};
 use super::{Check, CheckResult, PROPERTIES, Property};
 use crate::server::{Observed, StepViolation};
 
@@ -28,7 +28,7 @@ pub struct CoreStep<'a> {
     pub effects: &'a Effects,
     /// All messages of the step, including those that wait for the disk.
     pub sent: Vec<(NodeId, Message)>,
-    /// How far earlier steps have searched the log for configurations. It saves time with long logs.
+    /// The result of earlier searches for configurations in the log. It saves time with long logs.
     pub scan: Option<&'a ConfigScan>,
 }
 
@@ -43,7 +43,7 @@ impl<'a> CoreStep<'a> {
         raft: &'a Raft,
         effects: &'a Effects,
     ) -> CoreStep<'a> {
-        let (before, input) = from.unzip();
+        // Messages are released only after the writes, so pass a copy of the effects through a disk that only counts.
         let mut written = 0;
         let Ok(outbox) = effects.clone().persist(|writes| {
             written = writes.len();
@@ -54,6 +54,8 @@ impl<'a> CoreStep<'a> {
             effects.writes().len(),
             "messages leave, but the disk has not got the writes"
         );
+
+        let (before, input) = from.unzip();
         CoreStep {
             before,
             input,
@@ -71,18 +73,21 @@ pub(crate) fn broken_interface(
     focus: Option<&'static Property>,
     step: &CoreStep,
 ) -> Option<StepViolation> {
-    PROPERTIES.iter().find_map(|property| {
-        let Check::Core(judge) = property.check else {
-            return None;
+    for property in PROPERTIES {
+        let Check::Core(check) = property.check else {
+            continue;
         };
         if focus.is_some_and(|focus| focus.name != property.name) {
-            return None;
+            continue;
         }
-        judge(step).err().map(|why| StepViolation {
-            property: property.name,
-            why,
-        })
-    })
+        if let Err(why) = check(step) {
+            return Some(StepViolation {
+                property: property.name,
+                why,
+            });
+        }
+    }
+    None
 }
 
 /// Returns the reads that a core has accepted and not answered yet.
@@ -109,31 +114,35 @@ pub(crate) fn transfer_target(raft: &Raft) -> Option<NodeId> {
 /// Checks that every running timer was started: a host starts no timer by itself, and one that has fired stops. Also
 /// checks that a follower tracks contact with its leader only if pre-vote, disregard-votes or a lease needs that.
 pub fn timers_are_started(step: &CoreStep) -> CheckResult {
-    let features = step.raft.config().features();
-    let waits = features.pre_vote || features.disregard_votes || features.lease().is_some();
+    let raft = step.raft;
     if let Role::Follower {
         leader,
         in_contact: true,
-    } = step.raft.role()
-        && !(waits && leader.is_some() || step.raft.promise() > Span(0))
+    } = raft.role()
     {
-        return Err(format!(
-            "{} runs its leader-contact timer, but no feature or lease needs it",
-            step.raft
-        ));
+        let features = raft.config().features();
+        let tracks_contact =
+            features.pre_vote || features.disregard_votes || features.lease().is_some();
+        let is_needed = (tracks_contact && leader.is_some()) || raft.promise() > Span(0);
+        if !is_needed {
+            return Err(format!(
+                "{raft} runs its leader-contact timer, but no feature or lease needs it"
+            ));
+        }
     }
-    let still_runs = |timer: &Timer| {
-        step.before.is_some_and(|before| before.runs(*timer))
-            && !matches!(step.input, Some(Input::Timeout(fired)) if fired == timer)
-    };
-    let is_started = |timer: &Timer| still_runs(timer) || step.effects.restart.contains(timer);
-    let forgotten = step.raft.timers().find(|timer| !is_started(timer));
-    forgotten.map_or(Ok(()), |timer| {
-        Err(format!(
-            "{} needs its timer {timer:?}, but has not started it",
-            step.raft.id()
-        ))
-    })
+
+    for timer in raft.timers() {
+        let was_running = step.before.is_some_and(|before| before.runs(timer));
+        let has_fired = matches!(step.input, Some(Input::Timeout(fired)) if *fired == timer);
+        let still_runs = was_running && !has_fired;
+        if !still_runs && !step.effects.restart.contains(&timer) {
+            let id = raft.id();
+            return Err(format!(
+                "{id} needs its timer {timer:?}, but has not started it"
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Checks that a reply changes the leader's knowledge of a follower only if it is from the leader's own term and says
@@ -141,59 +150,46 @@ pub fn timers_are_started(step: &CoreStep) -> CheckResult {
 /// that the follower has replaced since. If duplicates caused new messages, a network that duplicates could be flooded.
 pub fn acknowledgements_are_current(step: &CoreStep) -> CheckResult {
     records_acknowledgements(step)?;
-    let (raft, Some(Input::Receive { from, message })) = (step.raft, step.input) else {
+
+    let raft = step.raft;
+    let (Some(before), Some(Input::Receive { from, message })) = (step.before, step.input) else {
         return Ok(());
     };
-    let before = step.before.and_then(|before| before.progress(*from));
-    let (Some(before), Some(now)) = (before, raft.progress(*from)) else {
+    let (Some(old), Some(new)) = (before.progress(*from), raft.progress(*from)) else {
         return Ok(());
     };
+
+    // matchIndex may rise only to what a reply of this term acknowledges.
     let is_current = message.term == raft.term();
-    let acknowledged = match message.body {
-        Body::AppendReply {
-            answer: AppendResult::Accepted { matched },
-            ..
-        } if is_current => matched,
+    let acknowledged = match acknowledged_index(message) {
+        Some(matched) if is_current => matched,
         _ => Index(0),
     };
-    if now.match_index > before.match_index.max(acknowledged) {
-        let (was, is) = (before.match_index, now.match_index);
+    if new.match_index > old.match_index.max(acknowledged) {
         return Err(format!(
-            "{} raises matchIndex of {from} from {was} to {is} because of {message}",
-            raft.id()
+            "{} raises matchIndex of {from} from {} to {} because of {message}",
+            raft.id(),
+            old.match_index,
+            new.match_index
         ));
     }
-    let is_new = match message.body {
-        Body::AppendReply {
-            answer: AppendResult::Accepted { matched },
-            ..
-        } => matched > before.match_index,
-        Body::AppendReply {
-            answer: AppendResult::Rejected { prev, .. },
-            ..
-        } => before.match_index < prev && prev < before.next_index,
-        Body::SnapshotReply {
-            last,
-            held,
-            refused,
-        } => {
-            last == raft.log().base()
-                && matches!(before.flow, Flow::Snapshot { held: known, sent }
-                    if refused.map_or(held > known, |offset| (known..=sent).contains(&offset)))
-        }
-        _ => false,
-    };
-    let repeats = |(to, sent): &(NodeId, Message)| match &sent.body {
+    if !is_current || is_news(&message.body, old, raft) {
+        return Ok(());
+    }
+
+    // The message says nothing new, so it must have no effect.
+    let has_entries_for_sender = |(to, sent): &(NodeId, Message)| match &sent.body {
         Body::AppendEntries { entries, .. } => to == from && !entries.is_empty(),
         _ => false,
     };
-    let sends = step.sent.iter().any(repeats) || !step.effects.chunks_to_send.is_empty();
+    let sends =
+        step.sent.iter().any(has_entries_for_sender) || !step.effects.chunks_to_send.is_empty();
     // A reply may confirm a round of heartbeats. The next round then carries commitIndex.
-    let is_changed = Progress {
-        lacks_commit: before.lacks_commit,
-        ..now
-    } != before;
-    if is_current && !is_new && (is_changed || sends) {
+    let compared = Progress {
+        lacks_commit: old.lacks_commit,
+        ..new
+    };
+    if compared != old || sends {
         return Err(format!(
             "{raft} does not ignore the outdated {message} of {from}"
         ));
@@ -201,41 +197,75 @@ pub fn acknowledgements_are_current(step: &CoreStep) -> CheckResult {
     Ok(())
 }
 
+/// Returns the index that a message acknowledges, if it is a successful reply to AppendEntries.
+fn acknowledged_index(message: &Message) -> Option<Index> {
+    match message.body {
+        Body::AppendReply {
+            answer: AppendResult::Accepted { matched },
+            ..
+        } => Some(matched),
+        _ => None,
+    }
+}
+
+/// Returns whether a reply tells `leader` something about a follower that its `progress` does not say yet.
+fn is_news(reply: &Body, progress: Progress, leader: &Raft) -> bool {
+    match *reply {
+        Body::AppendReply { answer, .. } => match answer {
+            AppendResult::Accepted { matched } => matched > progress.match_index,
+            AppendResult::Rejected { prev, .. } => {
+                progress.match_index < prev && prev < progress.next_index
+            }
+        },
+        Body::SnapshotReply {
+            last,
+            held,
+            refused,
+        } => {
+            let Flow::Snapshot { held: known, sent } = progress.flow else {
+                return false;
+            };
+
+            let is_new = match refused {
+                Some(offset) => (known..=sent).contains(&offset),
+                None => held > known,
+            };
+            last == leader.log().base() && is_new
+        }
+        _ => false,
+    }
+}
+
 /// Checks that a leader loses no acknowledgement of its term, from a follower or from its own disk. Later ones would hide
 /// that, except in an idle cluster.
 fn records_acknowledgements(step: &CoreStep) -> CheckResult {
-    let (raft, Some(before), Some(input)) = (step.raft, step.before, step.input) else {
+    let (Some(before), Some(input)) = (step.before, step.input) else {
         return Ok(());
     };
+    let raft = step.raft;
     let Role::Leader { own_match, .. } = raft.role() else {
         return Ok(());
     };
+
     let is_lost = match input {
         Input::Persisted(persisted) => persisted
             .last_entry()
             .is_some_and(|last| last.term == raft.term() && last.index > *own_match),
-        Input::Receive {
-            from,
-            message:
-                Message {
-                    term,
-                    body:
-                        Body::AppendReply {
-                            answer: AppendResult::Accepted { matched },
-                            ..
-                        },
-                },
-        } => {
-            let is_possible = *term == raft.term()
-                && *matched <= before.log().last().index
+        Input::Receive { from, message } => {
+            let Some(matched) = acknowledged_index(message) else {
+                return Ok(());
+            };
+            let is_possible = message.term == raft.term()
+                && matched <= before.log().last().index
                 && before.progress(*from).is_some();
             is_possible
                 && raft
                     .progress(*from)
-                    .is_some_and(|progress| progress.match_index < *matched)
+                    .is_some_and(|progress| progress.match_index < matched)
         }
         _ => false,
     };
+
     if is_lost {
         Err(format!("{raft} does not record {input:?}"))
     } else {
@@ -248,6 +278,7 @@ pub fn replies_are_true(step: &CoreStep) -> CheckResult {
     replies_truly(step)?;
     replies_to_requests(step)?;
     keeps_promises(step)?;
+
     // Most steps deliver a message that changes nothing. The step that led to this state has already checked it.
     let is_ignored =
         matches!(step.input, Some(Input::Receive { .. })) && step.before == Some(step.raft);
@@ -265,77 +296,82 @@ fn replies_to_requests(step: &CoreStep) -> CheckResult {
     let (Some(before), Some(Input::Receive { from, message })) = (step.before, step.input) else {
         return Ok(());
     };
-    let has_replied = step
-        .sent
-        .iter()
-        .any(|(to, reply)| to == from && !matches!(reply.body, Body::Removed { .. }));
-    let is_unchanged = step.raft == before;
+
     let features = before.config().features();
+    let disregards_votes = features.disregard_votes || features.lease().is_some();
     let protects_leader = match before.role() {
-        Role::Leader { .. } => features.disregard_votes || features.lease().is_some(),
+        Role::Leader { .. } => disregards_votes,
         Role::Follower {
             in_contact: true, ..
-        } => features.disregard_votes || features.lease().is_some() || before.promise() > Span(0),
+        } => disregards_votes || before.promise() > Span(0),
         _ => false,
     };
+
+    // Decide whether the message needs a reply, and whether it may change the server.
+    let has_leader = before.is_leader() || before.runs(Timer::LeaderContact);
     let (must_reply, may_change) = match &message.body {
         body if is_request(body) && message.term < before.term() => (true, false),
-        Body::PreVote { .. } => (
-            !before.is_leader() && !before.runs(Timer::LeaderContact),
-            false,
-        ),
-        Body::RequestVote {
-            transfer: false, ..
-        } if protects_leader => (false, false),
+        Body::PreVote { .. } => (!has_leader, false),
+        Body::RequestVote { transfer, .. } if !transfer && protects_leader => (false, false),
         Body::RequestVote { .. } => (true, true),
         _ => (false, true),
     };
-    if must_reply && !has_replied {
+
+    let is_reply =
+        |(to, sent): &(NodeId, Message)| to == from && !matches!(sent.body, Body::Removed { .. });
+    if must_reply && !step.sent.iter().any(is_reply) {
         return Err(format!("{before} does not answer {message}"));
     }
-    if may_change || is_unchanged {
-        Ok(())
-    } else {
-        Err(format!("{message} changes {before} to {}", step.raft))
+    if !may_change && step.raft != before {
+        return Err(format!("{message} changes {before} to {}", step.raft));
     }
+    Ok(())
 }
 
 /// Checks the promises behind leases. A follower refuses to vote for as long as its reply promises, and stores that
 /// time. A leader does not rely on promises that were made under another configuration, or before a leadership
 /// transfer.
 fn keeps_promises(step: &CoreStep) -> CheckResult {
-    let (raft, Some(before)) = (step.raft, step.before) else {
+    let Some(before) = step.before else {
         return Ok(());
     };
-    let waits = step.effects.restart.contains(&Timer::LeaderContact);
+    let raft = step.raft;
+
+    // A follower must back each promise with its leader-contact timer.
+    let restarts_timer = step.effects.restart.contains(&Timer::LeaderContact);
     for (_, reply) in &step.sent {
         let Body::AppendReply { promise, .. } = reply.body else {
             continue;
         };
-        if promise > Span(0) && (!waits || raft.promise() < promise) {
+        if promise > Span(0) && (!restarts_timer || raft.promise() < promise) {
             return Err(format!(
                 "{raft} sends {reply}, but will not withhold its vote for the promised time"
             ));
         }
     }
+
+    // A longer promise from before a restart must run out.
     let configured = raft.config().lease().map_or(Span(0), |lease| lease.promise);
     let was_waiting = before.runs(Timer::LeaderContact);
-    if was_waiting && waits && raft.promise() > configured {
+    if was_waiting && restarts_timer && raft.promise() > configured {
         return Err(format!(
             "{raft} renews a lease promise from before its restart instead of ending it"
         ));
     }
-    let (Some(was), Some(is)) = (before.reads(), raft.reads()) else {
+
+    // The rest concerns a server that leads before and after the step.
+    let (Some(old), Some(new)) = (before.reads(), raft.reads()) else {
         return Ok(());
     };
-    if was.lease == LeaseState::GivenUp && is.lease != LeaseState::GivenUp {
+    if old.lease == LeaseState::GivenUp && new.lease != LeaseState::GivenUp {
         return Err(format!(
             "{raft} had given up its lease for a transfer, but may renew it in this term"
         ));
     }
+
     // A change of voters ends the lease, unless a pending heartbeat round earns a new one from the new voters.
     let has_new_voters = before.membership().voters() != raft.membership().voters();
-    if has_new_voters && was.open.is_none() && matches!(is.lease, LeaseState::Until(_)) {
+    if has_new_voters && old.open.is_none() && matches!(new.lease, LeaseState::Until(_)) {
         return Err(format!(
             "{raft} keeps a lease from its outdated configuration {}",
             before.membership()
@@ -360,73 +396,83 @@ fn is_request(body: &Body) -> bool {
 /// does not. Also checks that nothing but a request is answered: otherwise two servers could answer each other without
 /// end.
 fn replies_truly(step: &CoreStep) -> CheckResult {
-    let Some(input) = step.input.filter(|_| !step.sent.is_empty()) else {
+    let Some(input) = step.input else {
         return Ok(());
     };
-    let body = if let Input::Receive { message, .. } = input {
-        Some(&message.body)
-    } else {
-        None
+    if step.sent.is_empty() {
+        return Ok(());
+    }
+    let raft = step.raft;
+    let request = match input {
+        Input::Receive { message, .. } => Some(&message.body),
+        _ => None,
     };
-    let sent: Vec<LogId> = match (input, body) {
-        (_, Some(Body::AppendEntries { prev, entries, .. })) => entries
-            .iter()
-            .map(|entry| entry.id)
-            .chain([*prev])
-            .collect(),
-        (_, Some(Body::InstallSnapshot(chunk))) => vec![chunk.last],
-        (Input::Stored(Stored::Whole(snapshot)), _) => vec![snapshot.last],
-        _ => Vec::new(),
-    };
-    let log = step.raft.log();
+
+    // Compacted entries count as matching: they are committed, so every leader has the same ones.
+    let log = raft.log();
+    let in_log = log.entries().iter().map(|entry| entry.id);
     let known: Vec<LogId> = [LogId::ZERO, log.base()]
         .into_iter()
-        .chain(log.entries().iter().map(|entry| entry.id))
+        .chain(in_log)
         .collect();
-    // Compacted entries count as matching: they are committed, so every leader has the same ones.
     let has = |id: &LogId| id.index < log.base().index || known.contains(id);
-    let prev = sent.last().copied().unwrap_or_default();
-    let may_match = |id: &&LogId| id.index <= prev.index && id.term <= prev.term;
+
+    let offered = offered_entries(input);
+    let prev = offered.last().copied().unwrap_or_default();
     for (to, reply) in &step.sent {
         let is_true = match reply.body {
-            Body::AppendReply {
-                answer: AppendResult::Accepted { matched },
-                ..
-            } => {
-                // A follower may also acknowledge all that it knew to be committed, as etcd's does.
-                let is_committed = step.before.is_some_and(|before| matched <= before.commit());
-                sent.iter()
-                    .any(|id| id.index == matched || is_committed && id.index < matched)
-                    && sent.iter().filter(|id| id.index <= matched).all(has)
-            }
-            Body::AppendReply {
-                answer: AppendResult::Rejected { hint, .. },
-                ..
-            } => !has(&prev) && known.iter().rfind(may_match) == Some(&hint),
-            Body::SnapshotReply { last, held, .. } => {
-                let incoming = step
-                    .raft
-                    .incoming()
-                    .filter(|incoming| incoming.last == last);
-                held <= incoming.map_or(0, |incoming| incoming.received)
-            }
+            Body::AppendReply { answer, .. } => match answer {
+                AppendResult::Accepted { matched } => {
+                    // A follower may also acknowledge all that it knew to be committed, as etcd's does.
+                    let is_committed = step.before.is_some_and(|before| matched <= before.commit());
+                    let justifies =
+                        |id: &LogId| id.index == matched || (is_committed && id.index < matched);
+                    let mut acknowledged = offered.iter().filter(|id| id.index <= matched);
+                    offered.iter().any(justifies) && acknowledged.all(has)
+                }
+                AppendResult::Rejected { hint, .. } => {
+                    // The hint must be the last entry that can still match the leader's log.
+                    let may_match = |id: &&LogId| id.index <= prev.index && id.term <= prev.term;
+                    !has(&prev) && known.iter().rfind(may_match) == Some(&hint)
+                }
+            },
+            Body::SnapshotReply { last, held, .. } => match raft.incoming() {
+                Some(incoming) if incoming.last == last => held <= incoming.received,
+                _ => held == 0,
+            },
             Body::Removed { at } => {
-                has(&at)
-                    && at.index <= step.raft.commit()
-                    && step.raft.membership().standing(*to) == Standing::NonMember
+                let is_removed = raft.membership().standing(*to) == Standing::NonMember;
+                has(&at) && at.index <= raft.commit() && is_removed
             }
-            Body::NewerTerm => body.is_some_and(is_request),
+            Body::NewerTerm => request.is_some_and(is_request),
             _ => true,
         };
+
         if !is_true {
-            let cause = body.map_or_else(|| format!("{input:?}"), ToString::to_string);
-            return Err(format!(
-                "{} answers {cause} with the incorrect {reply}",
-                step.raft
-            ));
+            let cause = match request {
+                Some(body) => body.to_string(),
+                None => format!("{input:?}"),
+            };
+            return Err(format!("{raft} answers {cause} with the incorrect {reply}"));
         }
     }
     Ok(())
+}
+
+/// Returns the entries of a leader's log that `input` names. For AppendEntries, `prev` comes last.
+fn offered_entries(input: &Input) -> Vec<LogId> {
+    match input {
+        Input::Receive { message, .. } => match &message.body {
+            Body::AppendEntries { prev, entries, .. } => {
+                let ids = entries.iter().map(|entry| entry.id);
+                ids.chain([*prev]).collect()
+            }
+            Body::InstallSnapshot(chunk) => vec![chunk.last],
+            _ => Vec::new(),
+        },
+        Input::Stored(Stored::Whole(snapshot)) => vec![snapshot.last],
+        _ => Vec::new(),
+    }
 }
 
 /// Checks that every request gets a true answer at once, and that every accepted read is later answered or refused.
@@ -440,12 +486,15 @@ pub fn requests_are_answered(step: &CoreStep) -> CheckResult {
 /// Checks that a follower loses no answer of its host to the chunks that it is receiving. The host answers only once, and
 /// the leader waits for that answer.
 fn records_stored_chunks(step: &CoreStep) -> CheckResult {
-    let (raft, Some(Input::Stored(stored))) = (step.raft, step.input) else {
+    let Some(Input::Stored(stored)) = step.input else {
         return Ok(());
     };
+    let raft = step.raft;
     let Some(incoming) = raft.incoming() else {
         return Ok(());
     };
+
+    // A report is lost if the state after the step still waits for it.
     let is_lost = match stored {
         Stored::Part(last, held) => {
             *last == incoming.last && *held == incoming.received && incoming.stored < *held
@@ -464,22 +513,25 @@ fn records_stored_chunks(step: &CoreStep) -> CheckResult {
 
 /// Checks that the host can compact neither an uncommitted entry, nor one that is compacted already.
 fn compacts_only_committed(raft: &Raft) -> CheckResult {
-    let wrong = [raft.log().base().index, raft.commit().next()]
-        .into_iter()
-        .find(|index| raft.can_compact(*index));
-    wrong.map_or(Ok(()), |index| {
-        Err(format!(
-            "{raft} wrongly allows compaction up to index {index}"
-        ))
-    })
+    for index in [raft.log().base().index, raft.commit().next()] {
+        if raft.can_compact(index) {
+            return Err(format!(
+                "{raft} wrongly allows compaction up to index {index}"
+            ));
+        }
+    }
+    Ok(())
 }
 
+/// Checks that a request gets an answer that fits the state after the step, and that no other input gets one.
 fn answers_truly(step: &CoreStep) -> CheckResult {
-    let (raft, answer) = (step.raft, step.effects.answer);
-    let payload = |index| raft.log().get(index).map(|entry| &entry.payload);
     let Some(input) = step.input else {
         return Ok(());
     };
+    let raft = step.raft;
+    let answer = step.effects.answer;
+    let payload = |index| raft.log().get(index).map(|entry| &entry.payload);
+
     let is_true = match (input, answer) {
         // The successor would never have the whole log (dissertation 3.10).
         (_, Some(Answer::Proposed(_))) if step.before.and_then(transfer_target).is_some() => false,
@@ -501,7 +553,10 @@ fn answers_truly(step: &CoreStep) -> CheckResult {
                 .sent
                 .iter()
                 .any(|(_, sent)| sent.body == Body::TimeoutNow);
-            let is_as_asked = !matches!(input, Input::Transfer(asked) if *asked != to);
+            let is_as_asked = match input {
+                Input::Transfer(asked) => *asked == to,
+                _ => true,
+            };
             (has_told || transfer_target(raft) == Some(to))
                 && is_other_voter(raft, to)
                 && is_as_asked
@@ -510,10 +565,12 @@ fn answers_truly(step: &CoreStep) -> CheckResult {
             raft.log().contains(id)
                 && matches!(payload(id.index), Some(Payload::Command(logged)) if logged == command)
         }
-        (Input::Reconfigure(change), Some(Answer::Proposed(id))) => {
-            raft.log().contains(id)
-                && matches!(payload(id.index), Some(Payload::Membership(to)) if is_next(raft, to) && is_ready(raft, change, to))
-        }
+        (Input::Reconfigure(change), Some(Answer::Proposed(id))) => match payload(id.index) {
+            Some(Payload::Membership(to)) => {
+                raft.log().contains(id) && is_next(raft, to) && is_ready(raft, change, to)
+            }
+            _ => false,
+        },
         (Input::Transfer(asked), Some(Answer::NotAVoter(to))) => {
             *asked == to && to != raft.id() && !is_other_voter(raft, to)
         }
@@ -525,6 +582,7 @@ fn answers_truly(step: &CoreStep) -> CheckResult {
         | (Input::Compact { .. }, Some(Answer::NotCompacted { .. })) => true,
         _ => false,
     };
+
     if is_true {
         Ok(())
     } else {
@@ -539,25 +597,29 @@ fn is_other_voter(raft: &Raft, id: NodeId) -> bool {
 /// Returns whether a request for the whole configuration `to` gets the right answer from every configuration in the
 /// log: accepted if it is one change away, and refused if it is the same or further away.
 fn is_next(raft: &Raft, to: &Membership) -> bool {
-    let earlier = raft.log().changes().map(|(_, members)| &**members);
-    std::iter::once(members_below(raft))
-        .chain(earlier)
-        .all(|from| {
-            let servers: BTreeSet<NodeId> = from.servers().chain(to.servers()).collect();
-            let distance = |id: &NodeId| match (from.standing(*id), to.standing(*id)) {
-                (was, is) if was == is => 0,
-                (Standing::NonMember, Standing::Voter) => 2,
-                _ => 1,
-            };
-            match (
-                servers.iter().map(distance).sum::<usize>(),
-                from.after(&Change::To(to.clone())),
-            ) {
-                (0, result) => result == Err(Refusal::NoChange),
-                (1, result) => result.as_ref() == Ok(to),
-                (steps, result) => result == Err(Refusal::TooFar { steps }),
-            }
-        })
+    let in_log = raft.log().changes().map(|(_, members)| &**members);
+    let mut configs = std::iter::once(members_below(raft)).chain(in_log);
+
+    configs.all(|from| {
+        let result = from.after(&Change::To(to.clone()));
+        match distance(from, to) {
+            0 => result == Err(Refusal::NoChange),
+            1 => result.as_ref() == Ok(to),
+            steps => result == Err(Refusal::TooFar { steps }),
+        }
+    })
+}
+
+/// Returns the number of single changes that lead from one configuration to another.
+fn distance(from: &Membership, to: &Membership) -> usize {
+    let servers: BTreeSet<NodeId> = from.servers().chain(to.servers()).collect();
+    let changes_of = |id| match (from.standing(id), to.standing(id)) {
+        (old, new) if old == new => 0,
+        // A new server becomes a learner first.
+        (Standing::NonMember, Standing::Voter) => 2,
+        _ => 1,
+    };
+    servers.into_iter().map(changes_of).sum()
 }
 
 /// Returns whether all new voters of `to`, the latest configuration, have every committed entry. After a round of
@@ -567,12 +629,7 @@ fn is_ready(leader: &Raft, change: &Change, to: &Membership) -> bool {
         Change::PromoteAfterRound { through, .. } => leader.commit().min(*through),
         _ => leader.commit(),
     };
-    let before = leader
-        .log()
-        .changes()
-        .rev()
-        .nth(1)
-        .map_or(members_below(leader), |(_, members)| members);
+    let previous = previous_members(leader);
     let has_all = |id| {
         leader
             .progress(id)
@@ -580,11 +637,12 @@ fn is_ready(leader: &Raft, change: &Change, to: &Membership) -> bool {
     };
     to.voters()
         .iter()
-        .all(|id| before.voters().contains(id) || has_all(id))
+        .all(|id| previous.voters().contains(id) || has_all(id))
 }
 
 fn is_true_refusal(raft: &Raft, refusal: Refusal) -> bool {
-    let (voters, commit) = (raft.membership().voters(), raft.commit());
+    let voters = raft.membership().voters();
+    let commit = raft.commit();
     let standing = |id| raft.membership().standing(id);
     match refusal {
         Refusal::InFlight { at, .. } => at.index > commit,
@@ -611,9 +669,11 @@ fn keeps_reads(step: &CoreStep) -> CheckResult {
     if let (Some(Input::Read(id)), Some(Answer::Reading)) = (step.input, step.effects.answer) {
         before.push(*id);
     }
+
     let answered = step.effects.reads().iter().map(|ReadAt { id, .. }| *id);
     let mut after: Vec<_> = unanswered(step.raft).into_iter().chain(answered).collect();
     after.extend(&step.effects.refused);
+
     before.sort_unstable();
     after.sort_unstable();
     if before == after {
@@ -637,19 +697,15 @@ pub fn disk_is_up_to_date(server: Observed) -> CheckResult {
             disk.term
         ));
     }
-    let memory = (
-        raft.term(),
-        raft.voted_for(),
-        raft.log().base(),
-        raft.log().after(after, usize::MAX),
-    );
-    let durable = (
-        disk.term,
-        disk.voted_for,
-        disk.log.base(),
-        disk.log.after(after, usize::MAX),
-    );
-    if !server.is_synced || memory == durable && raft.snapshot() == disk.snapshot.as_ref() {
+    if !server.is_synced {
+        return Ok(());
+    }
+
+    let log = raft.log();
+    let has_same_vote = raft.term() == disk.term && raft.voted_for() == disk.voted_for;
+    let has_same_log = log.base() == disk.log.base()
+        && log.after(after, usize::MAX) == disk.log.after(after, usize::MAX);
+    if has_same_vote && has_same_log && raft.snapshot() == disk.snapshot.as_ref() {
         return Ok(());
     }
     Err(format!(

@@ -105,11 +105,11 @@ impl Schedule {
     /// Returns an explanation if the condition does not hold, or if the servers never stop exchanging messages.
     pub fn holds(&self, servers: &[&Server]) -> CheckResult {
         // A run without a timeline is faster. Only a failure is run again with one, for the explanation.
-        let explain = |_| {
-            self.run(servers)
-                .map_err(|(why, timeline)| format!("{why}: {}", timeline.join(" · ")))
-        };
-        self.finish(&mut Run::default(), servers).or_else(explain)
+        if self.finish(&mut Run::default(), servers).is_ok() {
+            return Ok(());
+        }
+        self.run(servers)
+            .map_err(|(why, timeline)| format!("{why}: {}", timeline.join(" · ")))
     }
 
     /// Runs the schedule as [`holds`](Schedule::holds) does.
@@ -125,10 +125,10 @@ impl Schedule {
 
     /// Runs all phases and checks the goal. No search has taken these steps, so a panic of the core is reported here.
     fn finish(&self, run: &mut Run, servers: &[&Server]) -> CheckResult {
-        let ends = catch_panic(|| run.run_phases(servers, self.phases));
-        let ends =
-            ends.map_err(|panic| format!("the core panics: {}", panic_message(&*panic)))??;
-        (self.goal)(&ends)
+        match catch_panic(|| run.run_phases(servers, self.phases)) {
+            Ok(ends) => (self.goal)(&ends?),
+            Err(panic) => Err(format!("the core panics: {}", panic_message(&*panic))),
+        }
     }
 }
 
@@ -282,7 +282,9 @@ pub const LIVENESS: &[Property] = &[
             phases: &[
                 NO_FAULTS,
                 Phase {
-                    is_cut: |from, to| from.0 + to.0 == 4,
+                    is_cut: |from, to| {
+                        is_one_of(from, to, NodeId(1)) && is_one_of(from, to, NodeId(3))
+                    },
                     ..NO_FAULTS
                 },
             ],
@@ -342,22 +344,7 @@ pub const LIVENESS: &[Property] = &[
                     ..NO_FAULTS
                 },
             ],
-            goal: |ends| match ends.last().and_then(|servers| leader(servers)) {
-                // If every majority includes n1, its disk rightly holds up the commit.
-                Some(leader)
-                    if !leader
-                        .membership()
-                        .voters()
-                        .majority_satisfies(|id| id != NodeId(1)) =>
-                {
-                    Ok(())
-                }
-                Some(leader) if leader.commit() < leader.log().last().index => {
-                    Err(format!("{leader} has not committed its whole log"))
-                }
-                Some(_) => Ok(()),
-                None => Err("no server leads".into()),
-            },
+            goal: leader_commits_without_n1,
         }),
     },
     Property {
@@ -433,17 +420,7 @@ pub const LIVENESS: &[Property] = &[
                 },
                 NO_FAULTS,
             ],
-            goal: |ends| {
-                let has_removed = |leader: &Raft| {
-                    leader.membership().standing(NodeId(3)) == Standing::NonMember
-                        && leader.commit() == leader.log().last().index
-                };
-                if leader(&ends[0]).is_some_and(has_removed) {
-                    leader_is_stable(ends, None)
-                } else {
-                    Ok(())
-                }
-            },
+            goal: leader_is_stable_once_n3_is_removed,
         }),
     },
     Property {
@@ -525,13 +502,12 @@ pub const LIVENESS: &[Property] = &[
                 },
             ],
             goal: |ends| {
-                let (old, all) = (&ends[..3], ends);
-                if has_given_up_lease(old) {
-                    Ok(())
-                } else {
-                    no_read_is_open(old)
+                // The first read is at the old leader, which may have given up its lease during the search.
+                let before_transfer = &ends[..3];
+                if !has_given_up_lease(before_transfer) {
+                    no_read_is_open(before_transfer)?;
                 }
-                .and_then(|()| no_read_is_open(all))
+                no_read_is_open(ends)
             },
         }),
     },
@@ -634,41 +610,75 @@ fn successor(leader: &Raft) -> NodeId {
 
 /// Checks that a leadership transfer succeeded: the `successor` of the first phase's leader leads after the last phase.
 fn successor_leads(ends: &[Vec<Raft>]) -> CheckResult {
-    let leader_at_end =
-        |servers: Option<&Vec<Raft>>| servers.and_then(|servers| leader(servers).cloned());
-    let Some(was) = leader_at_end(ends.first()) else {
+    let Some(old_leader) = leader(first_phase(ends)) else {
         return Err("no server led in the first phase".into());
     };
-    let (next, is) = (successor(&was), leader_at_end(ends.last()));
-    if is.as_ref().map(Raft::id) == Some(next) {
+
+    let next = successor(old_leader);
+    let new_leader = leader(last_phase(ends));
+    if new_leader.map(Raft::id) == Some(next) {
         return Ok(());
     }
     Err(format!(
-        "{} was asked to transfer leadership to {next}, but now {is:?} leads",
-        was.id()
+        "{} was asked to transfer leadership to {next}, but now {new_leader:?} leads",
+        old_leader.id()
     ))
+}
+
+/// Returns the servers at the end of the first phase.
+fn first_phase(ends: &[Vec<Raft>]) -> &[Raft] {
+    ends.first().map_or(&[], Vec::as_slice)
+}
+
+/// Returns the servers at the end of the last phase.
+fn last_phase(ends: &[Vec<Raft>]) -> &[Raft] {
+    ends.last().map_or(&[], Vec::as_slice)
+}
+
+/// Checks that, at the end, the leader has committed its whole log, although the disk of n1 is stalled.
+fn leader_commits_without_n1(ends: &[Vec<Raft>]) -> CheckResult {
+    let Some(leader) = leader(last_phase(ends)) else {
+        return Err("no server leads".into());
+    };
+
+    // If every majority includes n1, its disk rightly holds up the commit.
+    let voters = leader.membership().voters();
+    let can_commit = voters.majority_satisfies(|id| id != NodeId(1));
+    if can_commit && leader.commit() < leader.log().last().index {
+        return Err(format!("{leader} has not committed its whole log"));
+    }
+    Ok(())
+}
+
+/// Checks that the leader of the first phase stays, if it has committed a configuration without n3.
+fn leader_is_stable_once_n3_is_removed(ends: &[Vec<Raft>]) -> CheckResult {
+    let Some(leader) = leader(first_phase(ends)) else {
+        return Ok(());
+    };
+
+    let is_removed = leader.membership().standing(NodeId(3)) == Standing::NonMember;
+    let is_committed = leader.commit() == leader.log().last().index;
+    if is_removed && is_committed {
+        leader_is_stable(ends, None)
+    } else {
+        Ok(())
+    }
 }
 
 /// Checks that, at the end, server `id` has committed all that any server had committed after the first phase.
 fn has_caught_up(ends: &[Vec<Raft>], id: NodeId) -> CheckResult {
-    let missed = ends
-        .first()
-        .into_iter()
-        .flatten()
-        .map(Raft::commit)
-        .max()
-        .unwrap_or_default();
-    let behind = ends
-        .last()
-        .into_iter()
-        .flatten()
-        .find(|raft| raft.id() == id && raft.commit() < missed);
-    behind.map_or(Ok(()), |raft| {
-        Err(format!(
-            "index {missed} was committed long ago, but {id} stays at {}",
-            raft.commit()
-        ))
-    })
+    let commits = first_phase(ends).iter().map(Raft::commit);
+    let missed = commits.max().unwrap_or_default();
+
+    for raft in last_phase(ends) {
+        if raft.id() == id && raft.commit() < missed {
+            return Err(format!(
+                "index {missed} was committed long ago, but {id} stays at {}",
+                raft.commit()
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Checks that the leader in `after` has a later snapshot than it had in `before`.
@@ -676,6 +686,7 @@ fn leader_has_compacted(before: &[Raft], after: &[Raft]) -> CheckResult {
     let Some(leader) = leader(after) else {
         return Err("no server leads".into());
     };
+
     let base = leader.log().base().index;
     let is_unchanged = before
         .iter()
@@ -692,38 +703,38 @@ fn leader_has_compacted(before: &[Raft], after: &[Raft]) -> CheckResult {
 
 /// Checks that, at the end, no server outside the leader's configuration would start an election.
 fn removed_servers_are_silent(ends: &[Vec<Raft>]) -> CheckResult {
-    let servers = ends.last().map_or(&[][..], Vec::as_slice);
+    let servers = last_phase(ends);
     let Some(members) = leader(servers).map(Raft::membership) else {
         return Err("no server leads".into());
     };
-    let campaigns = |raft: &&Raft| {
-        let mut raft = Raft::clone(raft);
-        raft.step(Time(0), Input::Timeout(Timer::Election))
-            .waits_for_disk()
-    };
-    let removed = servers
-        .iter()
-        .filter(|raft| members.standing(raft.id()) == Standing::NonMember)
-        .find(campaigns);
-    removed.map_or(Ok(()), |raft| {
-        Err(format!(
-            "{} is not in {members}, but still starts elections",
-            raft.id()
-        ))
-    })
+
+    for raft in servers {
+        if members.standing(raft.id()) != Standing::NonMember {
+            continue;
+        }
+
+        // A server that starts an election writes its new term to disk.
+        let effects = raft.clone().step(Time(0), Input::Timeout(Timer::Election));
+        if effects.waits_for_disk() {
+            return Err(format!(
+                "{} is not in {members}, but still starts elections",
+                raft.id()
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Returns whether the leader takes no lease for the rest of its term, because it has tried to transfer leadership.
 fn has_given_up_lease(ends: &[Vec<Raft>]) -> bool {
-    let leader = ends.last().and_then(|servers| leader(servers));
-    leader
+    leader(last_phase(ends))
         .and_then(Raft::reads)
         .is_some_and(|reads| reads.lease == LeaseState::GivenUp)
 }
 
 /// Checks that the leader has answered all reads. The property `requests are answered` checks that it drops none.
 fn no_read_is_open(ends: &[Vec<Raft>]) -> CheckResult {
-    let Some(leader) = ends.last().and_then(|servers| leader(servers)) else {
+    let Some(leader) = leader(last_phase(ends)) else {
         return Err("no server leads".into());
     };
     let open = unanswered(leader);
@@ -752,23 +763,22 @@ fn leader_is_stable(ends: &[Vec<Raft>], cut_off: Option<NodeId>) -> CheckResult 
     let (Some(before), Some(after)) = (ends.first(), ends.last()) else {
         return Ok(());
     };
-    let Some(was) = leader(before) else {
+    let Some(old) = leader(before) else {
         return Err("no server led in the first phase".into());
     };
-    if Some(was.id()) == cut_off {
+    if Some(old.id()) == cut_off {
         return Ok(());
     }
-    let is = leader(after);
-    if is.is_some_and(|is| (is.id(), is.term()) == (was.id(), was.term())) {
-        return Ok(());
-    }
-    let now = is.map_or("no server leads".to_string(), |is| {
-        format!("{} leads term {}", is.id(), is.term())
-    });
+
+    let now = match leader(after) {
+        Some(new) if new.id() == old.id() && new.term() == old.term() => return Ok(()),
+        Some(new) => format!("{} leads term {}", new.id(), new.term()),
+        None => "no server leads".to_string(),
+    };
     Err(format!(
         "{} led term {}, but now {now}",
-        was.id(),
-        was.term()
+        old.id(),
+        old.term()
     ))
 }
 
@@ -786,8 +796,8 @@ fn leader(servers: &[Raft]) -> Option<&Raft> {
 /// If configurations change, it is possible that the remaining servers cannot elect any of them. Then nothing is
 /// required.
 fn others_follow_one_leader(ends: &[Vec<Raft>], gone: &[NodeId]) -> CheckResult {
-    let last = ends.last().into_iter().flatten();
-    let servers: Vec<_> = last
+    let servers: Vec<_> = last_phase(ends)
+        .iter()
         .filter(|raft| !gone.contains(&raft.id()))
         .cloned()
         .collect();
@@ -795,20 +805,24 @@ fn others_follow_one_leader(ends: &[Vec<Raft>], gone: &[NodeId]) -> CheckResult 
     if !all.iter().any(|raft| Electable::of(raft, &all).is_some()) {
         return Ok(());
     }
+
     let Some(leader) = leader(&servers) else {
         return Err("no server leads".into());
     };
     let end = leader.log().last().index;
-    let mut followers = servers
-        .iter()
-        .filter(|raft| leader.membership().standing(raft.id()) > Standing::NonMember);
-    let behind = followers.find(|raft| raft.term() != leader.term() || raft.commit() != end);
-    behind.map_or(Ok(()), |raft| {
-        let (id, term, commit) = (raft.id(), raft.term(), raft.commit());
-        Err(format!(
-            "{} leads term {} with entries up to {end}, but {id} stays in term {term} with commitIndex {commit}",
-            leader.id(),
-            leader.term()
-        ))
-    })
+
+    for raft in &servers {
+        let is_member = leader.membership().standing(raft.id()) > Standing::NonMember;
+        if is_member && (raft.term() != leader.term() || raft.commit() != end) {
+            return Err(format!(
+                "{} leads term {} with entries up to {end}, but {} stays in term {} with commitIndex {}",
+                leader.id(),
+                leader.term(),
+                raft.id(),
+                raft.term(),
+                raft.commit()
+            ));
+        }
+    }
+    Ok(())
 }

@@ -18,20 +18,26 @@ pub fn electing_quorums_overlap(servers: &[Observed]) -> CheckResult {
     if !servers.iter().any(|server| has_changed(server.raft)) {
         return Ok(());
     }
+
     let rafts: Vec<_> = servers.iter().map(|server| server.raft).collect();
     let electable: Vec<_> = rafts
         .iter()
         .filter_map(|raft| Electable::of(raft, &rafts))
         .collect();
-    for (at, a) in electable.iter().enumerate() {
-        if let Some(b) = electable[at + 1..]
-            .iter()
-            .find(|b| a.can_be_elected_disjointly(b))
-        {
-            return Err(format!(
-                "{} can be elected under {} by a majority of {:?}, and {} under {} by a majority of {:?}",
-                a.id, a.members, a.supporters, b.id, b.members, b.supporters
-            ));
+
+    for (position, first) in electable.iter().enumerate() {
+        for second in &electable[position + 1..] {
+            if first.can_be_elected_disjointly(second) {
+                return Err(format!(
+                    "{} can be elected under {} by a majority of {:?}, and {} under {} by a majority of {:?}",
+                    first.id,
+                    first.members,
+                    first.supporters,
+                    second.id,
+                    second.members,
+                    second.supporters
+                ));
+            }
         }
     }
     Ok(())
@@ -49,20 +55,22 @@ impl<'a> Electable<'a> {
     /// Returns `candidate` if `servers` include a majority of its voters that would elect it.
     pub(crate) fn of(candidate: &'a Raft, servers: &[&Raft]) -> Option<Electable<'a>> {
         let members = candidate.membership();
-        let supports = |server: &&&Raft| {
-            members.voters().contains(server.id()) && server.log().last() <= candidate.log().last()
-        };
-        let supporters: BTreeSet<_> = servers
-            .iter()
-            .filter(supports)
-            .map(|server| server.id())
-            .collect();
-        let is_elected = members
+        let mut supporters = BTreeSet::new();
+        for server in servers {
+            let is_voter = members.voters().contains(server.id());
+            if is_voter && server.log().last() <= candidate.log().last() {
+                supporters.insert(server.id());
+            }
+        }
+
+        let has_majority = members
             .voters()
             .majority_satisfies(|voter| supporters.contains(&voter));
-        let id = candidate.id();
-        (may_lead(candidate) && is_elected).then_some(Electable {
-            id,
+        if !may_lead(candidate) || !has_majority {
+            return None;
+        }
+        Some(Electable {
+            id: candidate.id(),
             members,
             supporters,
         })
@@ -71,30 +79,44 @@ impl<'a> Electable<'a> {
     /// Returns whether both can be elected by disjoint sets of servers.
     fn can_be_elected_disjointly(&self, other: &Electable) -> bool {
         let shared = self.supporters.intersection(&other.supporters).count();
-        let has = |of: &Electable| (of.supporters.len(), of.members.voters().majority());
-        can_be_disjoint(has(self), has(other), shared)
+        can_be_disjoint(self.quorum(), other.quorum(), shared)
+    }
+
+    fn quorum(&self) -> Quorum {
+        Quorum {
+            available: self.supporters.len(),
+            needed: self.members.voters().majority(),
+        }
     }
 }
 
 /// Returns the configuration in force before the first change in the log: that of the snapshot, or else the initial
 /// one.
 pub(super) fn members_below(raft: &Raft) -> &Membership {
-    raft.snapshot()
-        .map_or(raft.config().initial_membership(), |snapshot| {
-            &snapshot.membership
-        })
+    match raft.snapshot() {
+        Some(snapshot) => &snapshot.membership,
+        None => raft.config().initial_membership(),
+    }
+}
+
+/// Returns the configuration in force before the last change in the log.
+pub(super) fn previous_members(raft: &Raft) -> &Membership {
+    match raft.log().changes().rev().nth(1) {
+        Some((_, members)) => members,
+        None => members_below(raft),
+    }
 }
 
 /// Checks that every majority of a configuration overlaps with every majority of the next one in the log.
 pub fn configurations_overlap(server: Observed) -> CheckResult {
     let first = members_below(server.raft);
     let mut before = first.voters();
-    for (at, members) in server.raft.log().changes() {
+    for (index, members) in server.raft.log().changes() {
         let after = members.voters();
         // A server that joins starts without a configuration: the first one in its log has no predecessor.
         if !before.is_empty() && !majorities_overlap(before, after) {
             return Err(format!(
-                "{}'s log changes from {before:?} to {members} at {at}: their majorities need not overlap",
+                "{}'s log changes from {before:?} to {members} at {index}: their majorities need not overlap",
                 server.id()
             ));
         }
@@ -106,16 +128,29 @@ pub fn configurations_overlap(server: Observed) -> CheckResult {
 /// Returns whether every majority of `a` overlaps with every majority of `b`.
 fn majorities_overlap(a: &Voters, b: &Voters) -> bool {
     let shared = a.iter().filter(|voter| b.contains(*voter)).count();
-    !can_be_disjoint((a.len(), a.majority()), (b.len(), b.majority()), shared)
+    let majority = |voters: &Voters| Quorum {
+        available: voters.len(),
+        needed: voters.majority(),
+    };
+    !can_be_disjoint(majority(a), majority(b), shared)
 }
 
-/// Returns whether `of_a` of the `a` servers in one set, and `of_b` of the `b` servers in another set, can be chosen so
-/// that no server is chosen twice. `shared` is the number of servers that are in both sets. Each choice takes servers
-/// outside the other set first.
-fn can_be_disjoint((a, of_a): (usize, usize), (b, of_b): (usize, usize), shared: usize) -> bool {
-    let from_shared =
-        |size: usize, wanted: usize| wanted.saturating_sub(size.saturating_sub(shared));
-    from_shared(a, of_a) + from_shared(b, of_b) <= shared
+/// A choice of `needed` servers from a set of `available` ones.
+#[derive(Clone, Copy)]
+struct Quorum {
+    available: usize,
+    needed: usize,
+}
+
+/// Returns whether two quorums can be chosen so that no server is in both. `shared` is the number of servers that are
+/// available to both.
+fn can_be_disjoint(first: Quorum, second: Quorum, shared: usize) -> bool {
+    // Each quorum first takes the servers that only it can have.
+    let needs_of_shared = |quorum: Quorum| {
+        let exclusive = quorum.available.saturating_sub(shared);
+        quorum.needed.saturating_sub(exclusive)
+    };
+    needs_of_shared(first) + needs_of_shared(second) <= shared
 }
 
 /// Checks that no log contains two configurations beyond the highest commitIndex that any server ever had.
@@ -128,14 +163,15 @@ pub fn one_change_in_flight(servers: &[Observed]) -> CheckResult {
         .map(|server| server.ghosts.highest_commit)
         .max()
         .unwrap_or_default();
+
     for server in servers {
-        let open: Vec<_> = server
+        let uncommitted: Vec<_> = server
             .raft
             .log()
             .changes()
-            .filter(|(at, _)| *at > committed)
+            .filter(|(index, _)| *index > committed)
             .collect();
-        if let [(first, _), (second, _), ..] = open.as_slice() {
+        if let [(first, _), (second, _), ..] = uncommitted.as_slice() {
             return Err(format!(
                 "{} has uncommitted changes at {first} and {second}; no server has committed beyond {committed}",
                 server.id()
@@ -151,7 +187,9 @@ pub fn voters_lead(server: Observed) -> CheckResult {
     if !raft.is_leader() || may_lead(raft) {
         return Ok(());
     }
-    let (id, term) = (server.id(), raft.term());
+
+    let id = server.id();
+    let term = raft.term();
     Err(format!(
         "{id} leads term {term}, but is not a voter in {}",
         raft.membership()
@@ -174,6 +212,7 @@ pub fn latest_is_in_use(server: Observed) -> CheckResult {
             raft.membership()
         ));
     }
+
     let Role::Leader { peers, .. } = raft.role() else {
         return Ok(());
     };
@@ -188,12 +227,13 @@ pub fn latest_is_in_use(server: Observed) -> CheckResult {
 /// Returns whether the server is a voter of its latest configuration, or was one before a change that it does not
 /// know to be committed. Derived from the log alone, independently of the core's rules.
 fn may_lead(raft: &Raft) -> bool {
-    let mut changes = raft.log().changes().rev();
-    let latest = changes.next();
-    let before = changes
-        .next()
-        .map_or(members_below(raft), |(_, members)| members);
-    let votes = |members: &Membership| members.standing(raft.id()) == Standing::Voter;
-    let leaves = latest.is_some_and(|(at, _)| at > raft.commit() && votes(before));
-    votes(raft.membership()) || leaves
+    let is_voter = |members: &Membership| members.standing(raft.id()) == Standing::Voter;
+    if is_voter(raft.membership()) {
+        return true;
+    }
+
+    let Some((latest_change, _)) = raft.log().changes().next_back() else {
+        return false;
+    };
+    latest_change > raft.commit() && is_voter(previous_members(raft))
 }

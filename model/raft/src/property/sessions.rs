@@ -14,11 +14,10 @@ pub fn exactly_once(server: Observed) -> CheckResult {
         return Ok(());
     };
     let id = server.id();
-    for (at, (command, again)) in machine.executed.iter().enumerate() {
-        if let Some((_, first)) = machine.executed[..at]
-            .iter()
-            .find(|(known, _)| known == command)
-        {
+
+    for (position, (command, again)) in machine.executed.iter().enumerate() {
+        let earlier = &machine.executed[..position];
+        if let Some((_, first)) = earlier.iter().find(|(known, _)| known == command) {
             let when = if first == again {
                 "when the same entry was applied again".to_string()
             } else {
@@ -29,15 +28,17 @@ pub fn exactly_once(server: Observed) -> CheckResult {
             ));
         }
     }
+
+    // The response to a command is the index of its first copy in the log.
     let applied = &server.ghosts.applied;
-    for (at, response) in &machine.answered {
-        let entry = server.ghosts.applied_at(*at);
+    for (index, response) in &machine.answered {
+        let entry = server.ghosts.applied_at(*index);
         let first = entry
             .and_then(|entry| first_index(applied, entry))
-            .unwrap_or(*at);
+            .unwrap_or(*index);
         if *response != first {
             return Err(format!(
-                "{id} answered {at} with the response of {response}, but executed the command at {first}"
+                "{id} answered {index} with the response of {response}, but executed the command at {first}"
             ));
         }
     }
@@ -50,41 +51,41 @@ pub fn matches_its_log(server: Observed) -> CheckResult {
     let Some(machine) = server.machine else {
         return Ok(());
     };
-    let applied = &server.ghosts.applied;
-    let end = usize::try_from(server.applied.0).unwrap_or(usize::MAX);
-    let expected = Expected::of(&applied[..applied.len().min(end)]);
-    let (id, applied) = (server.id(), server.applied);
+    let id = server.id();
+    let applied = server.applied;
+    let ever_applied = &server.ghosts.applied;
+    let end = usize::try_from(applied.0).unwrap_or(usize::MAX);
+    let expected = Expected::of(&ever_applied[..ever_applied.len().min(end)]);
+
     if machine.executed != expected.executed {
-        let (shown, expected) = (list(&machine.executed), list(&expected.executed));
         return Err(format!(
-            "{id} applied its log up to {applied} and executed {shown}, but the log holds {expected}"
+            "{id} applied its log up to {applied} and executed {}, but the log holds {}",
+            list(&machine.executed),
+            list(&expected.executed)
         ));
     }
+
     // A restart from a snapshot answers only later commands.
     if !expected.answered.ends_with(&machine.answered) {
-        let (shown, expected) = (&machine.answered, &expected.answered);
         return Err(format!(
-            "{id} answered {shown:?} (index, response), and should have answered {expected:?}"
+            "{id} answered {:?} (index, response), and should have answered {:?}",
+            machine.answered, expected.answered
         ));
     }
-    let open: Vec<_> = expected
-        .unused
-        .iter()
-        .chain(&expected.used)
-        .copied()
-        .collect();
-    let is_expected = |shown: &Vec<SessionId>| {
-        shown.len() == open.len() && open.iter().all(|session| shown.contains(session))
+
+    // The same sessions must be open, in any order.
+    let Some(open) = machine.open_sessions(applied) else {
+        return Ok(());
     };
-    match machine
-        .open_sessions(applied)
-        .filter(|shown| !is_expected(shown))
-    {
-        Some(shown) => Err(format!(
-            "{id} has the open sessions {shown:?}, and should have {open:?}"
-        )),
-        None => Ok(()),
+    let expected_open = [expected.unused, expected.used].concat();
+    let are_same = open.len() == expected_open.len()
+        && expected_open.iter().all(|session| open.contains(session));
+    if !are_same {
+        return Err(format!(
+            "{id} has the open sessions {open:?}, and should have {expected_open:?}"
+        ));
     }
+    Ok(())
 }
 
 /// The right result of applying some entries, computed without a session table.
@@ -101,7 +102,9 @@ struct Expected {
 impl Expected {
     fn of(applied: &[Entry]) -> Expected {
         let mut expected = Expected::default();
+        // The session of each client, and the highest number among its commands so far.
         let mut sessions: BTreeMap<Client, (SessionId, u64)> = BTreeMap::new();
+
         for Entry { id, payload } in applied {
             match payload {
                 Payload::Noop => _ = expected.open(id.index),
@@ -112,6 +115,8 @@ impl Expected {
                     let (session, latest) = sessions
                         .entry(client)
                         .or_insert_with(|| (expected.open(id.index), number));
+
+                    // A client sends a command only when it has the responses to all earlier ones.
                     *latest = number.max(*latest);
                     let is_acknowledged = number < *latest;
                     expected.apply(*session, is_acknowledged, command, id.index);
@@ -122,7 +127,8 @@ impl Expected {
         expected
     }
 
-    fn open(&mut self, at: Index) -> SessionId {
+    /// Opens a session. If the table is full, the oldest unused one expires, unless most sessions are in use.
+    fn open(&mut self, index: Index) -> SessionId {
         if self.unused.len() + self.used.len() == SESSIONS_MAX {
             let expiring = if 2 * self.unused.len() >= SESSIONS_MAX {
                 &mut self.unused
@@ -131,30 +137,39 @@ impl Expected {
             };
             expiring.remove(0);
         }
-        self.unused.push(SessionId(at));
-        SessionId(at)
+        self.unused.push(SessionId(index));
+        SessionId(index)
     }
 
-    fn apply(&mut self, session: SessionId, is_acknowledged: bool, command: &Command, at: Index) {
+    fn apply(
+        &mut self,
+        session: SessionId,
+        is_acknowledged: bool,
+        command: &Command,
+        index: Index,
+    ) {
         let is_open = self.unused.contains(&session) || self.used.contains(&session);
         if !is_open {
             return;
         }
+
+        // The session is now the most recently used one.
         self.unused.retain(|open| *open != session);
         self.used.retain(|open| *open != session);
         self.used.push(session);
         if is_acknowledged {
             return;
         }
+
         let first = self
             .executed
             .iter()
             .find(|(known, _)| known == command)
             .map(|(_, first)| *first);
         if first.is_none() {
-            self.executed.push((command.clone(), at));
+            self.executed.push((command.clone(), index));
         }
-        self.answered.push((at, first.unwrap_or(at)));
+        self.answered.push((index, first.unwrap_or(index)));
     }
 }
 
@@ -168,9 +183,9 @@ fn first_index(applied: &[Entry], entry: &Entry) -> Option<Index> {
 
 /// Formats executed commands: `[a1 at 2, b1 at 4]`.
 fn list(executed: &[(Command, Index)]) -> String {
-    let each: Vec<_> = executed
+    let items: Vec<_> = executed
         .iter()
-        .map(|(command, at)| format!("{command} at {at}"))
+        .map(|(command, index)| format!("{command} at {index}"))
         .collect();
-    format!("[{}]", each.join(", "))
+    format!("[{}]", items.join(", "))
 }

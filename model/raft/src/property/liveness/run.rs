@@ -130,19 +130,17 @@ impl Host {
             Timing::new(Span(HEARTBEAT), Span(election)).expect("heartbeats are more frequent");
 
         // The seed depends on the term too, so that the same server is not the first to time out in every state.
-        let seed = raft.term().0 << 32 | raft.id().0;
+        let seed = (raft.term().0 << 32) | raft.id().0;
         let mut driver = server.driver.clone();
         driver.start_timers(now, timing, seed);
 
+        // A snapshot that the server is taking is finished at once.
+        let compaction = server.saving.map(|through| snapshot::take(raft, through));
         Host {
             driver,
             writing: server.writing.clone(),
             received: server.received.clone(),
-            inputs: server
-                .saving
-                .map(|through| snapshot::take(raft, through))
-                .into_iter()
-                .collect(),
+            inputs: compaction.into_iter().collect(),
             retried: Vec::new(),
             stopwatch: first.checks_timers.then(|| Stopwatch::start(now, raft)),
         }
@@ -150,8 +148,10 @@ impl Host {
 
     /// Returns whether a timer that is due may fire in this phase, and counts it if it is a retry.
     fn lets_fire(&mut self, timer: Timer, phase: &Phase) -> bool {
+        if !phase.only_one_retry {
+            return true;
+        }
         match timer {
-            _ if !phase.only_one_retry => true,
             Timer::Commit => true,
             Timer::Retry(_) if !self.retried.contains(&timer) => {
                 self.retried.push(timer);
@@ -185,6 +185,7 @@ impl Run {
         let Some(first) = phases.first() else {
             return Ok(Vec::new());
         };
+
         // A lease of the search ends at a reading of its server's clock, so time must not go back for any server.
         self.now = servers
             .iter()
@@ -217,6 +218,8 @@ impl Run {
         if let Some(end) = &end {
             self.clone_from(end);
         }
+
+        // Remember this end for the moments that were not known yet.
         if !moments.is_empty() {
             let end = end.unwrap_or_else(|| Rc::new(self.clone()));
             REMEMBERED.with_borrow_mut(|remembered| {
@@ -258,20 +261,9 @@ impl Run {
                 moments.push(moment);
             }
 
-            let timeout = self
-                .hosts
-                .iter()
-                .filter_map(|host| host.driver.next_due())
-                .min();
-            let arrival = if self.delayed.is_empty() {
-                u64::MAX
-            } else {
-                (self.now + 1).next_multiple_of(HEARTBEAT)
-            };
-            let next = timeout
-                .map_or(u64::MAX, |due| due.0)
-                .min(arrival)
-                .min(proposal);
+            // Advance to the next timeout, slow message or proposal, or else to the end of the phase.
+            let arrival = self.next_arrival();
+            let next = self.next_timeout().min(arrival).min(proposal);
             self.advance_to(next.min(end.time))?;
             if next > end.time {
                 let Some(later) = end.postponed(|| self.needs_election(phase)) else {
@@ -294,11 +286,26 @@ impl Run {
         Err("timers are due again and again, while hardly any time passes".into())
     }
 
+    /// Returns the time at which the next timer of any server is due, or `u64::MAX` if none runs.
+    fn next_timeout(&self) -> u64 {
+        let deadlines = self.hosts.iter().filter_map(|host| host.driver.next_due());
+        deadlines.min().map_or(u64::MAX, |due| due.0)
+    }
+
+    /// Returns the time at which the messages on slow links arrive, or `u64::MAX` if there are none.
+    fn next_arrival(&self) -> u64 {
+        if self.delayed.is_empty() {
+            u64::MAX
+        } else {
+            (self.now + 1).next_multiple_of(HEARTBEAT)
+        }
+    }
+
     /// Lets the disks that are no longer stalled finish, and makes the request of the phase.
     fn begin_phase(&mut self, phase: &Phase) -> CheckResult {
-        for at in 0..self.hosts.len() {
-            self.hosts[at].retried.clear();
-            self.carry_out(at, phase);
+        for position in 0..self.hosts.len() {
+            self.hosts[position].retried.clear();
+            self.carry_out(position, phase);
         }
         if let Some(request) = phase.request {
             self.deliver_all(phase)?;
@@ -346,8 +353,8 @@ impl Run {
     fn fire_due_timers(&mut self, phase: &Phase) -> Result<bool, String> {
         let now = Time(self.now);
         let mut was_any_due = false;
-        for at in 0..self.hosts.len() {
-            let host = &mut self.hosts[at];
+        for position in 0..self.hosts.len() {
+            let host = &mut self.hosts[position];
             let Some(timer) = host.driver.due(now) else {
                 continue;
             };
@@ -361,7 +368,7 @@ impl Run {
                 stopwatch.check_timeout(now, timer, host.driver.raft().id())?;
             }
             host.inputs.push_back(Input::Timeout(timer));
-            self.carry_out(at, phase);
+            self.carry_out(position, phase);
         }
         Ok(was_any_due)
     }
@@ -374,15 +381,11 @@ impl Run {
             only_one_retry,
             ..
         } = phase;
+        // The faults are functions, so their addresses stand for them.
+        let faults = [is_cut as usize, is_slow as usize, is_stalled as usize];
+
         let mut hasher = SipHasher13::new();
-        (
-            [is_cut as usize, is_slow as usize, is_stalled as usize],
-            only_one_retry,
-            end,
-            proposal,
-            self,
-        )
-            .hash(&mut hasher);
+        (faults, only_one_retry, end, proposal, self).hash(&mut hasher);
         hasher.finish128().as_u128()
     }
 
@@ -399,10 +402,10 @@ impl Run {
 
     /// Sends a command to every server. Only a leader accepts it.
     fn propose_to_all(&mut self, phase: &Phase) {
-        for at in 0..self.hosts.len() {
-            let host = &mut self.hosts[at];
+        for position in 0..self.hosts.len() {
+            let host = &mut self.hosts[position];
             host.inputs.push_back(propose(host.driver.raft()));
-            self.carry_out(at, phase);
+            self.carry_out(position, phase);
         }
     }
 
@@ -418,14 +421,15 @@ impl Run {
     }
 
     fn deliver_all(&mut self, phase: &Phase) -> CheckResult {
-        let mut left = DELIVERIES_MAX;
+        let mut remaining = DELIVERIES_MAX;
         while let Some((from, to, message)) = self.in_flight.pop_front() {
             if (phase.is_cut)(from, to) {
                 continue;
             }
-            left = left
-                .checked_sub(1)
-                .ok_or("the servers exchange messages without end")?;
+            if remaining == 0 {
+                return Err("the servers exchange messages without end".into());
+            }
+            remaining -= 1;
             if (phase.is_slow)(from, to) {
                 self.delayed.push((from, to, message));
             } else {
@@ -436,26 +440,27 @@ impl Run {
     }
 
     fn deliver(&mut self, id: NodeId, input: Input, phase: &Phase) {
-        let Some(at) = self.rafts().position(|raft| raft.id() == id) else {
+        let Some(position) = self.rafts().position(|raft| raft.id() == id) else {
             return;
         };
-        self.hosts[at].inputs.push_back(input);
-        self.carry_out(at, phase);
+        self.hosts[position].inputs.push_back(input);
+        self.carry_out(position, phase);
     }
 
     /// Passes a server its inputs and carries out its outputs, until it has nothing to do or waits for a stalled disk.
-    fn carry_out(&mut self, at: usize, phase: &Phase) {
+    fn carry_out(&mut self, position: usize, phase: &Phase) {
         loop {
-            if let Some(input) = self.hosts[at].inputs.pop_front() {
-                self.step(at, input);
+            if let Some(input) = self.hosts[position].inputs.pop_front() {
+                self.step(position, input);
             }
+
             let Host {
                 driver,
                 writing,
                 received,
                 inputs,
                 ..
-            } = &mut self.hosts[at];
+            } = &mut self.hosts[position];
             let Output {
                 messages,
                 batch,
@@ -464,22 +469,29 @@ impl Run {
                 chunks_to_store,
                 ..
             } = driver.output();
-            let (raft, id) = (driver.raft(), driver.raft().id());
-            let sent = messages
-                .into_iter()
-                .chain(chunks_to_send.iter().map(|chunk| snapshot::read(id, chunk)));
-            self.in_flight
-                .extend(sent.map(|(to, message)| (id, to, message)));
+            let raft = driver.raft();
+            let id = raft.id();
+
+            let chunks = chunks_to_send.iter().map(|chunk| snapshot::read(id, chunk));
+            for (to, message) in messages.into_iter().chain(chunks) {
+                self.in_flight.push_back((id, to, message));
+            }
+
+            // Work for the disk is done at once, and each result becomes an input. A stalled disk holds only the batch.
             *writing = writing.take().or(batch);
             if let Some(batch) = writing.take_if(|_| !(phase.is_stalled)(id)) {
-                inputs.extend(batch.write(|_| Ok::<(), Infallible>(())));
+                let Ok(confirmation) = batch.write(|_| Ok::<(), Infallible>(()));
+                inputs.push_back(confirmation);
             }
             received.add(chunks_to_store);
-            inputs.extend(std::iter::from_fn(|| received.store()));
-            inputs.extend(apply.into_iter().filter_map(|apply| match apply {
-                Apply::TakeSnapshot(through) => Some(snapshot::take(raft, through)),
-                _ => None,
-            }));
+            while let Some(report) = received.store() {
+                inputs.push_back(report);
+            }
+            for work in apply {
+                if let Apply::TakeSnapshot(through) = work {
+                    inputs.push_back(snapshot::take(raft, through));
+                }
+            }
             if inputs.is_empty() {
                 return;
             }
@@ -487,11 +499,11 @@ impl Run {
     }
 
     /// Passes a server one input.
-    fn step(&mut self, at: usize, input: Input) {
+    fn step(&mut self, position: usize, input: Input) {
         let now = Time(self.now);
         let Host {
             driver, stopwatch, ..
-        } = &mut self.hosts[at];
+        } = &mut self.hosts[position];
         let before = term_and_role(driver.raft());
         driver.step_observed(now, input, |raft, effects| {
             if let Some(stopwatch) = stopwatch {

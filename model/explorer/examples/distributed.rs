@@ -20,11 +20,10 @@ use stateright::actor::{ActorModel, Network};
 
 fn main() -> Result<(), Error> {
     match env::args().nth(1).as_deref() {
-        Some("paxos") => run(&Bare(paxos(
-            3,
-            3,
-            Network::new_unordered_nonduplicating([]),
-        ))),
+        Some("paxos") => {
+            let network = Network::new_unordered_nonduplicating([]);
+            run(&Bare(paxos(3, 3, network)))
+        }
         _ => run(&Bare(raft(3, Network::new_unordered_nonduplicating([])))),
     }
 }
@@ -50,28 +49,28 @@ impl<M: System> System for Bare<M> {
     }
 }
 
+/// Returns the argument at this position as a number, or 0 if it is missing or no number.
+fn number_argument(position: usize) -> usize {
+    let argument = env::args().nth(position).unwrap_or_default();
+    argument.parse().unwrap_or(0)
+}
+
 fn run<S: System>(model: &S) -> Result<(), Error> {
-    let number = |at: usize| {
-        env::args()
-            .nth(at)
-            .and_then(|word| word.parse().ok())
-            .unwrap_or(0)
-    };
-    let explorer = explore(model)
+    let depth = number_argument(2);
+    let threads = number_argument(3);
+    let process = number_argument(4);
+
+    let mut explorer = explore(model)
         .keep_going()
-        .threads(number(3))
+        .threads(threads)
         .mode(Mode::Fingerprints { seed: 0 });
-    let explorer = match number(2) {
-        0 => explorer,
-        depth => explorer.max_depth(u32::try_from(depth).unwrap_or(u32::MAX)),
-    };
-    let explorer = match env::args().nth(5) {
-        Some(hosts) => {
-            let hosts = hosts.split(',').map(Into::into).collect();
-            explorer.distributed(Cluster::new(number(4), hosts))
-        }
-        None => explorer,
-    };
+    if depth > 0 {
+        explorer = explorer.max_depth(u32::try_from(depth).unwrap_or(u32::MAX));
+    }
+    if let Some(hosts) = env::args().nth(5) {
+        let hosts = hosts.split(',').map(Into::into).collect();
+        explorer = explorer.distributed(Cluster::new(process, hosts));
+    }
     let report = explorer.run()?;
     let progress = &report.progress;
     println!(

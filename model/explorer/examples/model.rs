@@ -29,13 +29,15 @@ impl Model for Doorway {
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
-        actions.extend(
-            (0..2).map(|me| match (state.at_door[me], state.at_door[1 - me]) {
+        for me in 0..2 {
+            let other = 1 - me;
+            let action = match (state.at_door[me], state.at_door[other]) {
                 (false, _) => Action::Approach(me),
                 (true, true) => Action::StepBack(me),
                 (true, false) => Action::Pass(me),
-            }),
-        );
+            };
+            actions.push(action);
+        }
     }
 
     fn next_state(&self, state: &State, action: Action) -> Option<State> {

@@ -34,6 +34,7 @@ impl System for Bounded {
         };
         // Reads one server: evaluated once for each server state.
         let elected = |_: Id, server: &State| server.role == Role::Leader;
+
         vec![
             Property {
                 expectation: Expectation::Always,

@@ -113,17 +113,25 @@ pub(super) fn view_key(view: &impl Debug) -> u128 {
 
 /// Returns the new id of a node. Numbers that are not ids remain.
 fn new_id(id: u64, by: &Permutation) -> u64 {
-    let place = id
-        .checked_sub(1)
-        .and_then(|place| usize::try_from(place).ok());
-    place
-        .and_then(|place| by.places().get(place))
-        .map_or(id, |new| *new as u64 + 1)
+    match place_of(id).and_then(|place| by.places().get(place)) {
+        Some(new_place) => *new_place as u64 + 1,
+        None => id,
+    }
+}
+
+/// Returns the position of a node, counted from 0. `None` for the id 0, which no node has.
+fn place_of(id: u64) -> Option<usize> {
+    usize::try_from(id.checked_sub(1)?).ok()
+}
+
+/// Returns an input with all nodes renamed.
+fn renamed_input<N: Node>(original: &InputOf<N>, by: &Permutation) -> InputOf<N> {
+    input::<N>(N::rename_input(&original.value, &|id| new_id(id, by)))
 }
 
 /// Returns a message with all nodes renamed.
-pub(super) fn renamed_message<N: Node>(of: &MessageOf<N>, by: &Permutation) -> MessageOf<N> {
-    message::<N>(N::rename_message(&of.value, &|id| new_id(id, by)))
+pub(super) fn renamed_message<N: Node>(original: &MessageOf<N>, by: &Permutation) -> MessageOf<N> {
+    message::<N>(N::rename_message(&original.value, &|id| new_id(id, by)))
 }
 
 /// Returns an event with all nodes renamed.
@@ -133,22 +141,20 @@ pub(super) fn renamed_event<N: Node>(event: &EventOf<N>, by: &Permutation) -> Ev
             from: new_id(*from, by),
             message: renamed_message::<N>(message, by),
         },
-        Event::Input(of) => {
-            Event::Input(input::<N>(N::rename_input(&of.value, &|id| new_id(id, by))))
-        }
+        Event::Input(input) => Event::Input(renamed_input::<N>(input, by)),
         Event::Restart => Event::Restart,
     }
 }
 
 /// One element of a node's history ([`Past`]): an event, or a renaming of all nodes.
-enum Step<N: Node> {
+enum PastEntry<N: Node> {
     Event(EventOf<N>),
     /// All nodes were renamed here, for symmetry reduction. Earlier events are stored with the old names.
     Renaming(Permutation),
 }
 
 /// The events that led to the state of a node, the last one first.
-pub(super) struct Past<N: Node>(Option<Arc<(Past<N>, Step<N>)>>);
+pub(super) struct Past<N: Node>(Option<Arc<(Past<N>, PastEntry<N>)>>);
 
 impl<N: Node> Clone for Past<N> {
     fn clone(&self) -> Self {
@@ -157,22 +163,27 @@ impl<N: Node> Clone for Past<N> {
 }
 
 impl<N: Node> Past<N> {
-    fn then(&self, step: Step<N>) -> Past<N> {
-        Past(Some(Arc::new((self.clone(), step))))
+    fn then(&self, entry: PastEntry<N>) -> Past<N> {
+        Past(Some(Arc::new((self.clone(), entry))))
     }
 
     /// Returns the events, oldest first.
     fn events(&self) -> Vec<EventOf<N>> {
-        let (mut events, mut names, mut rest) = (Vec::new(), None::<Permutation>, self);
-        while let Some(link) = &rest.0 {
-            match (&link.1, &names) {
-                (Step::Event(event), None) => events.push(event.clone()),
-                (Step::Event(event), Some(names)) => events.push(renamed_event::<N>(event, names)),
-                (Step::Renaming(by), None) => names = Some(by.clone()),
-                (Step::Renaming(by), Some(later)) => names = Some(by.then(later)),
+        let mut events = Vec::new();
+
+        // Walk backwards. `renaming` combines all renamings that came after the current entry.
+        let mut renaming: Option<Permutation> = None;
+        let mut rest = self;
+        while let Some((earlier, entry)) = rest.0.as_deref() {
+            match (entry, &renaming) {
+                (PastEntry::Event(event), None) => events.push(event.clone()),
+                (PastEntry::Event(event), Some(by)) => events.push(renamed_event::<N>(event, by)),
+                (PastEntry::Renaming(by), None) => renaming = Some(by.clone()),
+                (PastEntry::Renaming(by), Some(later)) => renaming = Some(by.then(later)),
             }
-            rest = &link.0;
+            rest = earlier;
         }
+
         events.reverse();
         events
     }
@@ -242,10 +253,9 @@ pub struct Replay<N: Node> {
 
 impl<N: Node> Clone for Replay<N> {
     fn clone(&self) -> Self {
-        let (start, lifetimes) = (Arc::clone(&self.start), Arc::clone(&self.lifetimes));
         Replay {
-            start,
-            lifetimes,
+            start: Arc::clone(&self.start),
+            lifetimes: Arc::clone(&self.lifetimes),
             limits: self.limits.clone(),
             ..*self
         }
@@ -259,12 +269,10 @@ pub(super) fn number(id: Id) -> u64 {
 
 /// Returns stateright's id of a node.
 fn actor_id(number: u64) -> Id {
-    let place = number
-        .checked_sub(1)
-        .and_then(|place| usize::try_from(place).ok());
-    Id::from(
-        place.unwrap_or_else(|| panic!("a message was sent to node {number}; the first node is 1")),
-    )
+    let Some(place) = place_of(number) else {
+        panic!("a message was sent to node {number}; the first node is 1");
+    };
+    Id::from(place)
 }
 
 /// Returns the messages that a node has sent since the last call.
@@ -303,7 +311,7 @@ impl<N: Node> Replay<N> {
 
     /// Rebuilds the state of node `id`: starts a new node, and replays `events` on it.
     pub(super) fn recreate(&self, id: u64, events: &[EventOf<N>]) -> N {
-        let mut node = self.start(id).0;
+        let (mut node, _) = self.start(id);
         for event in events {
             node = apply(node, event);
             // These messages were sent long ago, so they need no texts.
@@ -326,8 +334,16 @@ impl<N: Node> Replay<N> {
 
     /// Returns the inputs that are possible, sorted and without duplicates.
     pub(super) fn inputs(&self, node: &N) -> Vec<InputOf<N>> {
+        let is_allowed = |input: &InputOf<N>| {
+            let Some(index) = self.limit_of(input) else {
+                return true;
+            };
+            let (limit, _) = self.limits[index];
+            limit > 0
+        };
+
         let mut inputs: Vec<_> = node.inputs().into_iter().map(input::<N>).collect();
-        inputs.retain(|input| self.limit_of(input).is_none_or(|at| self.limits[at].0 > 0));
+        inputs.retain(is_allowed);
         sort_short(&mut inputs, Ord::cmp);
         inputs.dedup();
         inputs
@@ -337,13 +353,17 @@ impl<N: Node> Replay<N> {
     fn state(&self, node: &N, before: Option<&NodeState<N>>, past: Past<N>) -> NodeState<N> {
         let view = node.view();
         let raft = self.raft.map(|raft| raft(&view));
-        let new = (&Record::default(), &RaftState::default());
-        let (record, was) = before
-            .and_then(|before| Some((&before.record, before.raft.as_ref()?)))
-            .unwrap_or(new);
-        let record = raft
-            .as_ref()
-            .map_or_else(Record::default, |raft| record.after(was, raft));
+
+        let mut record = Record::default();
+        if let Some(now) = &raft {
+            record = if let Some(before) = before
+                && let Some(raft_before) = &before.raft
+            {
+                before.record.after(raft_before, now)
+            } else {
+                Record::first(now)
+            };
+        }
         NodeState {
             inputs: self.inputs(node),
             key: view_key(&view),
@@ -359,11 +379,12 @@ impl<N: Node> Replay<N> {
         let Some(raft) = self.raft else {
             return Record::default();
         };
-        let mut node = self.start(id).0;
+
+        let (mut node, _) = self.start(id);
         let mut now = raft(&node.view());
-        let mut record = Record::default().after(&RaftState::default(), &now);
+        let mut record = Record::first(&now);
         for event in past.events() {
-            node = happen(node, &event).0;
+            (node, _) = happen(node, &event);
             let before = std::mem::replace(&mut now, raft(&node.view()));
             record = record.after(&before, &now);
         }
@@ -389,15 +410,18 @@ impl<N: Node> Replay<N> {
     ) -> NodeState<N> {
         let view = N::rename_view(&state.view, &|id| new_id(id, by));
         let raft = self.raft.map(|raft| raft(&view));
-        let rename = |of: &InputOf<N>| input::<N>(N::rename_input(&of.value, &|id| new_id(id, by)));
+
+        let rename = |input| renamed_input::<N>(input, by);
         let mut inputs: Vec<_> = state.inputs.iter().map(rename).collect();
         sort_short(&mut inputs, Ord::cmp);
-        let past = state.past.then(Step::Renaming(by.clone()));
+
         // Entries can name nodes. Those that have left the view can only be renamed by repeating the past.
+        let past = state.past.then(PastEntry::Renaming(by.clone()));
         let record = Record {
             led: state.record.led.clone(),
             ..self.record(new_id(number(id), by), &past)
         };
+
         NodeState {
             inputs,
             key: view_key(&view),
@@ -408,6 +432,7 @@ impl<N: Node> Replay<N> {
         }
     }
 
+    /// Executes an event at the node in `state`, and passes its messages and its possible inputs to stateright.
     pub(super) fn step(
         &self,
         id: Id,
@@ -418,24 +443,22 @@ impl<N: Node> Replay<N> {
         let _printing = Print::Once.set();
         let before = self.restore(id, state);
         let (node, sent) = happen(before, &event);
-        let next = self.state(
-            &node,
-            Some(state),
-            state.past.then(Step::Event(event.clone())),
-        );
-        if let Some((before, after)) = state.raft.as_ref().zip(next.raft.as_ref()) {
+
+        let past = state.past.then(PastEntry::Event(event.clone()));
+        let next = self.state(&node, Some(state), past);
+        if let (Some(before), Some(after)) = (&state.raft, &next.raft) {
             self.lifetimes.record_step(before, after);
         }
         send(sent, out);
+
         // Each possible input is modelled as a stateright timer. The timer that just fired is no longer set.
-        for gone in state
-            .inputs
-            .iter()
-            .filter(|input| !next.inputs.contains(input))
-        {
-            let gone = Event::Input(gone.clone());
-            if gone != event {
-                out.cancel_timer(gone);
+        for input in &state.inputs {
+            if next.inputs.contains(input) {
+                continue;
+            }
+            let timer = Event::Input(input.clone());
+            if timer != event {
+                out.cancel_timer(timer);
             }
         }
         for input in &next.inputs {
@@ -447,6 +470,7 @@ impl<N: Node> Replay<N> {
         if event == Event::Restart {
             out.set_timer(event, model_timeout());
         }
+
         if next != **state {
             *state = Cow::Owned(next);
         }
@@ -470,10 +494,13 @@ impl<N: Node> Actor for Replay<N> {
         let (node, sent) = self.start(number(id));
         send(sent, out);
         let state = self.state(&node, None, Past(None));
-        let inputs = state.inputs.iter().cloned().map(Event::Input);
-        inputs
-            .chain(self.restarts.then_some(Event::Restart))
-            .for_each(|timer| out.set_timer(timer, model_timeout()));
+
+        for input in &state.inputs {
+            out.set_timer(Event::Input(input.clone()), model_timeout());
+        }
+        if self.restarts {
+            out.set_timer(Event::Restart, model_timeout());
+        }
         state
     }
 
@@ -485,15 +512,8 @@ impl<N: Node> Actor for Replay<N> {
         message: MessageOf<N>,
         out: &mut Out<Self>,
     ) {
-        self.step(
-            id,
-            state,
-            Event::Deliver {
-                from: number(src),
-                message,
-            },
-            out,
-        );
+        let from = number(src);
+        self.step(id, state, Event::Deliver { from, message }, out);
     }
 
     fn on_timeout(

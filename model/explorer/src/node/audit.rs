@@ -28,6 +28,9 @@ const SAMPLE_EVERY: usize = 4;
 /// Numbers of times that an input without a visible effect is repeated.
 const REPETITIONS: [usize; 8] = [1, 1, 2, 3, 5, 10, 30, 200];
 
+/// The first events that led to each view, by the node's id and the hash of the view.
+type KnownViews<N> = HashMap<(u64, u128), Vec<EventOf<N>>>;
+
 /// Statistics of an [audit](Nodes::audit). If `compared` is low, an audit without errors proves little.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -56,39 +59,55 @@ impl<N: Node> Nodes<N> {
 
     pub(super) fn audit_until(&self, executions: u64, panics_max: u64) -> Result<Audit, Error> {
         let mut audit = Audit::default();
-        let mut known: HashMap<(u64, u128), Vec<EventOf<N>>> = HashMap::new();
-        let (mut random, mut idle) = (Random(0), Idle::<N>::new());
+        let mut known = KnownViews::<N>::new();
+        let mut idle = Idle::<N>::new();
+        let mut random = Random(0);
+
         for _ in 0..executions {
-            let (histories, has_panicked) = execute(self, &mut random, &mut idle)?;
-            audit.panics += u64::from(has_panicked);
+            let outcome = execute(self, &mut random, &mut idle)?;
+            audit.panics += u64::from(outcome.has_panicked);
             if audit.panics == panics_max {
                 break;
             }
+
+            let histories = outcome.histories;
             if !histories.is_empty() {
-                self.repeat_idle_input(
-                    &histories[random.below(histories.len())],
-                    &idle,
-                    &mut random,
-                )?;
+                let history = &histories[random.below(histories.len())];
+                self.repeat_idle_input(history, &idle, &mut random)?;
             }
-            for history in histories {
+            for history in &histories {
                 audit.events += history.events.len() as u64;
-                for (at, view) in history.views.iter().enumerate() {
-                    let (past, future) = history.events.split_at(at);
-                    match known.entry((history.id, *view)) {
-                        Vacant(place) => drop(place.insert(past.to_vec())),
-                        Occupied(other)
-                            if *other.get() != past && random.below(SAMPLE_EVERY) == 0 =>
-                        {
-                            audit.compared += 1;
-                            self.compare(history.id, [past, other.get()], future)?;
-                        }
-                        Occupied(_) => {}
+                audit.compared += self.compare_with_known(history, &mut known, &mut random)?;
+            }
+        }
+        Ok(audit)
+    }
+
+    /// Adds the views of a history to `known`. For a sample of those that other events have led to before, tests that the
+    /// rest of the history would have been the same. Returns the number of these tests.
+    fn compare_with_known(
+        &self,
+        history: &History<N>,
+        known: &mut KnownViews<N>,
+        random: &mut Random,
+    ) -> Result<u64, Error> {
+        let mut compared = 0;
+        for (moment, view) in history.views.iter().enumerate() {
+            let (past, future) = history.events.split_at(moment);
+            match known.entry((history.id, *view)) {
+                Vacant(entry) => {
+                    entry.insert(past.to_vec());
+                }
+                Occupied(entry) => {
+                    let other_past = entry.get();
+                    if *other_past != past && random.below(SAMPLE_EVERY) == 0 {
+                        compared += 1;
+                        self.compare(history.id, [past, other_past], future)?;
                     }
                 }
             }
         }
-        Ok(audit)
+        Ok(compared)
     }
 
     /// Repeats an input without a visible effect at a random moment. Neither the repetitions nor the rest of the
@@ -99,21 +118,22 @@ impl<N: Node> Nodes<N> {
         idle: &Idle<N>,
         random: &mut Random,
     ) -> Result<(), Error> {
-        let at = random.below(history.views.len());
-        let inputs = idle.get(&(history.id, history.views[at]));
-        let Some(input) = inputs.and_then(|inputs| inputs.iter().nth(random.below(inputs.len())))
-        else {
+        let moment = random.below(history.views.len());
+        let Some(inputs) = idle.get(&(history.id, history.views[moment])) else {
             return Ok(());
         };
-        let repeated =
-            vec![Event::Input(input.clone()); REPETITIONS[random.below(REPETITIONS.len())]];
-        let (past, future) = history.events.split_at(at);
-        self.compare(
-            history.id,
-            [past, &[past, &repeated[..1]].concat()],
-            &repeated,
-        )?;
-        self.compare(history.id, [past, &[past, &repeated].concat()], future)
+        let Some(input) = inputs.iter().nth(random.below(inputs.len())) else {
+            return Ok(());
+        };
+        let count = REPETITIONS[random.below(REPETITIONS.len())];
+        let repeated = vec![Event::Input(input.clone()); count];
+
+        let (past, future) = history.events.split_at(moment);
+        let past_with_one = [past, &repeated[..1]].concat();
+        self.compare(history.id, [past, &past_with_one], &repeated)?;
+
+        let past_with_all = [past, &repeated].concat();
+        self.compare(history.id, [past, &past_with_all], future)
     }
 
     /// Returns an error if the two event lists in `pasts` give node `id` equal views, but different reactions to the
@@ -135,17 +155,21 @@ impl<N: Node> Nodes<N> {
     fn outcomes(&self, id: u64, past: &[EventOf<N>], future: &[EventOf<N>]) -> Vec<Observation<N>> {
         let mut outcomes = Vec::new();
         let run = || {
-            let (_printing, actor) = (Print::Once.set(), &self.model.actors[0]);
+            let _printing = Print::Once.set();
+            let actor = &self.model.actors[0];
             let mut node = actor.recreate(id, past);
-            outcomes.push((node.view(), actor.inputs(&node), Vec::new()));
+            outcomes.push(Observation::of(actor, &node, Vec::new()));
+
             for event in future {
                 let (next, mut sent) = happen(node, event);
                 node = next;
+
+                // The order of messages matters only in a queue, and only among those to the same receiver.
                 match NetworkKind::of(&self.model.init_network) {
-                    NetworkKind::Queues => sort_short(&mut sent, |a, b| a.0.cmp(&b.0)),
+                    NetworkKind::Queues => sort_short(&mut sent, |(a, _), (b, _)| a.cmp(b)),
                     NetworkKind::Set | NetworkKind::Bag => sort_short(&mut sent, Ord::cmp),
                 }
-                outcomes.push((node.view(), actor.inputs(&node), sent));
+                outcomes.push(Observation::of(actor, &node, sent));
             }
         };
         // A panic ends the list of outcomes. Its message is not compared.
@@ -155,62 +179,67 @@ impl<N: Node> Nodes<N> {
 
     /// Returns whether the two event lists in `pasts` give node `id` equal views, but different reactions to `future`.
     fn differ(&self, id: u64, pasts: [&[EventOf<N>]; 2], future: &[EventOf<N>]) -> bool {
-        let [one, other] = pasts.map(|past| self.outcomes(id, past, future));
-        let view = |outcomes: &[Observation<N>]| outcomes.first().map(|(view, ..)| view.clone());
-        view(&one).is_some() && view(&one) == view(&other) && one != other
+        let [first, second] = pasts.map(|past| self.outcomes(id, past, future));
+        let (Some(first_start), Some(second_start)) = (first.first(), second.first()) else {
+            return false;
+        };
+        first_start.view == second_start.view && first != second
     }
 
     /// Returns an error with as few events as possible that show the difference.
     fn explain(&self, id: u64, pasts: [Vec<EventOf<N>>; 2], future: &[EventOf<N>]) -> Error {
-        let [mut one, mut other] = pasts;
+        let [mut first, mut second] = pasts;
         let mut future = future.to_vec();
         shorten(&mut future, |future| {
-            self.differ(id, [&one, &other], future)
+            self.differ(id, [&first, &second], future)
         });
-        shorten(&mut one, |one| self.differ(id, [one, &other], &future));
-        shorten(&mut other, |other| self.differ(id, [&one, other], &future));
-        let [was, is] = [&one, &other].map(|past| self.outcomes(id, past, &future));
-        let pairs = was
-            .iter()
-            .map(Some)
-            .chain([None])
-            .zip(is.iter().map(Some).chain([None]));
-        let (a, b) = pairs
-            .into_iter()
-            .find(|(a, b)| a != b)
+        shorten(&mut first, |first| {
+            self.differ(id, [first, &second], &future)
+        });
+        shorten(&mut second, |second| {
+            self.differ(id, [&first, second], &future)
+        });
+
+        // Find the first outcome that differs. After a panic, one of the lists is shorter.
+        let first_outcomes = self.outcomes(id, &first, &future);
+        let second_outcomes = self.outcomes(id, &second, &future);
+        let position = (0..=future.len())
+            .find(|&position| first_outcomes.get(position) != second_outcomes.get(position))
             .expect("a difference");
-        let list = |events: &[EventOf<N>]| {
-            let line = |same: &[EventOf<N>]| match same.len() {
-                1 => format!("\n    {}", describe(&same[0])),
-                count => format!("\n    {} ({count} times)", describe(&same[0])),
-            };
-            let lines: Vec<_> = events.chunk_by(PartialEq::eq).map(line).collect();
-            if lines.is_empty() {
-                "\n    nothing".to_string()
-            } else {
-                lines.concat()
-            }
-        };
+
         Error::View(format!(
             "n{id} had the view\n    {:?}\n  after these events:{}\n  and also after these:{}\n  \
              With the next events, it does different things:{}\n  {}",
-            was[0].0,
-            list(&one),
-            list(&other),
-            list(&future),
-            difference::<N>(a, b)
+            first_outcomes[0].view,
+            list_events::<N>(&first),
+            list_events::<N>(&second),
+            list_events::<N>(&future),
+            difference(first_outcomes.get(position), second_outcomes.get(position))
         ))
     }
 }
 
+/// Lists events, each on a new line. Equal events in a row share one line.
+fn list_events<N: Node>(events: &[EventOf<N>]) -> String {
+    if events.is_empty() {
+        return "\n    nothing".to_string();
+    }
+
+    let line = |run: &[EventOf<N>]| match run.len() {
+        1 => format!("\n    {}", describe(&run[0])),
+        count => format!("\n    {} ({count} times)", describe(&run[0])),
+    };
+    events.chunk_by(PartialEq::eq).map(line).collect()
+}
+
 /// Removes events from a list, as long as `holds` returns true for the rest.
 fn shorten<E: Clone>(events: &mut Vec<E>, holds: impl Fn(&[E]) -> bool) {
-    let mut before = usize::MAX;
-    while events.len() < before {
-        before = events.len();
-        for at in (0..before).rev() {
+    let mut previous_length = usize::MAX;
+    while events.len() < previous_length {
+        previous_length = events.len();
+        for index in (0..previous_length).rev() {
             let mut fewer = events.clone();
-            fewer.remove(at);
+            fewer.remove(index);
             if holds(&fewer) {
                 *events = fewer;
             }
@@ -219,15 +248,24 @@ fn shorten<E: Clone>(events: &mut Vec<E>, holds: impl Fn(&[E]) -> bool) {
 }
 
 /// Names the first difference between two outcomes of the same event.
-fn difference<N: Node>(a: Option<&Observation<N>>, b: Option<&Observation<N>>) -> String {
-    let (Some(a), Some(b)) = (a, b) else {
+fn difference<N: Node>(first: Option<&Observation<N>>, second: Option<&Observation<N>>) -> String {
+    let (Some(first), Some(second)) = (first, second) else {
         return "One of the two panics.".to_string();
     };
-    let [of_a, of_b] = [a, b].map(|(view, ..)| show::fields(view).fields);
-    let fields = of_a.iter().zip(&of_b).find(|(a, b)| a != b);
-    match fields {
-        Some((a, b)) => format!("Its view then has `{a}` or `{b}`."),
-        None if a.2 != b.2 => format!("It then sends {:?} or {:?}.", a.2, b.2),
-        None => format!("Its possible inputs are then {:?} or {:?}.", a.1, b.1),
+
+    let first_fields = show::fields(&first.view).fields;
+    let second_fields = show::fields(&second.view).fields;
+    for (field, other) in first_fields.iter().zip(&second_fields) {
+        if field != other {
+            return format!("Its view then has `{field}` or `{other}`.");
+        }
     }
+
+    if first.sent != second.sent {
+        return format!("It then sends {:?} or {:?}.", first.sent, second.sent);
+    }
+    format!(
+        "Its possible inputs are then {:?} or {:?}.",
+        first.inputs, second.inputs
+    )
 }

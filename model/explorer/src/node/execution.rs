@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::actor::{EventOf, InputOf, MessageOf, Sent, happen, view_key};
+use super::actor::{EventOf, InputOf, MessageOf, Replay, Sent, happen, view_key};
 use super::{Event, Node, Nodes};
 use crate::api::error::Error;
 use crate::api::system::System;
@@ -13,8 +13,46 @@ use crate::store::hash::Random;
 /// Maximum number of events in an execution.
 const EVENTS_MAX: usize = 100;
 
-/// Outcome of an event at a node: its view, its possible inputs, and the messages that it sent.
-pub(super) type Observation<N> = (<N as Node>::View, Vec<InputOf<N>>, Sent<N>);
+/// Outcome of an event at a node.
+pub(super) struct Observation<N: Node> {
+    pub view: N::View,
+    /// Inputs that are possible after the event.
+    pub inputs: Vec<InputOf<N>>,
+    pub sent: Sent<N>,
+}
+
+impl<N: Node> Observation<N> {
+    /// Observes a node that has just sent these messages.
+    pub(super) fn of(actor: &Replay<N>, node: &N, sent: Sent<N>) -> Observation<N> {
+        Observation {
+            view: node.view(),
+            inputs: actor.inputs(node),
+            sent,
+        }
+    }
+}
+
+impl<N: Node> PartialEq for Observation<N> {
+    fn eq(&self, other: &Self) -> bool {
+        self.view == other.view && self.inputs == other.inputs && self.sent == other.sent
+    }
+}
+
+/// Result of a random execution.
+pub(super) struct Outcome<N: Node> {
+    /// One history for each node.
+    pub histories: Vec<History<N>>,
+    pub has_panicked: bool,
+}
+
+/// An event that is possible now.
+struct Choice<N: Node> {
+    /// Position of the node at which it happens.
+    place: usize,
+    event: EventOf<N>,
+    /// For a delivery, the position of its message among those on their way.
+    flight: Option<usize>,
+}
 
 /// Events of one node in one execution, and their outcomes.
 pub(super) struct History<N: Node> {
@@ -38,6 +76,7 @@ struct Flight<M> {
 /// Inputs without a visible effect, by the node's id and the hash of its view.
 pub(super) type Idle<N> = HashMap<(u64, u128), BTreeSet<InputOf<N>>>;
 
+/// A random execution in progress.
 struct Execution<'a, N: Node> {
     cluster: &'a Nodes<N>,
     idle: &'a mut Idle<N>,
@@ -46,16 +85,16 @@ struct Execution<'a, N: Node> {
     nodes: Vec<Option<N>>,
     histories: Vec<History<N>>,
     flights: Vec<Flight<MessageOf<N>>>,
+    /// Amount of each budget that is used up.
     spent: Vec<u32>,
 }
 
 /// Runs the cluster at random, until nothing more can happen or a node panics. Inputs in `idle` are not tried again.
-/// Returns the histories, and whether a node has panicked.
 pub(super) fn execute<N: Node>(
     cluster: &Nodes<N>,
     random: &mut Random,
     idle: &mut Idle<N>,
-) -> Result<(Vec<History<N>>, bool), Error> {
+) -> Result<Outcome<N>, Error> {
     let mut execution = Execution {
         cluster,
         idle,
@@ -65,139 +104,157 @@ pub(super) fn execute<N: Node>(
         flights: Vec::new(),
         spent: vec![0; cluster.budgets().len()],
     };
-    for (id, actor) in (1..).zip(&cluster.model.actors) {
-        let (node, sent) = actor.start(id);
-        let outcome = (node.view(), actor.inputs(&node), sent);
-        execution.histories.push(History {
-            id,
-            events: Vec::new(),
-            outcomes: Vec::new(),
-            views: Vec::new(),
-        });
-        execution.nodes.push(None);
-        execution.record(execution.nodes.len() - 1, node, outcome);
-    }
+    execution.start_nodes();
+
+    let mut has_panicked = false;
     for _ in 0..EVENTS_MAX {
-        let mut events = execution.events();
-        if events.is_empty() {
+        let mut choices = execution.choices();
+        if choices.is_empty() {
             break;
         }
+
         // Messages usually arrive before anything else happens. Otherwise, elections would rarely succeed.
-        if random.below(8) > 0 && events.iter().any(|(.., flight)| flight.is_some()) {
-            events.retain(|(.., flight)| flight.is_some());
+        let is_delivery = |choice: &Choice<N>| choice.flight.is_some();
+        if random.below(8) > 0 && choices.iter().any(is_delivery) {
+            choices.retain(is_delivery);
         }
-        let (place, event, flight) = events.swap_remove(random.below(events.len()));
-        if !execution.step(place, event, flight)? {
-            return Ok((execution.histories, true));
+
+        let choice = choices.swap_remove(random.below(choices.len()));
+        let delivered = choice.flight;
+        has_panicked = !execution.step(choice)?;
+        if has_panicked {
+            break;
         }
+
         // If every message stayed in a duplicating network, most events would be duplicates.
-        if let Some(at) =
-            flight.filter(|_| execution.network != NetworkKind::Set || random.below(4) > 0)
+        if let Some(flight) = delivered
+            && (execution.network != NetworkKind::Set || random.below(4) > 0)
         {
-            execution.flights.remove(at);
+            execution.flights.remove(flight);
         }
     }
-    Ok((execution.histories, false))
+
+    Ok(Outcome {
+        histories: execution.histories,
+        has_panicked,
+    })
 }
 
 impl<N: Node> Execution<'_, N> {
-    /// Returns all events that are possible now, each with the index of its node. A delivery also has the index of its
-    /// message in `flights`.
-    fn events(&self) -> Vec<(usize, EventOf<N>, Option<usize>)> {
-        let budgets = self.cluster.budgets();
-        let may = |event: &EventOf<N>| {
-            self.cluster
-                .budget_of(event)
-                .is_none_or(|at| self.spent[at] < budgets[at])
-        };
-        let mut events = Vec::new();
-        for (place, history) in self.histories.iter().enumerate() {
-            let (_, inputs, _) = &history.outcomes[history.events.len()];
-            let local = inputs
-                .iter()
-                .cloned()
-                .map(Event::Input)
-                .chain([Event::Restart]);
-            events.extend(local.filter(may).map(|event| (place, event, None)));
-            let is_first = |at: usize| {
-                let (first, flight) = (&self.flights[..at], &self.flights[at]);
-                self.network != NetworkKind::Queues
-                    || !first
-                        .iter()
-                        .any(|other| (other.from, other.to) == (flight.from, flight.to))
-            };
-            let arrivals = self
-                .flights
-                .iter()
-                .enumerate()
-                .filter(|(at, flight)| flight.to == history.id && is_first(*at));
-            events.extend(arrivals.map(|(at, Flight { from, message, .. })| {
-                (
-                    place,
-                    Event::Deliver {
-                        from: *from,
-                        message: message.clone(),
-                    },
-                    Some(at),
-                )
-            }));
+    fn start_nodes(&mut self) {
+        for (id, actor) in (1..).zip(&self.cluster.model.actors) {
+            let (node, sent) = actor.start(id);
+            let outcome = Observation::of(actor, &node, sent);
+
+            let place = self.nodes.len();
+            self.histories.push(History {
+                id,
+                events: Vec::new(),
+                outcomes: Vec::new(),
+                views: Vec::new(),
+            });
+            self.nodes.push(None);
+            self.record(place, node, outcome);
         }
-        events
+    }
+
+    /// Returns all events that are possible now.
+    fn choices(&self) -> Vec<Choice<N>> {
+        let budgets = self.cluster.budgets();
+        let is_affordable = |event: &EventOf<N>| match self.cluster.budget_of(event) {
+            Some(budget) => self.spent[budget] < budgets[budget],
+            None => true,
+        };
+
+        let mut choices = Vec::new();
+        for (place, history) in self.histories.iter().enumerate() {
+            let latest = &history.outcomes[history.events.len()];
+            let inputs = latest.inputs.iter().cloned().map(Event::Input);
+            for event in inputs.chain([Event::Restart]).filter(is_affordable) {
+                choices.push(Choice {
+                    place,
+                    event,
+                    flight: None,
+                });
+            }
+
+            for (position, flight) in self.flights.iter().enumerate() {
+                if flight.to == history.id && self.can_arrive(position) {
+                    let event = Event::Deliver {
+                        from: flight.from,
+                        message: flight.message.clone(),
+                    };
+                    choices.push(Choice {
+                        place,
+                        event,
+                        flight: Some(position),
+                    });
+                }
+            }
+        }
+        choices
+    }
+
+    /// Returns whether the message at this position can arrive now. In a queue, it waits for the earlier ones of its link.
+    fn can_arrive(&self, position: usize) -> bool {
+        if self.network != NetworkKind::Queues {
+            return true;
+        }
+
+        let flight = &self.flights[position];
+        let mut earlier = self.flights[..position].iter();
+        !earlier.any(|other| other.from == flight.from && other.to == flight.to)
     }
 
     /// Executes an event. Returns false if the node panics.
-    fn step(
-        &mut self,
-        place: usize,
-        event: EventOf<N>,
-        flight: Option<usize>,
-    ) -> Result<bool, Error> {
+    fn step(&mut self, choice: Choice<N>) -> Result<bool, Error> {
+        let Choice {
+            place,
+            event,
+            flight,
+        } = choice;
         let history = &self.histories[place];
-        let (id, at) = (history.id, history.events.len());
-        let (before, key) = (history.outcomes[at].0.clone(), history.views[at]);
-        let is_dead = flight.is_some_and(|at| {
-            let Flight {
-                from,
-                message,
-                is_dead,
-                ..
-            } = &self.flights[at];
-            *is_dead || N::is_dead(&before, *from, &message.value)
+        let id = history.id;
+        let latest = history.events.len();
+        let view = history.outcomes[latest].view.clone();
+        let key = history.views[latest];
+
+        let is_dead = flight.is_some_and(|position| {
+            let flight = &self.flights[position];
+            flight.is_dead || N::is_dead(&view, flight.from, &flight.message.value)
         });
+
         let node = self.nodes[place].take().expect("a running node");
-        let run = || {
+        let result = catch(|| {
             let _printing = Print::Once.set();
             let (node, sent) = happen(node, &event);
-            let outcome = (
-                node.view(),
-                self.cluster.model.actors[place].inputs(&node),
-                sent,
-            );
+            let outcome = Observation::of(&self.cluster.model.actors[place], &node, sent);
             (node, outcome)
+        });
+
+        // A dead message must have no effect. From the others, learn how long their types of message live.
+        let is_ignored = match &result {
+            Ok((_, outcome)) => outcome.view == view && outcome.sent.is_empty(),
+            Err(_) => false,
         };
-        let result = catch(run);
-        let is_ignored =
-            matches!(&result, Ok((_, (view, _, sent))) if *view == before && sent.is_empty());
         if is_dead && !is_ignored {
             return Err(Error::NotDead(format!("n{id} {}", describe(&event))));
         }
-        if let (Event::Deliver { message, .. }, false) = (&event, is_ignored) {
-            self.cluster.record_effect(&before, message);
+        if !is_ignored && let Event::Deliver { message, .. } = &event {
+            self.cluster.record_effect(&view, message);
         }
         let Ok((node, outcome)) = result else {
             return Ok(false);
         };
-        match (&event, self.cluster.budget_of(&event)) {
-            // As in the exploration, an input without an effect does not count towards its limit.
-            (Event::Input(input), _) if is_ignored => {
-                self.idle
-                    .entry((id, key))
-                    .or_default()
-                    .insert(input.clone());
-            }
-            (_, Some(budget)) => self.spent[budget] += 1,
-            _ => {}
+
+        // As in the exploration, an input without an effect does not count towards its limit.
+        if is_ignored && let Event::Input(input) = &event {
+            let idle_inputs = self.idle.entry((id, key)).or_default();
+            idle_inputs.insert(input.clone());
+        } else if let Some(budget) = self.cluster.budget_of(&event) {
+            self.spent[budget] += 1;
         }
+
         self.histories[place].events.push(event);
         self.record(place, node, outcome);
         Ok(true)
@@ -205,20 +262,22 @@ impl<N: Node> Execution<'_, N> {
 
     /// Records the outcome of an event, or of the start.
     fn record(&mut self, place: usize, node: N, mut outcome: Observation<N>) {
-        let (id, key) = (self.histories[place].id, view_key(&outcome.0));
+        let id = self.histories[place].id;
+        let key = view_key(&outcome.view);
         if let Some(idle) = self.idle.get(&(id, key)) {
-            outcome.1.retain(|input| !idle.contains(input));
+            outcome.inputs.retain(|input| !idle.contains(input));
         }
-        let (view, _, sent) = &outcome;
-        let new = sent.iter().map(|(to, message)| (id, *to, message.clone()));
-        self.flights.extend(new.map(|(from, to, message)| Flight {
-            from,
-            to,
-            message,
-            is_dead: false,
-        }));
+
+        for (to, message) in &outcome.sent {
+            self.flights.push(Flight {
+                from: id,
+                to: *to,
+                message: message.clone(),
+                is_dead: false,
+            });
+        }
         for flight in self.flights.iter_mut().filter(|flight| flight.to == id) {
-            flight.is_dead |= N::is_dead(view, flight.from, &flight.message.value);
+            flight.is_dead |= N::is_dead(&outcome.view, flight.from, &flight.message.value);
         }
         self.histories[place].outcomes.push(outcome);
         self.histories[place].views.push(key);

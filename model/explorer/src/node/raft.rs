@@ -147,12 +147,15 @@ impl RaftState {
         let name = |id: &u64| format!("n{id}");
         let entries = (self.snapshot + 1..).zip(&self.log);
         let progress = self.progress.iter().filter(|_| self.role == Role::Leader);
+
         ServerState {
             role: self.role,
             term: self.term,
             vote: self.vote.as_ref().map(name),
             leader: self.leader.as_ref().map(name),
-            progress: progress.map(|(id, of)| (name(id), *of)).collect(),
+            progress: progress
+                .map(|(id, progress)| (name(id), *progress))
+                .collect(),
             log: entries.map(|(index, entry)| entry.show(index)).collect(),
             commit: self.commit,
             snapshot: (self.snapshot > 0).then_some(self.snapshot),
@@ -203,42 +206,58 @@ impl<V: PartialEq> Placed<V> {
 
     /// Returns whether both have the same index, term and content, and no different predecessors.
     pub(super) fn is_same(&self, other: &Placed<V>) -> bool {
-        (self.index, self.term, &self.value) == (other.index, other.term, &other.value)
-            && self
-                .previous_term
-                .zip(other.previous_term)
-                .is_none_or(|(a, b)| a == b)
+        let predecessors_agree = match (self.previous_term, other.previous_term) {
+            (Some(term), Some(other_term)) => term == other_term,
+            _ => true,
+        };
+        self.index == other.index
+            && self.term == other.term
+            && self.value == other.value
+            && predecessors_agree
     }
 }
 
 impl Record {
+    /// Returns the record of a node that has just started in the state `now`.
+    pub fn first(now: &RaftState) -> Record {
+        Record::default().after(&RaftState::default(), now)
+    }
+
     /// Returns the record after a step of the node from the state `before` to the state `now`.
     pub fn after(&self, before: &RaftState, now: &RaftState) -> Record {
         let mut record = self.clone();
-        if now.role == Role::Leader && (before.role, before.term) != (now.role, now.term) {
+
+        let has_led = before.role == Role::Leader && before.term == now.term;
+        if now.role == Role::Leader && !has_led {
             // Two wins of a term are a violation already. Counting more would make the exploration endless.
-            if self.led.iter().filter(|term| **term == now.term).count() < 2 {
+            let wins = self.led.iter().filter(|term| **term == now.term).count();
+            if wins < 2 {
                 record.led.push(now.term);
             }
         }
+
+        // Keep the first entry that the node considers committed at each index.
         let commit = usize::try_from(now.commit).unwrap_or(usize::MAX);
         if commit > record.committed.len() {
             record.committed.resize(commit, None);
             record.committed_in = now.term;
         }
-        for (index, entry) in (1..=now.commit)
-            .zip(&mut record.committed)
-            .filter(|(_, entry)| entry.is_none())
-        {
-            *entry = now.entry(index).cloned();
+        for (index, entry) in (1..=now.commit).zip(&mut record.committed) {
+            if entry.is_none() {
+                *entry = now.entry(index).cloned();
+            }
         }
-        let not_compacted = before.placed().filter(|placed| placed.index > now.snapshot);
-        record
-            .discarded
-            .extend(not_compacted.map(|placed| placed.with(placed.value.to_string())));
-        record
-            .discarded
-            .retain(|old| !now.placed().any(|held| held.is_same(&old.borrowed())));
+
+        // An entry is discarded if the node has had it, has not compacted it, and does not have it now.
+        for placed in before.placed() {
+            if placed.index > now.snapshot {
+                record
+                    .discarded
+                    .insert(placed.with(placed.value.to_string()));
+            }
+        }
+        let is_held = |old: &Placed<String>| now.placed().any(|held| held.is_same(&old.borrowed()));
+        record.discarded.retain(|old| !is_held(old));
         record
     }
 

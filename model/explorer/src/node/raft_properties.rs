@@ -12,7 +12,11 @@ use super::{Node, NodeState, Nodes};
 use crate::api::system::{Property, Reads};
 
 /// A node's Raft state, and the record of its past.
-type Seen<'a> = (&'a RaftState, &'a Record);
+#[derive(Clone, Copy)]
+struct Seen<'a> {
+    raft: &'a RaftState,
+    record: &'a Record,
+}
 
 const ELECTION_SAFETY: &str = "Election Safety";
 const LOG_MATCHING: &str = "Log Matching";
@@ -20,15 +24,22 @@ const LEADER_COMPLETENESS: &str = "Leader Completeness";
 const STATE_MACHINE_SAFETY: &str = "State Machine Safety";
 const NEXT_ABOVE_MATCH: &str = "nextIndex above matchIndex";
 
-fn election_safety((_, a): Seen, (_, b): Seen) -> bool {
-    !a.led.iter().any(|term| b.led.contains(term))
+fn is_leader(node: Seen) -> bool {
+    node.raft.role == Role::Leader
 }
 
-fn wins_each_term_once((_, past): Seen) -> bool {
-    past.led
-        .iter()
-        .enumerate()
-        .all(|(at, term)| !past.led[..at].contains(term))
+fn knows_committed_entry(node: Seen) -> bool {
+    node.record.committed().next().is_some()
+}
+
+fn election_safety(node: Seen, other: Seen) -> bool {
+    let mut terms = node.record.led.iter();
+    !terms.any(|term| other.record.led.contains(term))
+}
+
+fn wins_each_term_once(node: Seen) -> bool {
+    let terms = &node.record.led;
+    (0..terms.len()).all(|position| !terms[..position].contains(&terms[position]))
 }
 
 /// Checks Log Matching on the entries that servers ever had, each with its server. This is the induction step of §5.3:
@@ -63,50 +74,44 @@ pub fn state_machine_safety<S: Copy, E: Copy + PartialEq>(
     committed: impl IntoIterator<Item = (S, u64, E)>,
 ) -> Result<(), ([S; 2], u64)> {
     let mut known = BTreeMap::new();
-    committed
-        .into_iter()
-        .try_for_each(|(server, index, entry)| {
-            let (first, other) = *known.entry(index).or_insert((server, entry));
-            if other == entry {
-                Ok(())
-            } else {
-                Err(([first, server], index))
-            }
-        })
+    for (server, index, entry) in committed {
+        let (first_server, first_entry) = *known.entry(index).or_insert((server, entry));
+        if first_entry != entry {
+            return Err(([first_server, server], index));
+        }
+    }
+    Ok(())
 }
 
-fn logs_match((a, a_past): Seen, (b, b_past): Seen) -> bool {
-    log_matching(
-        a_past
-            .ever_held(a)
-            .chain(b_past.ever_held(b))
-            .map(|entry| ((), entry)),
-    )
-    .is_ok()
+fn logs_match(node: Seen, other: Seen) -> bool {
+    let held = node.record.ever_held(node.raft);
+    let held_by_other = other.record.ever_held(other.raft);
+    log_matching(held.chain(held_by_other).map(|entry| ((), entry))).is_ok()
 }
 
-fn leader_completeness((leader, _): Seen, (_, other): Seen) -> bool {
-    leader.term <= other.committed_in || has_committed((leader, other))
+fn leader_completeness(leader: Seen, other: Seen) -> bool {
+    leader.raft.term <= other.record.committed_in || has_committed(leader.raft, other.record)
 }
 
 /// Returns whether a leader has the committed entries of a record. Its own are earlier, whatever its term is now.
-fn has_committed((leader, record): Seen) -> bool {
+fn has_committed(leader: &RaftState, record: &Record) -> bool {
     let has = |(index, entry)| index <= leader.snapshot || leader.entry(index) == Some(entry);
     leader.role != Role::Leader || record.committed().all(has)
 }
 
-fn commits_match((_, a): Seen, (state, b): Seen) -> bool {
-    let now = (1..=state.commit).filter_map(|index| Some((index, state.entry(index)?)));
-    let committed = a.committed().chain(b.committed()).chain(now);
+fn commits_match(node: Seen, other: Seen) -> bool {
+    // A record keeps only the first entry at each index, so the present log is compared, too.
+    let raft = other.raft;
+    let present = (1..=raft.commit).filter_map(|index| Some((index, raft.entry(index)?)));
+    let recorded = node.record.committed().chain(other.record.committed());
+
+    let committed = recorded.chain(present);
     state_machine_safety(committed.map(|(index, entry)| ((), index, entry))).is_ok()
 }
 
-fn next_above_match(raft: &RaftState) -> bool {
-    raft.role != Role::Leader
-        || raft
-            .progress
-            .values()
-            .all(|progress| progress.next > progress.matched)
+fn next_above_match(node: Seen) -> bool {
+    let mut followers = node.raft.progress.values();
+    !is_leader(node) || followers.all(|progress| progress.next > progress.matched)
 }
 
 /// Returns the properties that [`Raft`](super::raft::Raft) lists, for a cluster of `count` nodes.
@@ -116,8 +121,9 @@ pub(super) fn all<N: Node>(count: usize) -> Vec<Property<Nodes<N>>> {
         if count == 1 {
             return of_one(Expectation::Always, name, with_itself);
         }
-        let holds = move |(_, a): (Id, &NodeState<N>), (_, b): (Id, &NodeState<N>)| {
-            with_itself(seen(a)) && with_other(seen(a), seen(b))
+
+        let holds = move |(_, node): (Id, &NodeState<N>), (_, other): (Id, &NodeState<N>)| {
+            with_itself(seen(node)) && with_other(seen(node), seen(other))
         };
         Property {
             expectation: Expectation::Always,
@@ -125,26 +131,21 @@ pub(super) fn all<N: Node>(count: usize) -> Vec<Property<Nodes<N>>> {
             reads: Reads::Pair(Box::new(holds)),
         }
     };
+
     vec![
         compared(ELECTION_SAFETY, election_safety, wins_each_term_once),
         compared(LOG_MATCHING, logs_match, |node| logs_match(node, node)),
-        compared(LEADER_COMPLETENESS, leader_completeness, has_committed),
+        compared(LEADER_COMPLETENESS, leader_completeness, |node| {
+            has_committed(node.raft, node.record)
+        }),
         compared(STATE_MACHINE_SAFETY, commits_match, |node| {
             commits_match(node, node)
         }),
-        of_one(Expectation::Always, NEXT_ABOVE_MATCH, |(raft, _)| {
-            next_above_match(raft)
+        of_one(Expectation::Always, NEXT_ABOVE_MATCH, next_above_match),
+        of_one(Expectation::Sometimes, "a leader is elected", is_leader),
+        of_one(Expectation::Sometimes, "an entry is committed", |node| {
+            node.raft.commit > 0
         }),
-        of_one(
-            Expectation::Sometimes,
-            "a leader is elected",
-            |(raft, _)| raft.role == Role::Leader,
-        ),
-        of_one(
-            Expectation::Sometimes,
-            "an entry is committed",
-            |(raft, _)| raft.commit > 0,
-        ),
     ]
 }
 
@@ -152,20 +153,19 @@ pub(super) fn all<N: Node>(count: usize) -> Vec<Property<Nodes<N>>> {
 pub(super) fn preconditions<N: Node>() -> Vec<Property<Nodes<N>>> {
     let needs = |name, data| of_one(Expectation::Sometimes, name, data);
     vec![
-        needs(ELECTION_SAFETY, |(raft, _)| raft.role == Role::Leader),
-        needs(LOG_MATCHING, |(raft, _)| !raft.log.is_empty()),
-        needs(LEADER_COMPLETENESS, |(raft, past)| {
-            raft.role == Role::Leader && past.committed().next().is_some()
+        needs(ELECTION_SAFETY, is_leader),
+        needs(LOG_MATCHING, |node| !node.raft.log.is_empty()),
+        needs(LEADER_COMPLETENESS, |node| {
+            is_leader(node) && knows_committed_entry(node)
         }),
-        needs(STATE_MACHINE_SAFETY, |(_, past)| {
-            past.committed().next().is_some()
-        }),
-        needs(NEXT_ABOVE_MATCH, |(raft, _)| {
-            raft.role == Role::Leader && !raft.progress.is_empty()
+        needs(STATE_MACHINE_SAFETY, knows_committed_entry),
+        needs(NEXT_ABOVE_MATCH, |node| {
+            is_leader(node) && !node.raft.progress.is_empty()
         }),
     ]
 }
 
+/// Returns a property that reads one node at a time.
 fn of_one<N: Node>(
     expectation: Expectation,
     name: &'static str,
@@ -179,11 +179,9 @@ fn of_one<N: Node>(
 }
 
 fn seen<N: Node>(state: &NodeState<N>) -> Seen<'_> {
-    (
-        state
-            .raft
-            .as_ref()
-            .expect("`Nodes::raft` sets how to read a view"),
-        &state.record,
-    )
+    let raft = state.raft.as_ref();
+    Seen {
+        raft: raft.expect("`Nodes::raft` sets how to read a view"),
+        record: &state.record,
+    }
 }

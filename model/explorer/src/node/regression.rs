@@ -1,6 +1,6 @@
 //! Writes the path to a violation as a test.
 
-use std::fmt::Debug;
+use std::fmt::{Debug, Write};
 
 use stateright::actor::{ActorModelAction, Network};
 
@@ -37,17 +37,27 @@ struct Flight<M> {
 }
 
 /// One step of the test.
-struct Step {
+struct TestStep {
     id: u64,
     statement: String,
     /// True if a message of this step is delivered later.
     is_used: bool,
 }
 
+/// The code with which a test finds out whether the nodes still reach the violation.
+struct Checks {
+    /// Statements between the start of the nodes and the first event.
+    before: String,
+    /// Statements after the last event, with the result of the execution.
+    after: String,
+    /// Helper functions that the test needs.
+    helpers: String,
+}
+
 /// Part of the test that is already written. The first steps start the nodes.
 struct Test<M> {
     flights: Vec<Flight<M>>,
-    steps: Vec<Step>,
+    steps: Vec<TestStep>,
     duplicates: bool,
 }
 
@@ -67,71 +77,54 @@ pub(super) fn write<N: Node>(
         steps: Vec::new(),
         duplicates,
     };
+
     let mut nodes: Vec<N> = Vec::new();
     for (id, actor) in (1..).zip(&cluster.model.actors) {
         let (node, sent) = actor.start(id);
         test.add(id, String::new(), &sent);
         nodes.push(node);
     }
-    let first: Vec<_> = nodes
-        .iter()
-        .map(|node| format!("{:?}", node.view()))
-        .collect();
-    for (left, action) in (0..violation.path.len()).rev().zip(&violation.path) {
+    let first_views = views(&nodes);
+
+    // Repeat the path, to learn which step sends each message that is delivered.
+    let ends_in_panic = violation.message.is_some();
+    for (position, action) in violation.path.iter().enumerate() {
         let (id, event) = match action {
-            ActorModelAction::Deliver { src, dst, msg } => (
-                *dst,
-                Event::Deliver {
-                    from: number(*src),
-                    message: msg.clone(),
-                },
-            ),
+            ActorModelAction::Deliver { src, dst, msg } => {
+                let from = number(*src);
+                let message = msg.clone();
+                (*dst, Event::Deliver { from, message })
+            }
             ActorModelAction::Timeout(id, event) => (*id, event.clone()),
             // A lost message is one that is never delivered.
             _ => continue,
         };
-        let (place, statement) = (usize::from(id), test.statement(number(id), &event));
-        let panics = left == 0 && violation.message.is_some();
-        let sent = if panics {
-            Vec::new()
+        let statement = test.statement(number(id), &event);
+
+        let is_last = position + 1 == violation.path.len();
+        if is_last && ends_in_panic {
+            test.add(number(id), statement, &[]);
         } else {
+            let place = usize::from(id);
             let (node, sent) = happen(nodes.remove(place), &event);
             nodes.insert(place, node);
-            sent
-        };
-        test.add(number(id), statement, &sent);
+            test.add(number(id), statement, &sent);
+        }
     }
-    let ids = 1..=nodes.len();
-    let list = |of: &dyn Fn(usize) -> String| ids.clone().map(of).collect::<Vec<_>>().join(", ");
-    let (before, after, helpers) = if violation.message.is_some() {
-        // The test fails because the last step panics.
-        (String::new(), "    None\n".to_string(), MESSAGE.to_string())
+
+    let checks = if ends_in_panic {
+        Checks::of_panic()
     } else {
-        let guard = |(id, view): (usize, &String)| {
-            format!(
-                "    assert_eq!(format!(\"{{:?}}\", n{id}.view()), {view:?}, \"views have other fields than before\");\n"
-            )
-        };
-        let guards: String = ids.clone().zip(&first).map(guard).collect();
-        let before = format!("    // If this fails, explore again to renew the test.\n{guards}");
-        let line = |node: &N| format!("        {:?},\n", format!("{:?}", node.view()));
-        let found = nodes.iter().map(line).collect::<Vec<_>>().concat();
-        let after = format!(
-            "    let found = [\n{found}    ];\n    \
-             let views = [{}].map(|view| format!(\"{{view:?}}\"));\n    \
-             let is_same = views.iter().zip(found).all(|(view, found)| values(view) == values(found));\n    \
-             is_same.then_some(views)\n",
-            list(&|id| format!("n{id}.view()"))
-        );
-        (before, after, [MESSAGE, VALUES].concat())
+        Checks::of_views(&first_views, &views(&nodes))
     };
-    let lines: Vec<_> = test
-        .steps
-        .iter()
-        .enumerate()
-        .map(|(at, step)| step.write(at))
-        .collect();
-    let name = violation.property.replace('\'', "").to_lowercase();
+    let Checks {
+        before,
+        after,
+        helpers,
+    } = checks;
+    let steps = test.steps.iter().enumerate();
+    let lines: Vec<_> = steps.map(|(index, step)| step.write(index)).collect();
+    let count = nodes.len();
     format!(
         "//! {property}: violated after {steps} steps. Found by `raftlab-explorer`.\n\n{imports}\n\n\
              #[test]\nfn {name}() {{\n    assert_eq!(execution(), None, \"{property}\");\n}}\n\n\
@@ -141,16 +134,76 @@ pub(super) fn write<N: Node>(
              {starts}{before}{body}{after}}}\n{helpers}",
         property = violation.property,
         steps = violation.path.len(),
-        name = name.replace(|c: char| !c.is_alphanumeric(), "_"),
-        names = list(&|id| format!("mut n{id}")),
-        ids = list(&|id| id.to_string()),
-        count = nodes.len(),
-        starts = lines[..nodes.len()].concat(),
-        body = lines[nodes.len()..].concat(),
+        name = test_name(violation.property),
+        names = list_nodes(count, |id| format!("mut n{id}")),
+        ids = list_nodes(count, |id| id.to_string()),
+        starts = lines[..count].concat(),
+        body = lines[count..].concat(),
     )
 }
 
+/// Returns the text of each node's view.
+fn views<N: Node>(nodes: &[N]) -> Vec<String> {
+    nodes
+        .iter()
+        .map(|node| format!("{:?}", node.view()))
+        .collect()
+}
+
+/// Returns the name of a property as an identifier.
+fn test_name(property: &str) -> String {
+    let name = property.replace('\'', "").to_lowercase();
+    name.replace(|character: char| !character.is_alphanumeric(), "_")
+}
+
+/// Returns one item for each of `count` nodes, with commas between them.
+fn list_nodes(count: usize, item: impl Fn(usize) -> String) -> String {
+    let items: Vec<_> = (1..=count).map(item).collect();
+    items.join(", ")
+}
+
+impl Checks {
+    /// Returns no checks: the test fails because its last step panics.
+    fn of_panic() -> Checks {
+        Checks {
+            before: String::new(),
+            after: "    None\n".to_string(),
+            helpers: MESSAGE.to_string(),
+        }
+    }
+
+    /// Returns checks that the nodes start with the views `first`, and a comparison of their final views with `last`.
+    fn of_views(first: &[String], last: &[String]) -> Checks {
+        let mut before = String::from("    // If this fails, explore again to renew the test.\n");
+        for (id, view) in (1..).zip(first) {
+            let _ = writeln!(
+                before,
+                "    assert_eq!(format!(\"{{:?}}\", n{id}.view()), {view:?}, \"views have other fields than before\");"
+            );
+        }
+
+        let mut found = String::new();
+        for view in last {
+            let _ = writeln!(found, "        {view:?},");
+        }
+        let calls = list_nodes(last.len(), |id| format!("n{id}.view()"));
+        let after = format!(
+            "    let found = [\n{found}    ];\n    \
+             let views = [{calls}].map(|view| format!(\"{{view:?}}\"));\n    \
+             let is_same = views.iter().zip(found).all(|(view, found)| values(view) == values(found));\n    \
+             is_same.then_some(views)\n"
+        );
+
+        Checks {
+            before,
+            after,
+            helpers: [MESSAGE, VALUES].concat(),
+        }
+    }
+}
+
 impl<M: Clone + PartialEq + Debug> Test<M> {
+    /// Adds a step of node `id`, and the messages that it sends.
     fn add(&mut self, id: u64, statement: String, sent: &[(u64, M)]) {
         let step = self.steps.len();
         for (at, (to, message)) in sent.iter().enumerate() {
@@ -163,7 +216,7 @@ impl<M: Clone + PartialEq + Debug> Test<M> {
                 position,
             });
         }
-        self.steps.push(Step {
+        self.steps.push(TestStep {
             id,
             statement,
             is_used: false,
@@ -185,6 +238,7 @@ impl<M: Clone + PartialEq + Debug> Test<M> {
                     .position(is_it)
                     .expect("only sent messages are delivered");
                 let Flight { step, position, .. } = self.flights[at];
+
                 if !self.duplicates {
                     self.flights.remove(at);
                 }
@@ -197,16 +251,16 @@ impl<M: Clone + PartialEq + Debug> Test<M> {
     }
 }
 
-impl Step {
-    /// Returns the code of step `at`.
-    fn write(&self, at: usize) -> String {
-        let Step {
+impl TestStep {
+    /// Returns the code of the step with this index.
+    fn write(&self, index: usize) -> String {
+        let TestStep {
             id,
             statement,
             is_used,
         } = self;
         let binding = if *is_used {
-            format!("let sent_{at} = ")
+            format!("let sent_{index} = ")
         } else {
             String::new()
         };

@@ -76,7 +76,9 @@ impl<N: Node> Nodes<N> {
         let Some((raft, term)) = self.model.actors[0].raft.zip((self.term)(&message.value)) else {
             return;
         };
-        let (age, mut by_type) = (Age::of(term, &raft(view)), self.lifetimes().by_type.write());
+        let age = Age::of(term, &raft(view));
+
+        let mut by_type = self.lifetimes().by_type.write();
         let highest = by_type
             .entry(message.first_word().to_string())
             .or_insert(age);
@@ -88,16 +90,13 @@ impl<N: Node> Nodes<N> {
         let Some((raft, term)) = state.raft.as_ref().zip((self.term)(&message.value)) else {
             return false;
         };
-        let Lifetimes {
-            by_type,
-            are_endless,
-            ..
-        } = self.lifetimes();
-        !are_endless.load(Relaxed)
-            && by_type
-                .read()
-                .get(message.first_word())
-                .is_some_and(|highest| Age::of(term, raft) > *highest)
+        let lifetimes = self.lifetimes();
+        if lifetimes.are_endless.load(Relaxed) {
+            return false;
+        }
+
+        let highest = lifetimes.by_type.read().get(message.first_word()).copied();
+        highest.is_some_and(|highest| Age::of(term, raft) > highest)
     }
 
     /// Returns whether a node ignores the messages that were dropped because of [`Node::is_dead`]. Messages that are too
@@ -119,10 +118,10 @@ impl<N: Node> Nodes<N> {
         }
 
         let mut unchanged = None;
-        for Envelope { src, msg, .. } in dropped
-            .iter()
-            .filter(|dropped| !self.is_too_old(state, &dropped.msg))
-        {
+        for Envelope { src, msg, .. } in dropped {
+            if self.is_too_old(state, msg) {
+                continue;
+            }
             unchanged = self.deliver_without_effect(id, state, unchanged, number(*src), msg);
             if unchanged.is_none() {
                 return false;
@@ -143,13 +142,8 @@ impl<N: Node> Nodes<N> {
     ) -> Option<N> {
         let deliver = || {
             let node = unchanged.unwrap_or_else(|| self.model.actors[0].restore(id, state));
-            let (node, sent) = happen(
-                node,
-                &Event::Deliver {
-                    from,
-                    message: message.clone(),
-                },
-            );
+            let message = message.clone();
+            let (node, sent) = happen(node, &Event::Deliver { from, message });
             (sent.is_empty() && node.view() == state.view).then_some(node)
         };
         catch_panic(deliver).ok().flatten()
@@ -164,8 +158,11 @@ impl<N: Node> Nodes<N> {
         if states.is_empty() || self.lifetimes().by_type.read().is_empty() {
             return false;
         }
+
+        // If messages can get younger, none may be dropped. Only the first search that notices this is repeated.
         if self.lifetimes().went_back.load(Relaxed) {
-            return !self.lifetimes().are_endless.swap(true, Relaxed);
+            let were_endless = self.lifetimes().are_endless.swap(true, Relaxed);
+            return !were_endless;
         }
         // With symmetry, the search knows each message under only some of its names.
         let mut inboxes = BTreeMap::<Id, BTreeSet<_>>::new();
@@ -175,14 +172,20 @@ impl<N: Node> Nodes<N> {
                 inboxes.entry(by.of(*dst)).or_default().insert(renamed);
             }
         }
-        let (mut tested, mut was_wrong) = (BTreeSet::new(), false);
-        for (id, state) in states
-            .iter()
-            .filter(|(id, state)| tested.insert((*id, state.key)))
-        {
+
+        let mut tested = BTreeSet::new();
+        let mut was_wrong = false;
+        for (id, state) in states {
+            // States with the same view behave alike, so one of them is enough.
+            if !tested.insert((*id, state.key)) {
+                continue;
+            }
+
             let mut unchanged = None;
-            let inbox = inboxes.get(id).into_iter().flatten();
-            for (from, message) in inbox.filter(|(_, message)| self.is_too_old(state, message)) {
+            for (from, message) in inboxes.get(id).into_iter().flatten() {
+                if !self.is_too_old(state, message) {
+                    continue;
+                }
                 unchanged = self.deliver_without_effect(*id, state, unchanged, *from, message);
                 if unchanged.is_none() {
                     self.record_effect(&state.view, message);
@@ -204,13 +207,16 @@ impl<N: Node> Terms<Replay<N>> for Nodes<N> {
     }
 
     fn enter(&self, id: Id, state: &mut Cow<NodeState<N>>, term: u64, out: &mut Out<Replay<N>>) {
-        if let Some(message) = (self.newer_term)(term).filter(|_| self.of_state(state) < term) {
+        if let Some(message) = (self.newer_term)(term)
+            && self.of_state(state) < term
+        {
             let event = Event::Deliver {
                 from: 0,
                 message: super::actor::message::<N>(message),
             };
             self.model.actors[0].step(id, state, event, out);
         }
+
         // The elections of earlier terms are over.
         state.to_mut().record.led.retain(|led| *led >= term);
     }

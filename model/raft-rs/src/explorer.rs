@@ -1,5 +1,7 @@
 //! The traits of `raftlab-explorer` for [`Server`].
 
+use std::collections::BTreeMap;
+
 use raft::StateRole;
 use raft::eraftpb::{Message, MessageType::*};
 use raftlab_explorer::raft::{Entry, Progress, Raft, RaftState, Role};
@@ -15,8 +17,14 @@ impl Node for Server {
     own_methods!(deliver, input, inputs, take_messages, view, restart);
 
     fn show(message: &Message) -> String {
-        let (kind, mut rest) = (message.get_msg_type(), message.clone());
-        (rest.msg_type, rest.from, rest.to) = Default::default();
+        // Fields with default values are not printed. The explorer shows the sender and the receiver itself.
+        let kind = message.get_msg_type();
+        let rest = Message {
+            msg_type: Default::default(),
+            from: 0,
+            to: 0,
+            ..message.clone()
+        };
         format!("{kind:?} {{ {rest:?} }}")
     }
 
@@ -28,23 +36,30 @@ impl Node for Server {
             MsgAppendResponse | MsgHeartbeatResponse => StateRole::Leader,
             _ => return false,
         };
+
         // A crash can lose a term that is not on disk.
         let lowest_term = view.after_crash.as_deref().unwrap_or(view).state.term;
-        message.term <= lowest_term && (message.term, reader) != (view.state.term, view.role)
+        let is_awaited = message.term == view.state.term && view.role == reader;
+        message.term <= lowest_term && !is_awaited
     }
 }
 
 impl Raft for Server {
     fn raft(view: &View) -> RaftState {
+        // The library uses the id 0 for no server.
         let known = |id: u64| (id > 0).then_some(id);
         let log = view
             .log
             .iter()
-            .map(|of| Entry::new(of.term, String::from_utf8_lossy(&of.context)));
-        let progress = |(id, peer): (&u64, &Option<(u64, u64, String)>)| {
-            peer.as_ref()
-                .map(|(matched, next, _)| (*id, Progress::new(*matched, *next)))
-        };
+            .map(|entry| Entry::new(entry.term, String::from_utf8_lossy(&entry.context)));
+
+        let mut progress = BTreeMap::new();
+        for (id, peer) in &view.peers {
+            if let Some((matched, next, _)) = peer {
+                progress.insert(*id, Progress::new(*matched, *next));
+            }
+        }
+
         RaftState {
             role: Role::named(&format!("{:?}", view.role)),
             term: view.state.term,
@@ -53,7 +68,7 @@ impl Raft for Server {
             snapshot: view.snapshot.0,
             log: log.collect(),
             commit: view.state.commit,
-            progress: view.peers.iter().filter_map(progress).collect(),
+            progress,
         }
     }
 }

@@ -55,6 +55,17 @@ pub struct View {
 /// A change of the storage.
 type Write = Rc<dyn Fn(&mut MemStorageCore)>;
 
+/// The write of one `Ready`, while it is not on disk.
+struct PendingWrite {
+    /// Number of the `Ready`.
+    number: u64,
+    write: Write,
+    /// Messages that must wait for the write.
+    messages: Vec<Message>,
+    /// Description of the write and the messages, for [`View`].
+    text: String,
+}
+
 /// A server that runs the library.
 pub struct Server {
     raw: RawNode<MemStorage>,
@@ -63,10 +74,37 @@ pub struct Server {
     is_slow: bool,
     /// Writes that survive a crash. The library reads a storage in memory, which has all of them.
     disk: Vec<Write>,
-    /// Writes that a crash would lose. Each has the number of its `Ready`, the write, the messages that must wait for
-    /// it, and a description of write and messages for `View`.
-    unsynced: VecDeque<(u64, Write, Vec<Message>, String)>,
+    /// Writes that a crash would lose, oldest first.
+    unsynced: VecDeque<PendingWrite>,
     outbox: Vec<Message>,
+}
+
+impl PendingWrite {
+    /// Takes from `ready` what must be written, and the messages that must wait for that.
+    fn of(ready: &mut Ready) -> PendingWrite {
+        let state = ready.hs().cloned();
+        let messages = ready.take_persisted_messages();
+        let snapshot = ready.snapshot().clone();
+        let entries = ready.take_entries();
+        let text = format!("{state:?} {snapshot:?} {entries:?} {messages:?}");
+
+        let write: Write = Rc::new(move |core| {
+            if !snapshot.is_empty() {
+                core.apply_snapshot(snapshot.clone())
+                    .expect("a newer snapshot");
+            }
+            core.append(&entries).expect("the next entries");
+            if let Some(state) = &state {
+                core.set_hardstate(state.clone());
+            }
+        });
+        PendingWrite {
+            number: ready.number(),
+            write,
+            messages,
+            text,
+        }
+    }
 }
 
 impl Server {
@@ -83,9 +121,12 @@ impl Server {
         Server::run(config, vec![first], is_slow)
     }
 
+    /// Starts a process from the writes on its disk.
     fn run(config: Config, disk: Vec<Write>, is_slow: bool) -> Server {
         let storage = MemStorage::new();
-        disk.iter().for_each(|write| write(&mut storage.wl()));
+        for write in &disk {
+            write(&mut storage.wl());
+        }
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let raw = RawNode::new(&config, storage, &logger).expect("a valid configuration");
         Server {
@@ -119,14 +160,8 @@ impl Server {
 
     /// Handles an input. The library may refuse it.
     pub fn input(&mut self, input: &Input) {
-        let (applied, is_leader) = (
-            self.raw.raft.raft_log.applied,
-            self.raw.raft.state == StateRole::Leader,
-        );
-        let check_quorum = Message {
-            msg_type: MessageType::MsgCheckQuorum,
-            ..Message::default()
-        };
+        let is_leader = self.raw.raft.state == StateRole::Leader;
+
         match *input {
             Input::Campaign if self.raw.raft.promotable() => {
                 self.raw.campaign().unwrap_or_default()
@@ -137,17 +172,26 @@ impl Server {
                 .propose(b"x".to_vec(), Vec::new())
                 .unwrap_or_default(),
             Input::Change(id) if is_leader => self.change(id),
-            Input::LeaseEnds if is_leader => self.raw.raft.step(check_quorum).unwrap_or_default(),
+            Input::LeaseEnds if is_leader => {
+                let check_quorum = Message {
+                    msg_type: MessageType::MsgCheckQuorum,
+                    ..Message::default()
+                };
+                self.raw.raft.step(check_quorum).unwrap_or_default();
+            }
             Input::LeaseEnds => self.raw.raft.election_elapsed = self.config.election_tick,
             // commitIndex must be on disk before the log is compacted.
             Input::Compact if self.unsynced.is_empty() => {
-                self.save(move |log| log.compact(applied).unwrap())
+                let applied = self.raw.raft.raft_log.applied;
+                self.save(move |log| log.compact(applied).unwrap());
             }
             Input::Sync => self.sync(),
-            _ => {}
+            // These inputs are impossible now.
+            Input::Campaign | Input::Propose | Input::Change(_) | Input::Compact => {}
         }
     }
 
+    /// Proposes to remove a server if it is a member, and to add it otherwise.
     fn change(&mut self, node_id: u64) {
         let is_member = self.raw.raft.prs().get(node_id).is_some();
         let change_type = if is_member {
@@ -171,31 +215,20 @@ impl Server {
         while self.raw.has_ready() {
             let mut ready = self.raw.ready();
             self.outbox.extend(ready.take_messages());
-            ready
-                .take_committed_entries()
-                .iter()
-                .for_each(|entry| self.apply(entry));
-            let (state, messages) = (ready.hs().cloned(), ready.take_persisted_messages());
-            let (snapshot, entries) = (ready.snapshot().clone(), ready.take_entries());
-            let text = format!("{state:?} {snapshot:?} {entries:?} {messages:?}");
-            let write: Write = Rc::new(move |core| {
-                if !snapshot.is_empty() {
-                    core.apply_snapshot(snapshot.clone())
-                        .expect("a newer snapshot");
-                }
-                core.append(&entries).expect("the next entries");
-                state
-                    .iter()
-                    .for_each(|state| core.set_hardstate(state.clone()));
-            });
-            write(&mut self.raw.store().wl());
-            self.unsynced
-                .push_back((ready.number(), write, messages, text));
+            for entry in &ready.take_committed_entries() {
+                self.apply(entry);
+            }
+
+            // The library sees the write at once, but a crash loses it until it is synced.
+            let pending = PendingWrite::of(&mut ready);
+            (pending.write)(&mut self.raw.store().wl());
+            self.unsynced.push_back(pending);
             self.raw.advance_append_async(ready);
             if !self.is_slow {
                 self.sync();
             }
         }
+
         std::mem::take(&mut self.outbox)
             .into_iter()
             .map(|message| (message.to, message))
@@ -204,12 +237,12 @@ impl Server {
 
     /// Moves the oldest write to the disk.
     fn sync(&mut self) {
-        let Some((number, write, messages, _)) = self.unsynced.pop_front() else {
+        let Some(pending) = self.unsynced.pop_front() else {
             return;
         };
-        self.disk.push(write);
-        self.outbox.extend(messages);
-        self.raw.on_persist_ready(number);
+        self.disk.push(pending.write);
+        self.outbox.extend(pending.messages);
+        self.raw.on_persist_ready(pending.number);
         // A snapshot replaces entries that were not applied.
         let log = &self.raw.raft.raft_log;
         let applied = log.applied.max((log.first_index() - 1).min(log.persisted));
@@ -240,17 +273,21 @@ impl Server {
     pub fn view(&self) -> View {
         let raft = &self.raw.raft;
         let snapshot = raft.raft_log.first_index() - 1;
-        let progress = |peer: &Progress| {
-            let how = (
+        let after_crash = || Server::run(self.config.clone(), self.disk.clone(), false).view();
+
+        let mut peers = BTreeMap::new();
+        for (id, peer) in raft.prs().iter() {
+            let replication = (
                 peer.state,
                 peer.paused,
                 peer.recent_active,
                 peer.pending_snapshot,
             );
-            (raft.state == StateRole::Leader)
-                .then(|| (peer.matched, peer.next_idx, format!("{how:?}")))
-        };
-        let after_crash = || Server::run(self.config.clone(), self.disk.clone(), false).view();
+            let is_leader = raft.state == StateRole::Leader;
+            let progress =
+                is_leader.then(|| (peer.matched, peer.next_idx, format!("{replication:?}")));
+            peers.insert(*id, progress);
+        }
         View {
             role: raft.state,
             leader: raft.leader_id,
@@ -258,16 +295,12 @@ impl Server {
             votes: raft.prs().votes().clone().into_iter().collect(),
             snapshot: (snapshot, raft.raft_log.term(snapshot).unwrap_or(0)),
             log: raft.raft_log.all_entries(),
-            peers: raft
-                .prs()
-                .iter()
-                .map(|(id, peer)| (*id, progress(peer)))
-                .collect(),
+            peers,
             lease_ended: raft.leader_id > 0 && raft.election_elapsed > 0,
             unsynced: self
                 .unsynced
                 .iter()
-                .map(|(.., text)| text.clone())
+                .map(|pending| pending.text.clone())
                 .collect(),
             after_crash: self.is_slow.then(|| Box::new(after_crash())),
         }

@@ -22,6 +22,7 @@ struct Check {
     /// Voters at the start.
     voters: &'static [u64],
     pre_vote: bool,
+    /// True if writes take time, so that a crash can lose them.
     is_slow: bool,
 }
 
@@ -35,6 +36,7 @@ fn checks() -> Vec<Check> {
         voters: &[1, 2],
         ..three.clone()
     };
+
     vec![
         Check {
             name: "elections",
@@ -95,7 +97,8 @@ fn run(check: Check) -> Verdict {
         check_quorum: check.lease_ends > 0,
         ..Config::default()
     };
-    let (voters, is_slow) = (check.voters, check.is_slow);
+    let voters = check.voters;
+    let is_slow = check.is_slow;
     // Settings as source code, for the generated regression tests.
     let flags = format!(
         "pre_vote: {}, check_quorum: {}",
@@ -106,6 +109,8 @@ fn run(check: Check) -> Verdict {
          fn start(id: u64) -> Server {{\n    \
          Server::start(id, &{voters:?}, &Config {{ {flags}, ..Config::default() }}, {is_slow})\n}}"
     );
+
+    let syncs = if is_slow { u32::MAX } else { 0 };
     let nodes = Nodes::new(3, move |id| Server::start(id, voters, &config, is_slow))
         .restarts(check.restarts)
         .limit(check.elections, |input| matches!(input, Input::Campaign))
@@ -114,9 +119,7 @@ fn run(check: Check) -> Verdict {
         .limit(check.compactions, |input| matches!(input, Input::Compact))
         .limit(check.changes, |input| matches!(input, Input::Change(_)))
         .limit(check.lease_ends, |input| matches!(input, Input::LeaseEnds))
-        .limit(if is_slow { u32::MAX } else { 0 }, |input| {
-            matches!(input, Input::Sync)
-        })
+        .limit(syncs, |input| matches!(input, Input::Sync))
         .raft()
         .regression_tests(&imports, "start");
     explore(&nodes).check(format!("target/explorer/{}", check.name))
@@ -124,15 +127,18 @@ fn run(check: Check) -> Verdict {
 
 fn main() -> Verdict {
     let wanted = env::args().nth(1);
-    let checks = checks()
-        .into_iter()
-        .filter(|check| wanted.as_deref().is_none_or(|name| name == check.name));
-    let verdicts = checks.map(|check| {
-        println!("\n== {}", check.name);
-        run(check)
-    });
-    verdicts.reduce(Verdict::worse).unwrap_or_else(|| {
+
+    let mut verdicts = Vec::new();
+    for check in checks() {
+        if wanted.as_deref().is_none_or(|name| name == check.name) {
+            println!("\n== {}", check.name);
+            verdicts.push(run(check));
+        }
+    }
+
+    let Some(worst) = verdicts.into_iter().reduce(Verdict::worse) else {
         println!("There is no check with this name. Without a name, all checks run.");
-        Verdict::Error
-    })
+        return Verdict::Error;
+    };
+    worst
 }

@@ -62,6 +62,7 @@ fn audit(hide: Hide) -> Result<(), Error> {
         .limit(5, may)
         .limit(if is_slow { u32::MAX } else { 0 }, |_| true)
     };
+
     let clusters = [
         cluster(&[1, 2, 3], false, false, |input| {
             matches!(input, Propose | Heartbeat)
@@ -77,9 +78,11 @@ fn audit(hide: Hide) -> Result<(), Error> {
             !matches!(input, Input::Sync)
         }),
     ];
-    clusters
-        .into_iter()
-        .try_for_each(|nodes| nodes.audit(1000).map(|_| ()))
+
+    for nodes in clusters {
+        nodes.audit(1000)?;
+    }
+    Ok(())
 }
 
 #[test]
@@ -100,39 +103,33 @@ fn every_field_matters() {
         ("snapshot", |view| view.snapshot = (0, 0)),
         ("log", |view| view.log.clear()),
         ("peers: matchIndex", |view| {
-            view.peers
-                .values_mut()
-                .flatten()
-                .for_each(|peer| peer.0 = 0)
+            for (matched, _, _) in view.peers.values_mut().flatten() {
+                *matched = 0;
+            }
         }),
         ("peers: nextIndex", |view| {
-            view.peers
-                .values_mut()
-                .flatten()
-                .for_each(|peer| peer.1 = 0)
+            for (_, next, _) in view.peers.values_mut().flatten() {
+                *next = 0;
+            }
         }),
         ("peers: state", |view| {
-            view.peers
-                .values_mut()
-                .flatten()
-                .for_each(|peer| peer.2.clear())
+            for (_, _, state) in view.peers.values_mut().flatten() {
+                state.clear();
+            }
         }),
         ("lease_ended", |view| view.lease_ended = false),
         ("unsynced", |view| view.unsynced.clear()),
         ("after_crash", |view| view.after_crash = None),
     ];
-    let is_missed = |(name, hide): &&(&str, Hide)| {
-        let result = audit(*hide);
-        println!(
-            "{name}: {}",
-            if result.is_ok() { "missed" } else { "found" }
-        );
-        result.is_ok()
-    };
-    let missed: Vec<_> = fields
-        .iter()
-        .filter(is_missed)
-        .map(|(name, _)| name)
-        .collect();
+
+    let mut missed = Vec::new();
+    for (name, hide) in fields {
+        if audit(hide).is_ok() {
+            println!("{name}: missed");
+            missed.push(name);
+        } else {
+            println!("{name}: found");
+        }
+    }
     assert!(missed.is_empty(), "the audit passes without {missed:?}");
 }

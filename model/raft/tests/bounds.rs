@@ -18,6 +18,7 @@ fn any_reads() -> impl Strategy<Value = ReadMode> {
 }
 
 fn any_bounds() -> impl Strategy<Value = Bounds> {
+    // A strategy takes at most twelve values, so the fields are drawn in groups.
     let disk = prop_oneof![Just(Disk::Atomic), Just(Disk::Buffered)];
     let network = prop::sample::select(NetworkKind::ALL.to_vec());
     let causes = prop::array::uniform12(any::<u32>());
@@ -33,6 +34,7 @@ fn any_bounds() -> impl Strategy<Value = Bounds> {
     let features = any::<[bool; 3]>();
     let restart_reads = prop::option::of(any_reads());
     let features = (features, any_reads(), restart_reads, any::<bool>());
+
     (size, causes, disk, network, features, driver).prop_map(
         |(size, causes, disk, network, features, driver)| {
             let (
@@ -68,6 +70,7 @@ fn any_bounds() -> impl Strategy<Value = Bounds> {
                 max_ticks,
                 max_skew,
             ] = causes;
+
             Bounds {
                 servers,
                 initial_voters,

@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use raftlab_model::{RaftModel, Setup, State};
 
-/// Returns the hash of a world. A set of hashes needs less memory than a set of worlds.
+/// Returns the hash of a state. A set of hashes needs less memory than a set of states.
 fn digest(state: &State) -> u64 {
     let mut hasher = DefaultHasher::new();
     state.hash(&mut hasher);
@@ -21,6 +21,7 @@ fn states_of_servers(bounds: &str, remove_dead: bool) -> (HashSet<u64>, usize) {
         ..Setup::new(bounds.parse().expect("bounds"))
     };
     let model = RaftModel::new(setup);
+
     let mut seen = HashSet::from([digest(&model.initial())]);
     let mut stack = vec![model.initial()];
     let mut states = HashSet::new();
@@ -30,13 +31,12 @@ fn states_of_servers(bounds: &str, remove_dead: bool) -> (HashSet<u64>, usize) {
             (&server.driver, &server.disk, &server.received).hash(&mut hasher);
         }
         states.insert(hasher.finish());
-        stack.extend(
-            model
-                .successors(&state)
-                .into_iter()
-                .map(|(_, next)| next)
-                .filter(|next| seen.insert(digest(next))),
-        );
+
+        for (_, next) in model.successors(&state) {
+            if seen.insert(digest(&next)) {
+                stack.push(next);
+            }
+        }
     }
     (states, seen.len())
 }
@@ -57,6 +57,7 @@ fn removing_dead_messages_loses_no_server_state() {
     ] {
         let (with, all) = states_of_servers(bounds, false);
         let (without, fewer) = states_of_servers(bounds, true);
+
         assert!(
             with == without,
             "{bounds}: {} states with dead messages, {} without",

@@ -217,6 +217,7 @@ impl Host {
             ..Limits::default()
         };
         let config = config.with_limits(limits).unwrap();
+
         let lease = Lease {
             promise: Span(3),
             drift: Span(2),
@@ -233,7 +234,7 @@ impl Host {
         } else {
             Features::default()
         });
-        let config = without.map_or_else(|| config.clone(), |rule| config.clone().without(rule));
+        let config = without.into_iter().fold(config, Config::without);
         let disk = Durable::default();
         let (raft, _) = Raft::recover(config, disk.clone());
         Host {
@@ -279,9 +280,9 @@ impl Host {
                 });
             }
             Action::Sync => self.sync(),
-            Action::OldToken(at) => {
+            Action::OldToken(choice) => {
                 if !self.tokens.is_empty() {
-                    self.step(Input::Persisted(*at.get(&self.tokens)));
+                    self.step(Input::Persisted(*choice.get(&self.tokens)));
                 }
             }
             Action::Restart { keep } => self.restart(*keep),
@@ -290,37 +291,54 @@ impl Host {
 
     /// Returns the message with numbers relative to the server's current state.
     fn message(&self, term: Number, body: &AnyBody) -> Message {
-        let (now, end) = (self.raft.term().0, self.raft.log().last().index.0);
-        let at = |(term, index): Position| {
-            LogId::new(Term(term.relative_to(now)), Index(index.relative_to(end)))
-        };
-        let noop = |id| Entry {
-            id,
-            payload: Payload::Noop,
-        };
-        let entries_after = |prev: LogId, rises: &[u8]| {
-            let next = |last: &mut LogId, rise: &u8| {
-                *last = LogId::new(
-                    Term(last.term.0.saturating_add((*rise).into())),
-                    last.index.next(),
-                );
-                Some(noop(*last))
-            };
-            rises.iter().scan(prev, next).collect()
-        };
+        let term = self.term(term);
+        Message {
+            term,
+            body: self.body(term, body),
+        }
+    }
+
+    /// Returns a term relative to the server's own.
+    fn term(&self, term: Number) -> Term {
+        Term(term.relative_to(self.raft.term().0))
+    }
+
+    /// Returns an index relative to the end of the server's log.
+    fn index(&self, index: Number) -> Index {
+        Index(index.relative_to(self.raft.log().last().index.0))
+    }
+
+    fn log_id(&self, (term, index): Position) -> LogId {
+        LogId::new(self.term(term), self.index(index))
+    }
+
+    /// Returns the body of a message in `term`.
+    fn body(&self, term: Term, body: &AnyBody) -> Body {
         let round = self
             .raft
             .reads()
             .map_or(Round::default(), |reads| reads.round);
-        let body = match body {
+        let append = |prev, entries, commit: &Number| Body::AppendEntries {
+            prev,
+            entries,
+            commit: self.index(*commit),
+            round,
+        };
+        let reply = |answer| Body::AppendReply {
+            answer,
+            round,
+            promise: Span(0),
+        };
+
+        match body {
             AnyBody::RequestVote(last, transfer) => Body::RequestVote {
-                last: at(*last),
+                last: self.log_id(*last),
                 transfer: *transfer,
             },
             // A vote that was granted before it was requested would make a leader whose term is not durable. Only a
             // forger can send one, because RequestVote leaves after that write.
             AnyBody::VoteReply(granted) => {
-                let asked = self.votes.get(&Term(term.relative_to(now))) == Some(&ME);
+                let asked = self.votes.get(&term) == Some(&ME);
                 Body::VoteReply {
                     granted: *granted && asked,
                 }
@@ -330,77 +348,55 @@ impl Host {
                 rises,
                 commit,
             } => {
-                let prev = at(*prev);
-                Body::AppendEntries {
-                    prev,
-                    entries: entries_after(prev, rises),
-                    commit: Index(commit.relative_to(end)),
-                    round,
-                }
+                let prev = self.log_id(*prev);
+                append(prev, entries_after(prev, rises), commit)
             }
             AnyBody::Repeat {
                 back,
                 rises,
                 commit,
             } => {
-                let index = Index(end.saturating_sub((*back).into()));
-                let prev = LogId::new(self.raft.log().term_at(index).unwrap_or_default(), index);
-                Body::AppendEntries {
-                    prev,
-                    entries: entries_after(prev, rises),
-                    commit: Index(commit.relative_to(end)),
-                    round,
-                }
+                let log = self.raft.log();
+                let index = Index(log.last().index.0.saturating_sub((*back).into()));
+                let prev = LogId::new(log.term_at(index).unwrap_or_default(), index);
+                append(prev, entries_after(prev, rises), commit)
             }
             AnyBody::Scattered {
                 prev,
                 entries,
                 commit,
-            } => Body::AppendEntries {
-                prev: at(*prev),
-                entries: entries.iter().map(|id| noop(at(*id))).collect(),
-                commit: Index(commit.relative_to(end)),
-                round,
-            },
-            AnyBody::Accepted(matched) => Body::AppendReply {
-                answer: AppendResult::Accepted {
-                    matched: Index(matched.relative_to(end)),
-                },
-                round,
-                promise: Span(0),
-            },
-            AnyBody::Rejected(prev, hint) => {
-                let answer = AppendResult::Rejected {
-                    prev: Index(prev.relative_to(end)),
-                    hint: at(*hint),
-                };
-                Body::AppendReply {
-                    answer,
-                    round,
-                    promise: Span(0),
-                }
+            } => {
+                let entries = entries.iter().map(|id| noop(self.log_id(*id))).collect();
+                append(self.log_id(*prev), entries, commit)
             }
+            AnyBody::Accepted(matched) => reply(AppendResult::Accepted {
+                matched: self.index(*matched),
+            }),
+            AnyBody::Rejected(prev, hint) => reply(AppendResult::Rejected {
+                prev: self.index(*prev),
+                hint: self.log_id(*hint),
+            }),
             AnyBody::NewerTerm => Body::NewerTerm,
             AnyBody::TimeoutNow => Body::TimeoutNow,
-            AnyBody::PreVote(last) => Body::PreVote { last: at(*last) },
+            AnyBody::PreVote(last) => Body::PreVote {
+                last: self.log_id(*last),
+            },
             AnyBody::PreVoteReply(asked, granted) => Body::PreVoteReply {
-                asked: Term(asked.relative_to(now)),
+                asked: self.term(*asked),
                 granted: *granted,
             },
-            AnyBody::Chunk { new, offset, bytes } => self.chunk(new.map(at), *offset, *bytes),
-            AnyBody::SnapshotReply(last, held, refused) => {
-                let refused = refused.map(|offset| offset.relative_to(1));
-                Body::SnapshotReply {
-                    last: at(*last),
-                    held: held.relative_to(1),
-                    refused,
-                }
+            AnyBody::Chunk { new, offset, bytes } => {
+                let last = new.map(|last| self.log_id(last));
+                self.chunk(last, *offset, *bytes)
             }
-            AnyBody::Removed(entry) => Body::Removed { at: at(*entry) },
-        };
-        Message {
-            term: Term(term.relative_to(now)),
-            body,
+            AnyBody::SnapshotReply(last, held, refused) => Body::SnapshotReply {
+                last: self.log_id(*last),
+                held: held.relative_to(1),
+                refused: refused.map(|offset| offset.relative_to(1)),
+            },
+            AnyBody::Removed(entry) => Body::Removed {
+                at: self.log_id(*entry),
+            },
         }
     }
 
@@ -420,35 +416,56 @@ impl Host {
     }
 
     fn step(&mut self, input: Input) {
-        let (term, vote, commit) = (self.raft.term(), self.raft.voted_for(), self.raft.commit());
+        let term = self.raft.term();
+        let vote = self.raft.voted_for();
+        let commit = self.raft.commit();
         let log = self.raft.log().clone();
+
         let effects = self.raft.step(Time::default(), input);
         self.record_situations(commit, &log);
-        self.timers.extend(&effects.restart);
-        let belong_to_role = effects.restart.iter().all(|timer| self.raft.runs(*timer));
+        self.start_timers(&effects.restart);
+
+        assert!(self.raft.term() >= term, "the term decreased");
+        assert!(self.raft.commit() >= commit, "commitIndex decreased");
+        let keeps_vote = vote.is_none() || self.raft.voted_for() == vote;
         assert!(
-            belong_to_role,
-            "{} must not start {:?}",
-            self.raft, effects.restart
+            keeps_vote || self.raft.term() > term,
+            "the vote of term {term} changed"
         );
-        let is_running = |timer: Timer| self.timers.contains(&timer);
+
+        let chunks = effects.chunks_to_store.clone();
+        self.carry_out(effects);
+        self.assert_keeps_committed();
+
+        for chunk in chunks {
+            let report = if chunk.is_last() {
+                chunk.completed([7; 3].into())
+            } else {
+                chunk.stored()
+            };
+            self.step(report);
+        }
+    }
+
+    /// Starts these timers. Checks that they belong to the server's role, and that no other one is missing.
+    fn start_timers(&mut self, timers: &[Timer]) {
+        self.timers.extend(timers);
+        let belong_to_role = timers.iter().all(|timer| self.raft.runs(*timer));
+        assert!(belong_to_role, "{} must not start {timers:?}", self.raft);
+
         // In the highest possible term there is no further election to wait for.
         let is_last_term = self.raft.term() == Term(u64::MAX);
+        let is_running = |timer: Timer| self.timers.contains(&timer);
         assert!(
             is_last_term || self.raft.timers().all(is_running),
             "{} lacks a timer, only {:?} are running",
             self.raft,
             self.timers
         );
-        assert!(self.raft.term() >= term, "the term decreased");
-        assert!(self.raft.commit() >= commit, "commitIndex decreased");
-        let kept = vote.is_none() || self.raft.voted_for() == vote;
-        assert!(
-            kept || self.raft.term() > term,
-            "the vote of term {term} changed"
-        );
-        let chunks = effects.chunks_to_store.clone();
-        self.carry_out(effects);
+    }
+
+    /// Checks that the log still has all committed entries that are not compacted.
+    fn assert_keeps_committed(&self) {
         let base = self.raft.log().base().index;
         let start = self.raft.log().between(base, self.raft.commit());
         let compacted = self
@@ -461,13 +478,6 @@ impl Host {
             start.starts_with(known),
             "{known:?} was committed, but now the log has {start:?}"
         );
-        for chunk in chunks {
-            self.step(if chunk.is_last() {
-                chunk.completed([7; 3].into())
-            } else {
-                chunk.stored()
-            });
-        }
     }
 
     fn record_situations(&mut self, commit: Index, log: &Log) {
@@ -527,6 +537,7 @@ impl Host {
             persisted,
             reads: _,
         }) = outbox;
+
         let memory = Durable {
             term: self.raft.term(),
             voted_for: self.raft.voted_for(),
@@ -535,9 +546,12 @@ impl Host {
             promise: self.raft.promise(),
         };
         assert_eq!(self.disk, memory, "disk and memory differ");
+
         for (to, message) in messages {
             self.send(to, &message);
         }
+
+        // Pass the snapshot and the committed entries to the state machine.
         if let Some(snapshot) = restored {
             assert!(
                 snapshot.last.index > self.applied,
@@ -555,6 +569,7 @@ impl Host {
             self.applied = entry.id.index;
             self.committed.push(entry);
         }
+
         if let Some(token) = persisted {
             self.tokens.push(token);
             self.step(Input::Persisted(token));
@@ -568,6 +583,7 @@ impl Host {
             "{message} was sent, but the disk is in term {}",
             self.disk.term
         );
+
         let vote = match message.body {
             Body::RequestVote { .. } => ME,
             Body::VoteReply { granted: true } => to,
@@ -581,6 +597,7 @@ impl Host {
             }
             _ => return,
         };
+
         let first = *self.votes.entry(message.term).or_insert(vote);
         assert_eq!(first, vote, "two votes in term {}", message.term);
     }
@@ -595,18 +612,39 @@ impl Host {
         for write in &writes[..survive] {
             self.disk.apply(write);
         }
+
         let config = self.raft.config().clone();
         // Each restart of a server with leases changes the lease promise, from 3 to 1 or back.
         let mut features = config.features();
         if let ReadMode::Lease(lease) = &mut features.reads {
             lease.promise = Span(4 - lease.promise.0);
         }
+
         let (raft, start) = Raft::recover(config.with(features), self.disk.clone());
         self.raft = raft;
         self.timers = start.restart.into_iter().collect();
         self.committed.clear();
         self.applied = self.raft.log().base().index;
     }
+}
+
+fn noop(id: LogId) -> Entry {
+    Entry {
+        id,
+        payload: Payload::Noop,
+    }
+}
+
+/// Returns consecutive no-ops after `prev`. The term of each exceeds the previous one by its number in `rises`.
+fn entries_after(prev: LogId, rises: &[u8]) -> Vec<Entry> {
+    let mut entries = Vec::new();
+    let mut last = prev;
+    for &rise in rises {
+        let term = Term(last.term.0.saturating_add(rise.into()));
+        last = LogId::new(term, last.index.next());
+        entries.push(noop(last));
+    }
+    entries
 }
 
 proptest! {
@@ -669,10 +707,12 @@ fn without_a_rule_some_run_breaks_a_promise() {
         Rule::CommitNeverFalls,
     ] {
         let breaks = |(mut host, actions): (Host, Vec<Action>)| {
-            catch_unwind(AssertUnwindSafe(|| {
-                actions.iter().for_each(|action| host.apply(action))
-            }))
-            .is_err()
+            let run = || {
+                for action in &actions {
+                    host.apply(action);
+                }
+            };
+            catch_unwind(AssertUnwindSafe(run)).is_err()
         };
         assert!(
             runs(Some(rule)).any(breaks),

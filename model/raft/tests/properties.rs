@@ -29,6 +29,7 @@ fn property(name: &str) -> &'static Property {
 fn violation(setup: Setup) -> Option<(usize, String)> {
     let property = setup.focus.expect("the setup names one property");
     let model = RaftModel::new(setup);
+
     let mut seen = HashSet::from([model.initial()]);
     let mut queue: VecDeque<State> = [model.initial()].into();
     let mut visited = 0;
@@ -237,12 +238,11 @@ fn every_property_is_violated_by_its_weakening() {
     for (name, weakening, causes) in NEGATIVE_CONTROLS {
         let setup = Setup::new(bounds(causes)).weakened(*weakening, property(name));
         // Some weakenings take effect only through a message that a correct core would ignore.
-        match violation(setup.clone()).or_else(|| {
-            violation(Setup {
-                remove_dead: false,
-                ..setup
-            })
-        }) {
+        let with_dead_messages = Setup {
+            remove_dead: false,
+            ..setup.clone()
+        };
+        match violation(setup).or_else(|| violation(with_dead_messages)) {
             Some((states, why)) => println!("{states:>7}  {name}: {why}"),
             None => holds.push((name, weakening)),
         }
@@ -273,14 +273,15 @@ fn a_timer_outside_its_limits_is_reported() {
         (1, "must run for at least 1000 ms"),
         (9, "has not fired after 2000 ms"),
     ] {
-        let phases = vec![Phase {
+        let phase = Phase {
             hasty: Some(NodeId(hasty)),
             ..timed.phases[0]
-        }]
-        .leak();
-        let why = Schedule { phases, ..*timed }
-            .holds(&initial.servers())
-            .unwrap_err();
+        };
+        let schedule = Schedule {
+            phases: vec![phase].leak(),
+            ..*timed
+        };
+        let why = schedule.holds(&initial.servers()).unwrap_err();
         assert!(why.contains(expected), "{why}");
     }
 }
@@ -297,11 +298,8 @@ fn a_leader_that_repeats_nothing_seems_to_back_off_for_ever() {
 fn a_leader_that_never_compacts_is_reported() {
     let compacts = property("a silent follower does not block compaction");
     let holds_within = |causes| {
-        compacts.holds(
-            &RaftModel::new(Setup::new(bounds(causes)))
-                .initial()
-                .servers(),
-        )
+        let model = RaftModel::new(Setup::new(bounds(causes)));
+        compacts.holds(&model.initial().servers())
     };
     assert_eq!(holds_within("automatic compaction"), Ok(()));
     assert!(holds_within("").is_err());
@@ -310,21 +308,17 @@ fn a_leader_that_never_compacts_is_reported() {
 /// A thread remembers how schedules end, across searches.
 #[test]
 fn a_correct_core_does_not_vouch_for_a_weakened_one() {
-    let (world, hasty) = (
-        bounds("timeouts <= 1 · crashes <= 1"),
-        property("a hasty server does not block elections"),
-    );
-    assert_eq!(
-        violation(Setup {
-            focus: Some(hasty),
-            ..Setup::new(world.clone())
-        }),
-        None
-    );
-    assert!(
-        violation(Setup::new(world).weakened(Weakening::Rule(Rule::RefusalKeepsTimer), hasty))
-            .is_some()
-    );
+    let setup = Setup::new(bounds("timeouts <= 1 · crashes <= 1"));
+    let hasty = property("a hasty server does not block elections");
+
+    let correct = Setup {
+        focus: Some(hasty),
+        ..setup.clone()
+    };
+    assert_eq!(violation(correct), None);
+
+    let weakened = setup.weakened(Weakening::Rule(Rule::RefusalKeepsTimer), hasty);
+    assert!(violation(weakened).is_some());
 }
 
 /// No trace of the gallery violates this one either.
@@ -351,8 +345,8 @@ long_test!(every_property_holds_without_the_weakening);
 
 /// Returns entries of these terms.
 fn entries(terms: &[u64]) -> Vec<Entry> {
-    let entry = |(at, term): (u64, &u64)| Entry {
-        id: LogId::new(Term(*term), Index(at)),
+    let entry = |(index, term): (u64, &u64)| Entry {
+        id: LogId::new(Term(*term), Index(index)),
         payload: Payload::Noop,
     };
     (1..).zip(terms).map(entry).collect()
@@ -391,9 +385,8 @@ fn after(server: &Server, from: u64, body: Body) -> Server {
 
 /// Returns the server after it was elected in the next term, with the vote of `voter`.
 fn elected(server: &Server, voter: u64) -> Server {
-    let candidate = actor(server.raft().id().0)
-        .react(server, &Event::Tick(Tick::Election))
-        .0;
+    let timeout = Event::Tick(Tick::Election);
+    let (candidate, _) = actor(server.raft().id().0).react(server, &timeout);
     after(&candidate, voter, Body::VoteReply { granted: true })
 }
 
@@ -418,9 +411,8 @@ fn growth_beyond_the_bounds_names_the_event() {
     let model = RaftModel::new(Setup::new(bounds("terms <= 2")));
     let n1 = &raftlab_explorer::System::model(&model).actors[0];
     let timeout_in = |term| {
-        n1.react(&server(1, term, &[]), &Event::Tick(Tick::Election))
-            .0
-            .violation
+        let (after, _) = n1.react(&server(1, term, &[]), &Event::Tick(Tick::Election));
+        after.violation
     };
     assert_eq!(timeout_in(1), None);
     let StepViolation { property, why } = timeout_in(3).expect("term 4 is beyond the bounds");
@@ -430,8 +422,9 @@ fn growth_beyond_the_bounds_names_the_event() {
 
 #[test]
 fn two_leaders_must_have_different_terms() {
-    let (n1, n2) = (elected(&server(1, 0, &[]), 3), server(2, 0, &[]));
-    let (later, same) = (elected(&server(2, 1, &[]), 3), elected(&n2, 3));
+    let n1 = elected(&server(1, 0, &[]), 3);
+    let later = elected(&server(2, 1, &[]), 3);
+    let same = elected(&server(2, 0, &[]), 3);
     accepts_and_rejects("Election Safety", &[n1.clone(), later], &[n1, same]);
 }
 
@@ -448,17 +441,17 @@ fn logs_may_differ_only_after_their_last_shared_entry() {
 #[test]
 fn a_leader_must_have_entries_committed_in_earlier_terms() {
     let n2 = applied(server(2, 1, &[1, 1]), &[1, 1], 1);
-    let (complete, short) = (
-        elected(&server(1, 1, &[1, 1]), 3),
-        elected(&server(1, 1, &[1]), 3),
-    );
+    let complete = elected(&server(1, 1, &[1, 1]), 3);
+    let short = elected(&server(1, 1, &[1]), 3);
     accepts_and_rejects("Leader Completeness", &[complete, n2.clone()], &[short, n2]);
 }
 
 #[test]
 fn a_leader_must_have_the_entries_that_it_committed_before_a_crash() {
     let remembers = |log: &[u64]| applied(elected(&server(1, 1, log), 3), &[1, 1], 1);
-    let (complete, short, idle) = (remembers(&[1, 1]), remembers(&[1]), server(2, 0, &[]));
+    let complete = remembers(&[1, 1]);
+    let short = remembers(&[1]);
+    let idle = server(2, 0, &[]);
     accepts_and_rejects(
         "Leader Completeness",
         &[complete.clone(), idle.clone()],
@@ -498,6 +491,7 @@ fn committed_entries_count_before_they_are_applied() {
         n2.ghosts = raftlab_model::Ghosts::default();
         n2
     };
+
     let n1 = elected(&server(1, 1, &[]), 3);
     accepts_and_rejects(
         "Leader Completeness",
@@ -516,6 +510,7 @@ fn the_term_of_the_commit_counts_before_the_entry_is_applied() {
         round: Round::default(),
     };
     let knows = after(&server(2, 1, &[1]), 3, commit);
+
     let event = Event::Deliver {
         from: NodeId(3),
         message: Message {
@@ -526,6 +521,7 @@ fn the_term_of_the_commit_counts_before_the_entry_is_applied() {
     let (mut n2, _) = actor(2).react(&knows, &event);
     n2.ghosts.applied.clear();
     assert_eq!((n2.raft().commit(), n2.raft().term()), (Index(1), Term(3)));
+
     accepts_and_rejects(
         "Leader Completeness",
         &[elected(&server(1, 1, &[1]), 3), n2.clone()],
@@ -536,10 +532,8 @@ fn the_term_of_the_commit_counts_before_the_entry_is_applied() {
 /// A leader of an *earlier* term may lack the entry: it has been replaced and does not know it yet.
 #[test]
 fn a_replaced_leader_may_lack_later_commits() {
-    let (old, newer) = (
-        elected(&server(1, 1, &[1]), 3),
-        applied(server(2, 3, &[1, 3]), &[1, 3], 3),
-    );
+    let old = elected(&server(1, 1, &[1]), 3);
+    let newer = applied(server(2, 3, &[1, 3]), &[1, 3], 3);
     assert_eq!(
         property("Leader Completeness").holds(&[&old, &newer]),
         Ok(())
@@ -549,22 +543,16 @@ fn a_replaced_leader_may_lack_later_commits() {
 #[test]
 fn state_machines_agree_index_by_index() {
     let n1 = applied(server(1, 2, &[1, 2]), &[1, 2], 2);
-    let (behind, other) = (
-        applied(server(2, 2, &[1]), &[1], 2),
-        applied(server(2, 2, &[1, 1]), &[1, 1], 2),
-    );
+    let behind = applied(server(2, 2, &[1]), &[1], 2);
+    let other = applied(server(2, 2, &[1, 1]), &[1, 1], 2);
     accepts_and_rejects(
         "State Machine Safety",
         &[n1.clone(), behind.clone()],
         &[n1.clone(), other],
     );
-    let twice = Server {
-        ghosts: raftlab_model::Ghosts {
-            misapplied: entries(&[1]).pop(),
-            ..n1.ghosts.clone()
-        },
-        ..n1.clone()
-    };
+
+    let mut twice = n1.clone();
+    twice.ghosts.misapplied = entries(&[1]).pop();
     accepts_and_rejects(
         "State Machine Safety",
         &[n1, behind.clone()],
@@ -575,7 +563,8 @@ fn state_machines_agree_index_by_index() {
 #[test]
 fn a_committed_entry_is_on_two_of_three_disks() {
     let n1 = applied(server(1, 1, &[1]), &[1], 1);
-    let (has, has_not) = (server(2, 1, &[1]), server(2, 1, &[]));
+    let has = server(2, 1, &[1]);
+    let has_not = server(2, 1, &[]);
     accepts_and_rejects(
         "committed on a quorum",
         &[n1.clone(), has, server(3, 0, &[])],
@@ -585,20 +574,18 @@ fn a_committed_entry_is_on_two_of_three_disks() {
 
 #[test]
 fn an_acknowledged_entry_is_on_the_followers_disk() {
-    let n1 = after(
-        &elected(&server(1, 0, &[]), 3),
-        2,
-        Body::AppendReply {
-            answer: AppendResult::Accepted { matched: Index(1) },
-            round: Round::default(),
-            promise: Span(0),
-        },
-    );
+    let acknowledgement = Body::AppendReply {
+        answer: AppendResult::Accepted { matched: Index(1) },
+        round: Round::default(),
+        promise: Span(0),
+    };
+    let n1 = after(&elected(&server(1, 0, &[]), 3), 2, acknowledgement);
     accepts_and_rejects(
         "matchIndex is correct",
         &[n1.clone(), server(2, 1, &[1])],
         &[n1.clone(), server(2, 1, &[])],
     );
+
     // In a later term, the follower may have replaced the entry.
     assert_eq!(
         property("matchIndex is correct").holds(&[&n1, &server(2, 2, &[])]),
@@ -624,6 +611,7 @@ fn a_stored_violation_belongs_to_one_property() {
             std::slice::from_ref(&complete),
             std::slice::from_ref(&broken),
         );
+
         for other in PROPERTIES
             .iter()
             .filter(|other| other.name != step_property.name)
@@ -643,11 +631,11 @@ fn a_stored_violation_belongs_to_one_property() {
 fn a_panic_of_the_core_is_reported_with_its_message() {
     let weakening = Weakening::Rule(Rule::OnlyLeaderAppends);
     let actor = ServerActor::new(NodeId(1), &Bounds::default(), Some(weakening), None);
-    let (after, done) = actor.react(&actor.start(), &Event::Tick(Tick::Propose));
+    let (after, output) = actor.react(&actor.start(), &Event::Tick(Tick::Propose));
     let why = property(NO_PANIC).holds(&[&after]).unwrap_err();
     wording(&why);
     assert_eq!(
-        done,
+        output,
         raftlab_model::StepOutput::default(),
         "a step that panics has no output"
     );
@@ -696,6 +684,7 @@ fn a_server_takes_no_step_after_a_violation() {
         term: Term(1),
         body: Body::NewerTerm,
     };
+
     for event in [
         Event::Deliver {
             from: NodeId(2),

@@ -266,6 +266,7 @@ impl Cluster {
         if let Some((id, tick)) = command.tick() {
             return self.event(id, &Event::Tick(tick), true);
         }
+
         match command {
             Command::Cluster {
                 servers,
@@ -295,18 +296,10 @@ impl Cluster {
                 term,
                 vote,
             } => self.set_disk(*id, terms, *term, *vote)?,
-            Command::Join { at, id: Name(id) } => {
-                self.change(*at, Reconfiguration::AddLearner(*id))?
-            }
-            Command::Promote { at, id: Name(id) } => {
-                self.change(*at, Reconfiguration::Promote(*id))?
-            }
-            Command::Demote { at, id: Name(id) } => {
-                self.change(*at, Reconfiguration::Demote(*id))?
-            }
-            Command::Remove { at, id: Name(id) } => {
-                self.change(*at, Reconfiguration::Remove(*id))?
-            }
+            Command::Join { at, id } => self.change(*at, Reconfiguration::AddLearner(id.0))?,
+            Command::Promote { at, id } => self.change(*at, Reconfiguration::Promote(id.0))?,
+            Command::Demote { at, id } => self.change(*at, Reconfiguration::Demote(id.0))?,
+            Command::Remove { at, id } => self.change(*at, Reconfiguration::Remove(id.0))?,
             Command::Change {
                 at: Name(at),
                 voters,
@@ -357,7 +350,7 @@ impl Cluster {
                 self.deliver(messages, true)?;
             }
             Command::Partition(names) => {
-                self.separated = names.iter().map(|Name(id)| *id).collect()
+                self.separated = names.iter().map(|Name(id)| *id).collect();
             }
             Command::Heal => self.separated.clear(),
             _ => return Err("unknown command".into()),
@@ -366,14 +359,9 @@ impl Cluster {
     }
 
     fn change(&mut self, Name(at): Name, requested: Reconfiguration) -> Result<(), Box<dyn Error>> {
-        if self
-            .node(at)?
-            .server
-            .raft()
-            .check_change(&requested.change())
-            .is_err()
-        {
-            return self.refuse(at, &requested.change());
+        let change = requested.change();
+        if self.node(at)?.server.raft().check_change(&change).is_err() {
+            return self.refuse(at, &change);
         }
         self.event(Name(at), &Event::Tick(Tick::Change(requested)), true)
     }
@@ -410,18 +398,20 @@ impl Cluster {
             let (_, feature) = feature.ok_or_else(|| format!("`{name}` is not a known feature"))?;
             *feature(&mut bounds.features) = true;
         }
-        let node = |id| {
+
+        let mut nodes = BTreeMap::new();
+        for id in bounds.ids() {
             let actor = ServerActor::new(id, &bounds, None, None);
-            (
+            let server = actor.start();
+            nodes.insert(
                 id,
                 Node {
-                    server: actor.start(),
                     actor,
+                    server,
                     is_down: false,
                 },
-            )
-        };
-        let nodes = bounds.ids().map(node).collect();
+            );
+        }
         *self = Cluster {
             bounds,
             nodes,
@@ -440,8 +430,8 @@ impl Cluster {
     ) -> Result<(), Box<dyn Error>> {
         let entries: Vec<_> = (1..)
             .zip(terms)
-            .map(|(at, term)| Entry {
-                id: LogId::new(Term(*term), Index(at)),
+            .map(|(index, term)| Entry {
+                id: LogId::new(Term(*term), Index(index)),
                 payload: Payload::Noop,
             })
             .collect();
@@ -454,6 +444,7 @@ impl Cluster {
             log,
             ..Durable::default()
         };
+
         let config = self.bounds.config(id, None);
         let server = &mut self.node(id)?.server;
         server.driver = Driver::resume(Raft::recover(config, disk.clone()).0);
@@ -519,11 +510,10 @@ impl Cluster {
         to: Option<Name>,
         kind: Option<&str>,
     ) -> Result<Vec<InFlight>, String> {
-        let (taken, left) = std::mem::take(&mut self.waiting)
-            .into_iter()
-            .partition(|message| message.matches(from, to, kind));
-        self.waiting = left;
-        let taken: Vec<_> = taken;
+        let waiting = std::mem::take(&mut self.waiting).into_iter();
+        let (taken, remaining): (Vec<_>, _) =
+            waiting.partition(|message| message.matches(from, to, kind));
+        self.waiting = remaining;
         if taken.is_empty() && from.is_some() {
             Err("there is no such message".into())
         } else {
@@ -539,19 +529,18 @@ impl Cluster {
 
     fn deliver(&mut self, messages: Vec<InFlight>, show_sent: bool) -> Result<(), Box<dyn Error>> {
         for message in messages {
-            if self.reaches(&message) {
-                if let Body::AppendReply {
-                    answer: AppendResult::Rejected { .. },
-                    ..
-                } = message.message.body
-                {
-                    *self.rejections.entry(message.from).or_default() += 1;
-                }
-                let InFlight { from, to, message } = message;
-                self.event(Name(to), &Event::Deliver { from, message }, show_sent)?;
-            } else {
+            if !self.reaches(&message) {
                 writeln!(self.output, "{}", message.lost())?;
+                continue;
             }
+
+            let InFlight { from, to, message } = message;
+            if let Body::AppendReply { answer, .. } = message.body
+                && matches!(answer, AppendResult::Rejected { .. })
+            {
+                *self.rejections.entry(from).or_default() += 1;
+            }
+            self.event(Name(to), &Event::Deliver { from, message }, show_sent)?;
         }
         Ok(())
     }
@@ -568,19 +557,17 @@ impl Cluster {
             return Err(format!("{id} is down").into());
         }
         let before = node.server.clone();
-        let (after, done) = node.actor.react(&before, event);
+        let (after, output) = node.actor.react(&before, event);
         node.server = after.clone();
 
         let has_pending_writes = !before.is_synced() || !after.is_synced();
         let mut lines = changes(&before, &after);
         if has_pending_writes {
-            lines.extend(
-                done.written
-                    .iter()
-                    .map(|write| format!("{id} disk: {write}")),
-            );
+            for write in &output.written {
+                lines.push(format!("{id} disk: {write}"));
+            }
         }
-        for (to, message) in done.sent {
+        for (to, message) in output.sent {
             let sent = InFlight {
                 from: id,
                 to,
@@ -595,19 +582,14 @@ impl Cluster {
             }
             self.waiting.push(sent);
         }
-        let label = Label(id, event).to_string();
-        writeln!(
-            self.output,
-            "{}",
-            label.strip_prefix("deliver ").unwrap_or(&label)
-        )?;
-        if lines.is_empty()
-            && before.raft() == after.raft()
-            && before.group == after.group
-            && show_sent
-        {
+        let is_unchanged = before.raft() == after.raft() && before.group == after.group;
+        if lines.is_empty() && is_unchanged && show_sent {
             lines.push("nothing changes".into());
         }
+
+        let label = Label(id, event).to_string();
+        let label = label.strip_prefix("deliver ").unwrap_or(&label);
+        writeln!(self.output, "{label}")?;
         for line in lines {
             writeln!(self.output, "  {line}")?;
         }
@@ -616,16 +598,13 @@ impl Cluster {
 
     fn check_properties(&self) -> Result<(), String> {
         let servers: Vec<_> = self.nodes.values().map(|node| &node.server).collect();
-        PROPERTIES
-            .iter()
-            .chain(MEMBERSHIP)
-            .chain(COMPACTION)
-            .chain(SESSIONS)
-            .try_for_each(|property| {
-                property
-                    .holds(&servers)
-                    .map_err(|why| format!("{} is violated: {why}", property.name))
-            })
+        let properties = [PROPERTIES, MEMBERSHIP, COMPACTION, SESSIONS];
+        for property in properties.into_iter().flatten() {
+            if let Err(why) = property.holds(&servers) {
+                return Err(format!("{} is violated: {why}", property.name));
+            }
+        }
+        Ok(())
     }
 
     fn print_rejections(&mut self) -> Result<(), Box<dyn Error>> {
@@ -647,7 +626,12 @@ impl Cluster {
 
 /// Describes how a server changed, one line per change.
 fn changes(before: &Server, after: &Server) -> Vec<String> {
-    let (old, new) = (before.raft(), after.raft());
+    let mut lines = changes_of_core(before.raft(), after.raft());
+    lines.extend(changes_of_host(before, after));
+    lines
+}
+
+fn changes_of_core(old: &Raft, new: &Raft) -> Vec<String> {
     let id = new.id();
     let mut lines = Vec::new();
     if role(old) != role(new) {
@@ -657,13 +641,16 @@ fn changes(before: &Server, after: &Server) -> Vec<String> {
         lines.push(format!("{id} log {} ⇨ {}", old.log(), new.log()));
     }
     if old.membership() != new.membership() {
-        let (old, new) = (old.membership(), new.membership());
-        let (all, quorum) = (new.voters().len(), new.voters().majority());
+        let old = old.membership();
+        let new = new.membership();
+        let all = new.voters().len();
+        let quorum = new.voters().majority();
         lines.push(format!(
             "{id} {old} ⇨ {new}: quorum {quorum} of {all}, tolerates {}",
             new.tolerates()
         ));
     }
+
     for peer in new.peers() {
         if let (Some(old), Some(new)) = (old.progress(peer), new.progress(peer))
             && old.to_string() != new.to_string()
@@ -674,30 +661,35 @@ fn changes(before: &Server, after: &Server) -> Vec<String> {
     if old.commit() != new.commit() {
         lines.push(format!("{id} commit {} ⇨ {}", old.commit(), new.commit()));
     }
-    if before.raft().snapshot() != after.raft().snapshot() {
-        lines.extend(
-            after
-                .raft()
-                .snapshot()
-                .map(|snapshot| format!("{id} snapshot {snapshot}")),
-        );
+
+    if old.snapshot() != new.snapshot()
+        && let Some(snapshot) = new.snapshot()
+    {
+        lines.push(format!("{id} snapshot {snapshot}"));
     }
     if old.kept() != new.kept() {
-        lines.push(
-            new.kept()
-                .map_or(format!("{id} keeps no more entries"), |kept| {
-                    format!("{id} keeps {kept}")
-                }),
-        );
+        lines.push(match new.kept() {
+            Some(kept) => format!("{id} keeps {kept}"),
+            None => format!("{id} keeps no more entries"),
+        });
     }
     if new.is_removed() && !old.is_removed() {
         lines.push(format!("{id} knows that it is removed"));
     }
+    lines
+}
+
+/// Describes what the state machine did, and how the clock moved.
+fn changes_of_host(before: &Server, after: &Server) -> Vec<String> {
+    let id = after.raft().id();
+    let mut lines = Vec::new();
+
     let applied = &after.ghosts.applied[before.ghosts.applied.len()..];
     if !applied.is_empty() {
         lines.push(format!("{id} applies {applied:?}"));
     }
     lines.extend(after.executions_since(before));
+
     match after.ghosts.reads_answered - before.ghosts.reads_answered {
         0 => {}
         1 => lines.push(format!("{id} answers a read as of index {}", after.applied)),
@@ -706,6 +698,7 @@ fn changes(before: &Server, after: &Server) -> Vec<String> {
             after.applied
         )),
     }
+
     if before.clock.now != after.clock.now {
         lines.push(format!(
             "{id} clock {} ⇨ {}",
@@ -723,10 +716,10 @@ fn role(raft: &Raft) -> String {
     let role = match raft.role() {
         Role::Follower { leader, in_contact } => {
             let contact = if *in_contact { "!" } else { "" };
-            format!(
-                "F{vote}{}",
-                leader.map_or_else(String::new, |leader| format!(" leader={leader}{contact}"))
-            )
+            match leader {
+                Some(leader) => format!("F{vote} leader={leader}{contact}"),
+                None => format!("F{vote}"),
+            }
         }
         Role::PreCandidate { votes } => format!("P{vote} votes={votes:?}"),
         Role::Candidate { votes } => format!("C{vote} votes={votes:?}"),
@@ -759,19 +752,15 @@ fn run_stories(figure: &str, expected: usize) {
         .into_iter()
         .filter(|path| name(path).starts_with(figure))
         .collect();
-    let is_unchanged = |path: &PathBuf| {
-        let path = path.clone();
-        let outcome = catch_unwind(move || goldenscript::run(&mut Cluster::default(), path));
-        matches!(outcome, Ok(Ok(()))) || {
+
+    let mut changed = Vec::new();
+    for path in &stories {
+        let outcome = catch_unwind(|| goldenscript::run(&mut Cluster::default(), path));
+        if !matches!(outcome, Ok(Ok(()))) {
             eprintln!("{outcome:?}");
-            false
+            changed.push(name(path));
         }
-    };
-    let changed: Vec<_> = stories
-        .iter()
-        .filter(|path| !is_unchanged(path))
-        .map(|path| name(path))
-        .collect();
+    }
     assert!(
         changed.is_empty(),
         "the output of these stories has changed: {changed:#?}"

@@ -39,18 +39,19 @@ struct Audit {
 impl Audit {
     fn new(setup: Setup) -> Audit {
         let actors = actors(&setup);
+
         // Initial members and servers that join later are not interchangeable with each other.
-        let (ids, initial_voters): (Vec<_>, _) =
-            (setup.bounds.ids().collect(), setup.bounds.voters());
+        let initial_voters = setup.bounds.voters();
         let is_initial = |id| initial_voters.contains(id);
         let keeps_initial_members = |renaming: &Renaming| {
-            ids.iter()
-                .all(|id| is_initial(*id) == is_initial(renaming.node(*id)))
+            let mut ids = setup.bounds.ids();
+            ids.all(|id| is_initial(id) == is_initial(renaming.node(id)))
         };
         let renamings = all_renamings(&actors)
             .into_iter()
             .filter(keeps_initial_members)
             .collect();
+
         let model = RaftModel::new(setup);
         Audit {
             model,
@@ -66,53 +67,59 @@ impl Audit {
         &self.actors[usize::from(actor_id(id))]
     }
 
-    /// Checks every event that can happen to a server of `world`, even if the budgets no longer allow it. Checks the
-    /// world itself if any of these events is new.
-    fn check(&mut self, world: &State) -> Result<(), String> {
+    /// Checks every event that can happen to a server of `state`, even if the budgets no longer allow it. Checks the
+    /// state itself if any of these events is new.
+    fn check(&mut self, state: &State) -> Result<(), String> {
+        let servers = state.servers();
         let mut is_new = false;
-        for server in world.servers() {
-            let at = server.raft().id();
-            let actor = &self.actors[usize::from(actor_id(at))];
-            let incoming = world
-                .messages()
-                .into_iter()
-                .filter(|envelope| node(envelope.dst) == at);
-            let mut events: Vec<_> = incoming
-                .map(|envelope| Event::Deliver {
-                    from: node(envelope.src),
-                    message: envelope.msg.clone(),
-                })
-                .collect();
-            events.extend(actor.armed(server).into_iter().map(Event::Tick));
-            events.extend(actor.faults(server).into_iter().map(Event::Fault));
+        for &server in &servers {
+            let mut events = self.events(state, server);
             events.retain(|event| self.checked.insert(digest(&(server, event))));
             if events.is_empty() {
                 continue;
             }
             is_new = true;
+
+            let actor = self.actor(server.raft().id());
             let steps: Vec<_> = events
                 .iter()
                 .map(|event| (event, actor.react(server, event)))
                 .collect();
-            let mut all = self.renamings.iter();
-            all.try_for_each(|renaming| self.check_steps(renaming, server, &steps))?;
+            for renaming in &self.renamings {
+                self.check_steps(renaming, server, &steps)?;
+            }
         }
-        if is_new {
-            self.violated.extend(violated(&world.servers()));
-            let renamed = |renaming: &Renaming| {
-                let servers = world
-                    .servers()
-                    .into_iter()
-                    .map(|server| (self.rename)(renaming, server));
-                renaming.permuted(servers)
-            };
-            let (servers, weakening) = (world.servers(), self.model.setup().weakening);
-            let mut all = self.renamings.iter().map(renamed);
-            all.try_for_each(|all| {
-                same_verdicts(&servers, &all.iter().collect::<Vec<_>>(), weakening)
-            })?;
+        if !is_new {
+            return Ok(());
+        }
+
+        self.violated.extend(violated(&servers));
+        for renaming in &self.renamings {
+            let renamed = servers.iter().map(|server| (self.rename)(renaming, server));
+            let renamed = renaming.permuted(renamed);
+            let renamed: Vec<_> = renamed.iter().collect();
+            same_verdicts(&servers, &renamed, self.model.setup().weakening)?;
         }
         Ok(())
+    }
+
+    /// Returns all events that can happen to one server of `state`.
+    fn events(&self, state: &State, server: &Server) -> Vec<Event> {
+        let id = server.raft().id();
+        let mut events = Vec::new();
+        for envelope in state.messages() {
+            if node(envelope.dst) == id {
+                events.push(Event::Deliver {
+                    from: node(envelope.src),
+                    message: envelope.msg.clone(),
+                });
+            }
+        }
+
+        let actor = self.actor(id);
+        events.extend(actor.armed(server).into_iter().map(Event::Tick));
+        events.extend(actor.faults(server).into_iter().map(Event::Fault));
+        events
     }
 
     /// Checks that the renamed server does whatever `server` does, with all names replaced.
@@ -122,15 +129,15 @@ impl Audit {
         server: &Server,
         steps: &[(&Event, (Server, StepOutput))],
     ) -> Result<(), String> {
-        let (id, renamed) = (
-            renaming.node(server.raft().id()),
-            (self.rename)(renaming, server),
-        );
+        let id = renaming.node(server.raft().id());
+        let renamed = (self.rename)(renaming, server);
         expect(renamed.raft().id() == id, || {
             format!("{} became {}", server.raft(), renamed.raft())
         })?;
-        let (actor, other) = (self.actor(server.raft().id()), self.actor(id));
-        // The order of armed events has no meaning.
+        let actor = self.actor(server.raft().id());
+        let other = self.actor(id);
+
+        // The same events must be possible. Their order has no meaning.
         let mut armed: Vec<_> = actor
             .armed(server)
             .into_iter()
@@ -147,35 +154,41 @@ impl Audit {
                 server.raft()
             )
         })?;
-        for (event, (after, done)) in steps {
+
+        for (event, (after, output)) in steps {
+            // Each must lead to the same state,
             let same = renamed_event(renaming, event);
-            let (other_after, other_done) = other.react(&renamed, &same);
+            let (other_after, other_output) = other.react(&renamed, &same);
             let expected = (self.rename)(renaming, after);
             expect(other_after == expected, || {
                 format!(
                     "{event:?} makes {after:?} of {server:?}, and {same:?} makes {other_after:?} of {renamed:?}"
                 )
             })?;
-            let sent = done
+
+            // have the same output,
+            let sent = output
                 .sent
                 .iter()
                 .map(|(to, message)| (renaming.node(*to), renaming.message(message)));
-            let written: Vec<_> = done
+            let written: Vec<_> = output
                 .written
                 .iter()
                 .map(|write| write.renamed(renaming))
                 .collect();
-            let is_equal =
-                by_receiver(sent) == by_receiver(other_done.sent) && written == other_done.written;
+            let is_equal = by_receiver(sent) == by_receiver(other_output.sent)
+                && written == other_output.written;
             expect(is_equal, || {
-                format!("at {server:?}, {event:?} does {done:?}, and {same:?} does not")
+                format!("at {server:?}, {event:?} does {output:?}, and {same:?} does not")
             })?;
-            let seen = seen_in(server, after) == seen_in(&renamed, &other_after);
-            expect(
-                seen && delivers_dead_message(server, event)
-                    == delivers_dead_message(&renamed, &same),
-                || format!("{event:?} at {server:?} differs from {same:?} at {renamed:?}"),
-            )?;
+
+            // and look the same to witnesses and to the removal of dead messages.
+            let same_witnesses = seen_in(server, after) == seen_in(&renamed, &other_after);
+            let same_deadness =
+                delivers_dead_message(server, event) == delivers_dead_message(&renamed, &same);
+            expect(same_witnesses && same_deadness, || {
+                format!("{event:?} at {server:?} differs from {same:?} at {renamed:?}")
+            })?;
         }
         Ok(())
     }
@@ -185,16 +198,15 @@ impl Audit {
         let mut seen = HashSet::from([digest(&self.model.initial())]);
         let mut queue = VecDeque::from([self.model.initial()]);
         for _ in 0..limit {
-            let Some(world) = queue.pop_front() else {
+            let Some(state) = queue.pop_front() else {
                 break;
             };
-            self.check(&world)?;
-            let next = self
-                .model
-                .successors(&world)
-                .into_iter()
-                .map(|(_, next)| next);
-            queue.extend(next.filter(|next| seen.insert(digest(next))));
+            self.check(&state)?;
+            for (_, next) in self.model.successors(&state) {
+                if seen.insert(digest(&next)) {
+                    queue.push_back(next);
+                }
+            }
         }
         Ok(())
     }
@@ -203,15 +215,15 @@ impl Audit {
     fn walk(&mut self, walks: u64, steps_max: usize) -> Result<(), String> {
         for seed in 0..walks {
             let mut random = Random(seed);
-            let mut world = self.model.initial();
+            let mut state = self.model.initial();
             for _ in 0..steps_max {
-                self.check(&world)
+                self.check(&state)
                     .map_err(|why| format!("walk {seed}: {why}"))?;
-                let mut successors = self.model.successors(&world);
+                let mut successors = self.model.successors(&state);
                 if successors.is_empty() {
                     break;
                 }
-                world = successors.swap_remove(random.below(successors.len())).1;
+                state = successors.swap_remove(random.below(successors.len())).1;
             }
         }
         Ok(())
@@ -273,21 +285,23 @@ fn same_verdicts(
             violated(renamed)
         )
     })?;
+
     // Witnesses are not used in weakened worlds. If two leaders share a term there, one witness depends on the order
     // of names (see `older_term_waits`).
-    let differs = WITNESSES
-        .iter()
-        .filter(|_| weakening.is_none())
-        .find(|witness| match witness.seen {
-            Seen::All(seen) => seen(servers) != seen(renamed),
-            Seen::One(_) | Seen::Step(_) | Seen::AtOnce(_) => false,
-        });
-    differs.map_or(Ok(()), |witness| {
-        Err(format!(
-            "{} in one of {servers:?} and {renamed:?}",
-            witness.name
-        ))
-    })
+    if weakening.is_some() {
+        return Ok(());
+    }
+    for witness in WITNESSES {
+        if let Seen::All(seen) = witness.seen
+            && seen(servers) != seen(renamed)
+        {
+            return Err(format!(
+                "{} in one of {servers:?} and {renamed:?}",
+                witness.name
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Returns the names of the violated properties.
@@ -342,6 +356,7 @@ fn effects_in_all_roles(names: &Renaming, config: Config) -> Vec<Effects> {
         receive(3, 2, Body::VoteReply { granted: true }),
         command(),
     ];
+
     let (mut raft, start) = Raft::recover(config, Durable::default());
     let mut all = vec![start];
     for input in inputs {
@@ -349,7 +364,7 @@ fn effects_in_all_roles(names: &Renaming, config: Config) -> Vec<Effects> {
         let Ok(outbox) = effects.clone().persist(|_| Ok::<(), Infallible>(()));
         let confirmed = outbox
             .persisted
-            .map(|done| raft.step(Time::default(), Input::Persisted(done)));
+            .map(|output| raft.step(Time::default(), Input::Persisted(output)));
         all.push(effects);
         all.extend(confirmed);
     }
@@ -368,6 +383,7 @@ fn all_parts_of_effects_are_renamed() {
         effects.restart.sort_unstable();
         (by_receiver(effects.take_at_once()), effects)
     };
+
     let original = effects(&renamings[0]);
     let refused = Some(Answer::NotLeader {
         leader: Some(NodeId(2)),
@@ -382,6 +398,7 @@ fn all_parts_of_effects_are_renamed() {
             .any(|effects| effects.clone().take_at_once().len() == 2),
         "n1 was never the leader"
     );
+
     for renaming in &renamings {
         let renamed = original
             .iter()
@@ -519,6 +536,7 @@ fn servers_are_interchangeable_in_weakened_worlds(share: Share) {
     // No weakening makes a server grow without end.
     let all: BTreeSet<_> = all.filter(|name| *name != NO_GROWTH).collect();
     let is_everything = share == Share::All;
+
     let mut violated = audit_weakened(share, None);
     for (rule, bounds) in SEARCHED {
         let weakening = Some(Weakening::Rule(rule));
@@ -534,6 +552,7 @@ fn servers_are_interchangeable_in_weakened_worlds(share: Share) {
             .unwrap_or_else(|why| panic!("{bounds}: {why}"));
         violated.append(&mut audit.violated);
     }
+
     assert!(
         all.is_subset(&violated) || !is_everything,
         "equal verdicts prove nothing for properties that always hold: {:?}",
@@ -586,36 +605,42 @@ fn orbits(setup: Setup, limit: usize) -> Result<(usize, usize), String> {
     let renamings = all_renamings(&actors(&setup));
     let weakening = setup.weakening;
     let model = RaftModel::new(setup);
+
     let mut seen = HashSet::from([digest(&model.initial())]);
     let mut queue = VecDeque::from([model.initial()]);
     let mut all = Vec::new();
-    while let Some(world) = queue.pop_front().filter(|_| all.len() < limit) {
+    while all.len() < limit
+        && let Some(state) = queue.pop_front()
+    {
         let successors: Vec<_> = model
-            .successors(&world)
+            .successors(&state)
             .into_iter()
             .map(|(_, next)| next)
             .collect();
+
+        // Each renamed copy of the state must have the same verdicts, and the renamed successors.
         let mut orbit = Vec::new();
         for renaming in &renamings {
-            let renamed = world.renamed(renaming);
-            same_verdicts(&world.servers(), &renamed.servers(), weakening)?;
-            let one: BTreeSet<_> = successors
+            let renamed = state.renamed(renaming);
+            same_verdicts(&state.servers(), &renamed.servers(), weakening)?;
+            let expected: BTreeSet<_> = successors
                 .iter()
                 .map(|next| digest(&next.renamed(renaming)))
                 .collect();
-            let other: BTreeSet<_> = model
+            let actual: BTreeSet<_> = model
                 .successors(&renamed)
                 .iter()
                 .map(|(_, next)| digest(next))
                 .collect();
-            expect(one == other, || {
-                format!("{world:?} has other successors than {renamed:?}")
+            expect(expected == actual, || {
+                format!("{state:?} has other successors than {renamed:?}")
             })?;
             orbit.push(digest(&renamed));
         }
-        expect(orbit[0] == digest(&world), || {
-            format!("the renaming that changes nothing changed {world:?}")
+        expect(orbit[0] == digest(&state), || {
+            format!("the renaming that changes nothing changed {state:?}")
         })?;
+
         all.push(orbit);
         queue.extend(
             successors
@@ -623,6 +648,8 @@ fn orbits(setup: Setup, limit: usize) -> Result<(usize, usize), String> {
                 .filter(|next| seen.insert(digest(next))),
         );
     }
+
+    // The search must have reached each renamed copy by itself.
     let states: HashSet<_> = all.iter().map(|orbit| orbit[0]).collect();
     let missing = all
         .iter()
@@ -632,11 +659,12 @@ fn orbits(setup: Setup, limit: usize) -> Result<(usize, usize), String> {
     expect(missing == 0, || {
         format!("{missing} renamed states were not reached")
     })?;
+
     // The state with the smallest hash represents its orbit.
-    let first = |orbit: &&Vec<u64>| orbit.iter().min() == orbit.first();
+    let is_representative = |orbit: &&Vec<u64>| orbit.iter().min() == orbit.first();
     let sizes: Vec<_> = all
         .iter()
-        .filter(first)
+        .filter(is_representative)
         .map(|orbit| orbit.iter().collect::<HashSet<_>>().len())
         .collect();
     expect(sizes.iter().sum::<usize>() == states.len(), || {
@@ -753,21 +781,20 @@ const WRONG: &[(&str, &str, Option<Weakening>, Rename)] = &[
 #[test]
 fn the_audit_detects_incomplete_renamings() {
     for (name, bounds, weakening, rename) in WRONG {
-        let mut audit = Audit::new(Setup {
+        let setup = Setup {
             weakening: *weakening,
             ..setup(bounds)
-        });
+        };
+        let mut audit = Audit::new(setup.clone());
         assert_eq!(
             audit.search(3_000).and(audit.walk(20, 80)),
             Ok(()),
             "{name}: the audit rejects the correct renaming"
         );
+
         let mut audit = Audit {
             rename: *rename,
-            ..Audit::new(Setup {
-                weakening: *weakening,
-                ..setup(bounds)
-            })
+            ..Audit::new(setup)
         };
         assert!(
             audit.search(3_000).and(audit.walk(20, 80)).is_err(),

@@ -331,7 +331,7 @@ impl Host {
             return None;
         }
 
-        // The driver can join messages with entries, so the obligations judge these as they leave, too.
+        // The driver can join messages with entries, so the obligations check these as they leave, too.
         let mut step = Transition::new(self.raft(), input, next.raft(), &effects);
         step.add_messages(output.messages.iter().filter(|sent| has_entries(sent)));
         let broken_obligations = broken(&step);

@@ -64,8 +64,8 @@ pub struct StepOutput {
 }
 
 impl ServerActor {
-    /// Creates the actor for server `id`. `weakening` is a deliberate defect: a disabled rule or a host bug. If `focus` is
-    /// given, it is the only property that is checked after each step.
+    /// Creates the actor for server `id`. `weakening` is a deliberate defect: a disabled rule or a host bug. If `focus`
+    /// is given, it is the only property that is checked after each step.
     pub fn new(
         id: NodeId,
         bounds: &Bounds,

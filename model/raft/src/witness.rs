@@ -596,8 +596,8 @@ fn joined(before: &Server, after: &Server) -> bool {
             .any(continues)
 }
 
-/// Returns whether a leader changed its configuration in this step, and `condition` holds for the old configuration and the
-/// new one.
+/// Returns whether a leader changed its configuration in this step, and `condition` holds for the old configuration and
+/// the new one.
 fn changed(
     before: &Server,
     after: &Server,

@@ -1,8 +1,8 @@
 //! Turns `RULES.md` and `PROOF.md` into queries in SMT-LIB. This module runs no solver.
 //!
-//! The proof holds if each of its [verification conditions](VerificationCondition) is unsatisfiable. Solvers rarely find a model of a
-//! formula with such quantifiers. So examples and counterexamples are searched in a [small instance](Proof::small), where
-//! each quantifier is a finite list.
+//! The proof holds if each of its [verification conditions](VerificationCondition) is unsatisfiable. Solvers rarely
+//! find a model of a formula with such quantifiers. So examples and counterexamples are searched in a [small
+//! instance](Proof::small), where each quantifier is a finite list.
 
 use std::fmt::Write;
 
@@ -153,8 +153,8 @@ impl Proof {
         Ok(conditions)
     }
 
-    /// Returns a query for a step in the small instance that starts within the invariant, obeys the obligations, and makes the
-    /// formula `wanted` true. Its commands print the expressions in `values`.
+    /// Returns a query for a step in the small instance that starts within the invariant, obeys the obligations, and
+    /// makes the formula `wanted` true. Its commands print the expressions in `values`.
     ///
     /// The small instance has the servers `n1` to `n3`, the numbers 0 to 3, eight entries, four snapshots, and the
     /// messages `INPUT` and `OUTPUT`.

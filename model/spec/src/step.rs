@@ -66,8 +66,8 @@ pub struct Transition<'a> {
     stored: Vec<Note<'a>>,
     scan: Option<&'a ConfigScan>,
     unchanged: OnceCell<u64>,
-    /// True if an obligation has asked for something that the server does not have, such as an entry that is only in its
-    /// snapshot. The obligation then counts as broken.
+    /// True if an obligation has asked for something that the server does not have, such as an entry that is only in
+    /// its snapshot. The obligation then counts as broken.
     is_blind: Cell<bool>,
 }
 
@@ -110,7 +110,8 @@ impl<'a> Transition<'a> {
         step
     }
 
-    /// Describes a change without its input and effects. That suffices for some obligations, such as `term-never-falls`.
+    /// Describes a change without its input and effects. That suffices for some obligations, such as
+    /// `term-never-falls`.
     pub fn between(before: &'a Raft, after: &'a Raft) -> Transition<'a> {
         Transition {
             before,

@@ -1,8 +1,8 @@
 //! The Rust translation of the obligations and the SMT-LIB translation mean the same.
 //!
-//! A *table* gives each word a random value. The generated Rust code and a real solver then say which obligations hold. Most
-//! random tables would not get past the first condition of an obligation, so the test walks from table to table, and keeps those
-//! in which one changed value flips an obligation.
+//! A *table* gives each word a random value. The generated Rust code and a real solver then say which obligations hold.
+//! Most random tables would not get past the first condition of an obligation, so the test walks from table to table,
+//! and keeps those in which one changed value flips an obligation.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -212,7 +212,8 @@ fn prelude(specification: &Specification) -> String {
                 (ite (= x Config0) a (ite (= x Config1) (and a b) (or (and a b) (and a c) (and b c))))))\n"
 }
 
-/// Returns tables, each with the results of the Rust code. Each differs from another one by a value that flips an obligation.
+/// Returns tables, each with the results of the Rust code. Each differs from another one by a value that flips an
+/// obligation.
 fn boundary_tables(specification: &Specification) -> Vec<(Table, Vec<bool>)> {
     let mut random = ChaCha8Rng::seed_from_u64(1);
     let words: Vec<&Statement> = tabulated(specification).collect();

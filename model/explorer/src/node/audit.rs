@@ -83,8 +83,8 @@ impl<N: Node> Nodes<N> {
         Ok(audit)
     }
 
-    /// Adds the views of a history to `known`. For a sample of those that other events have led to before, tests that the
-    /// rest of the history would have been the same. Returns the number of these tests.
+    /// Adds the views of a history to `known`. For a sample of those that other events have led to before, tests that
+    /// the rest of the history would have been the same. Returns the number of these tests.
     fn compare_with_known(
         &self,
         history: &History<N>,

@@ -195,7 +195,8 @@ impl<N: Node> Execution<'_, N> {
         choices
     }
 
-    /// Returns whether the message at this position can arrive now. In a queue, it waits for the earlier ones of its link.
+    /// Returns whether the message at this position can arrive now. In a queue, it waits for the earlier ones of its
+    /// link.
     fn can_arrive(&self, position: usize) -> bool {
         if self.network != NetworkKind::Queues {
             return true;

@@ -1,7 +1,7 @@
 //! Translates the obligations into Rust, so that checking a step costs no more than hand-written code would.
 //!
-//! The words and constants become the methods of a trait `Words`. Each obligation and abbreviation becomes a function that is
-//! generic over that trait.
+//! The words and constants become the methods of a trait `Words`. Each obligation and abbreviation becomes a function
+//! that is generic over that trait.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -14,7 +14,8 @@ use super::syntax::{
 ///
 /// # Errors
 ///
-/// Returns an error if an obligation quantifies over a whole type, which no program can list, or if it lacks its sentence.
+/// Returns an error if an obligation quantifies over a whole type, which no program can list, or if it lacks its
+/// sentence.
 pub fn translate(specification: &Specification) -> Result<String, Error> {
     let translator = Translator { specification };
     let used = translator.used_statements();

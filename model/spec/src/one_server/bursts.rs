@@ -2,9 +2,10 @@
 //!
 //! **Problem.** A fixed buffer, a cap on a queue or a narrow counter is harmless within small bounds.
 //!
-//! **Idea.** An obligation speaks of one step, so it can be checked in any state, however the server got there. A walk gives
-//! the server bursts of similar inputs, such as 20,000 reads. Most of them pass unchecked, which is fast. The steps at
-//! which a limit is likely to bite are checked as in the search: the first, the last, and those around powers of two.
+//! **Idea.** An obligation speaks of one step, so it can be checked in any state, however the server got there. A walk
+//! gives the server bursts of similar inputs, such as 20,000 reads. Most of them pass unchecked, which is fast. The
+//! steps at which a limit is likely to bite are checked as in the search: the first, the last, and those around powers
+//! of two.
 //!
 //! This is a sample, and not a search. Its seeds are fixed, so every run takes the same steps.
 
@@ -38,8 +39,8 @@ const SETTINGS: [&[Extra]; 3] = [
 
 /// Number of bursts in a walk.
 const BURSTS: usize = 24;
-/// The obligations compare each waiting read with each other. With more reads than this, only the last step of a burst is
-/// checked, and the next burst answers them.
+/// The obligations compare each waiting read with each other. With more reads than this, only the last step of a burst
+/// is checked, and the next burst answers them.
 const READS_CHECKED_MAX: usize = 1_100;
 /// Ids of new members start here.
 const FIRST_NEWCOMER: u64 = 1_000;

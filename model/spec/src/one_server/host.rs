@@ -2,7 +2,8 @@
 //!
 //! In the obligations, a step and its writes are one. On a slow disk, a crash can lose the writes of several steps. The
 //! [`PREMISES`] say that no other server has seen these steps, so they can be struck from the execution. A leader's steps
-//! are seen at once, and the obligation `crash-keeps-log` says what it may lose. `checks/PROPERTIES.md` has the whole argument.
+//! are seen at once, and the obligation `crash-keeps-log` says what it may lose. `checks/PROPERTIES.md` has the whole
+//! argument.
 
 use std::convert::Infallible;
 use std::fmt;

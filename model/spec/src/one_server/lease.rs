@@ -1,6 +1,7 @@
 //! Checks of leases (D 6.4.1). They need clocks and sums, which the language of `RULES.md` does not have.
 //!
-//! Like the obligations for reads, they are checked and not proved. The searches of small clusters show that they make reads safe.
+//! Like the obligations for reads, they are checked and not proved. The searches of small clusters show that they make
+//! reads safe.
 
 use raftlab_core::{
     Body, Effects, Input, Lease, LeaseState, Message, NodeId, OpenRound, Output, Raft, ReadMode,

@@ -6,7 +6,8 @@ use raftlab_core::{
 
 use super::obligation::Kind;
 
-/// A message as the obligations see it. The default stands for all that they ignore, such as refused votes and pre-votes.
+/// A message as the obligations see it. The default stands for all that they ignore, such as refused votes and
+/// pre-votes.
 #[derive(Clone, Copy, PartialEq)]
 pub struct Note<'a> {
     pub(super) kind: Kind,

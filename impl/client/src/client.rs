@@ -60,9 +60,9 @@ pub struct Options {
     pub timeout: Duration,
     /// Time for one server to respond before the client tries another one.
     pub attempt_timeout: Duration,
-    /// Sends commands in a session, which is opened before the first one.
+    /// True if commands are sent in a session, which is opened before the first one.
     pub in_session: bool,
-    /// Goes to the address that a server names for the leader. Without this, it tries only the given servers.
+    /// True if the client goes to the address that a server names for the leader. If not, it tries only the given servers.
     pub follows_redirects: bool,
     /// Seed of the random delays between retries.
     pub seed: u64,
@@ -88,9 +88,16 @@ pub struct Client {
     options: Options,
     servers: Vec<Connection>,
     retry: Retry,
-    /// Open session, and the sequence number of its last command.
-    session: Option<(u64, u64)>,
+    session: Option<Session>,
     rng: ChaCha8Rng,
+}
+
+/// Open session of a client.
+#[derive(Clone, Copy, Debug)]
+struct Session {
+    id: u64,
+    /// Sequence number of its last command; 0 before the first one.
+    last_sequence: u64,
 }
 
 impl Default for Options {
@@ -117,6 +124,7 @@ impl Client {
         if servers.is_empty() {
             return Err(EndpointError::Empty);
         }
+
         let servers = servers.iter().take(SERVERS_MAX);
         let servers = servers
             .map(|server| Connection::new(*server, options.read_error))
@@ -198,11 +206,8 @@ impl Client {
             consistency,
             timeout_ms: self.attempt_ms(),
         };
-        self.read(
-            &Request::read(HttpRequest::post("/v1/kv", &request)),
-            self.deadline(),
-        )
-        .await
+        let request = Request::read(HttpRequest::post("/v1/kv", &request));
+        self.read(&request, self.deadline()).await
     }
 
     /// Changes the membership, or transfers leadership. Such requests are not part of a session, so they are not
@@ -213,10 +218,11 @@ impl Client {
     /// Returns an error if the change was not made, or the outcome is unknown.
     pub async fn change(&mut self, request: &MemberRequest) -> Result<Members, RequestError> {
         // One attempt gets the whole timeout: a change can need two log entries, and only the leader can make it.
-        let attempt = Some(self.options.timeout);
         let request = Request {
-            attempt,
-            ..Request::change(HttpRequest::post("/v1/members", request), false)
+            http: HttpRequest::post("/v1/members", request),
+            attempt_timeout: Some(self.options.timeout),
+            is_change: true,
+            can_retry: false,
         };
         let answer = self.send(&request, self.deadline()).await?;
         self.parse(&answer).map_err(RequestError::Unknown)
@@ -233,12 +239,11 @@ impl Client {
         http: HttpRequest,
         is_change: bool,
     ) -> Result<hyper::body::Bytes, RequestError> {
-        let attempt = is_change.then_some(self.options.timeout);
         let request = Request {
-            attempt,
+            http,
+            attempt_timeout: is_change.then_some(self.options.timeout),
             is_change,
             can_retry: !is_change,
-            ..Request::read(http)
         };
         self.send(&request, self.deadline()).await
     }
@@ -273,22 +278,27 @@ impl Client {
                 .next_in_session(deadline)
                 .await
                 .map_err(RequestError::NotDone)?;
+
             // Every attempt sends the same bytes, and so the same sequence number.
             let http = HttpRequest::post("/v1/kv", &make(session, self.attempt_ms()));
-            let done = self
-                .send(&Request::change(http, session.is_some()), deadline)
-                .await;
-            let failure = match done {
+            let request = Request {
+                http,
+                attempt_timeout: None,
+                is_change: true,
+                can_retry: session.is_some(),
+            };
+            let failure = match self.send(&request, deadline).await {
                 Ok(answer) => return self.parse(&answer).map_err(RequestError::Unknown),
                 Err(failure) => failure,
             };
-            let is_expired = failure.reason().code() == Some(Code::Expired);
-            if is_expired {
-                self.session = None;
+            if failure.reason().code() != Some(Code::Expired) {
+                return Err(failure);
             }
-            // If a session expired before the first attempt, the command had no effect, and can be sent in a new
-            // session.
-            if matches!(failure, RequestError::Unknown(_)) || !is_expired || is_session_new {
+
+            // If the session expired before the first attempt, the command had no effect. It can then be sent in a new
+            // session, but only once.
+            self.session = None;
+            if is_session_new || matches!(failure, RequestError::Unknown(_)) {
                 return Err(failure);
             }
             is_session_new = true;
@@ -304,29 +314,33 @@ impl Client {
         if !self.options.in_session {
             return Ok(None);
         }
-        let (id, sequence) = if let Some((id, last)) = self.session {
-            (id, last + 1)
-        } else {
-            // This can be retried like a read, because a session whose response was lost is never used.
-            let open = HttpRequest::post(
-                "/v1/kv",
-                &KvRequest::Open {
-                    timeout_ms: self.attempt_ms(),
-                },
-            );
-            (
-                self.read::<Opened>(&Request::read(open), deadline)
-                    .await?
-                    .session,
-                1,
-            )
+
+        let mut session = match self.session {
+            Some(session) => session,
+            None => self.open_session(deadline).await?,
         };
-        self.session = Some((id, sequence));
+        session.last_sequence += 1;
+        self.session = Some(session);
+
+        // The client sends one command at a time, so it waits for no earlier response.
         Ok(Some(SessionRequest {
-            id,
-            sequence,
-            unanswered: sequence,
+            id: session.id,
+            sequence: session.last_sequence,
+            unanswered: session.last_sequence,
         }))
+    }
+
+    /// Opens a session. This can be retried like a read, because a session whose response was lost is never used.
+    async fn open_session(&mut self, deadline: Instant) -> Result<Session, Reason> {
+        let open = KvRequest::Open {
+            timeout_ms: self.attempt_ms(),
+        };
+        let request = Request::read(HttpRequest::post("/v1/kv", &open));
+        let opened: Opened = self.read(&request, deadline).await?;
+        Ok(Session {
+            id: opened.session,
+            last_sequence: 0,
+        })
     }
 
     async fn read<T: DeserializeOwned>(
@@ -351,7 +365,7 @@ impl Client {
 
     /// Parses the body of the current server's response, and reports to the observer if that fails.
     fn parse<T: DeserializeOwned>(&self, answer: &[u8]) -> Result<T, Reason> {
-        read(answer, self.server()).inspect_err(|reason| self.observe(reason))
+        parse_json(answer, self.server()).inspect_err(|reason| self.observe(reason))
     }
 
     fn observe(&self, reason: &Reason) {
@@ -362,7 +376,7 @@ impl Client {
 }
 
 /// Parses the body of a response with status 200.
-fn read<T: DeserializeOwned>(answer: &[u8], server: SocketAddr) -> Result<T, Reason> {
+fn parse_json<T: DeserializeOwned>(answer: &[u8], server: SocketAddr) -> Result<T, Reason> {
     serde_json::from_slice(answer).map_err(|_| Reason::InvalidResponse {
         server,
         status: 200,

@@ -51,12 +51,8 @@ pub fn run(
     arguments: impl IntoIterator<Item = OsString>,
     default_endpoints: impl FnOnce() -> Option<String>,
 ) -> ExitCode {
-    match execute(
-        Cli::parse_from(arguments),
-        default_endpoints,
-        &mut io::stdout(),
-        &mut io::stderr(),
-    ) {
+    let cli = Cli::parse_from(arguments);
+    match execute(cli, default_endpoints, &mut io::stdout(), &mut io::stderr()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             eprintln!("error: {}", printable(&failure.message));
@@ -71,44 +67,33 @@ pub fn run(
 ///
 /// Returns why the command failed. It is no error if the reader of `stdout` closes it, as `head` does.
 pub fn execute(
-    Cli {
-        command,
-        common: flags,
-    }: Cli,
+    cli: Cli,
     default_endpoints: impl FnOnce() -> Option<String>,
     stdout: &mut dyn Write,
     stderr: &mut dyn Write,
 ) -> Result<(), Failure> {
     let mut context = Context {
-        flags,
+        flags: cli.common,
         endpoints: Vec::new(),
         stdout,
         stderr,
     };
-    let is_offline = matches!(
-        command,
-        Command::Wal(_)
-            | Command::Snapshot(
-                SnapshotCommand::Restore(_)
-                    | SnapshotCommand::Save {
-                        data_dir: Some(_),
-                        ..
-                    }
-            )
-    );
-    if !is_offline {
+    if cli.command.needs_servers() {
         let list = context.flags.endpoints.clone().or_else(default_endpoints);
         context.endpoints = endpoints(list.as_deref().unwrap_or(DEFAULT_ENDPOINT))?;
     }
+
     // One thread is enough for a program that mostly waits.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build();
     let runtime =
         runtime.map_err(|error| Failure::io(format!("cannot start the runtime: {error}")))?;
-    let result = runtime.block_on(context.dispatch(command));
+    let result = runtime.block_on(context.dispatch(cli.command));
     // Do not wait for a lookup of a host name that has timed out.
     runtime.shutdown_background();
+
+    // A closed stdout ends a command early, but not with an error.
     match result {
         Err(Failure { exit: exit::OK, .. }) => Ok(()),
         result => result,
@@ -148,19 +133,15 @@ impl Context<'_> {
 
     /// Returns a client of the cluster.
     fn client(&self) -> Result<Client, EndpointError> {
-        let (timeout, in_session) = (self.flags.timeout, !self.flags.no_session);
-        let (attempt_timeout, seed) = (timeout.min(ATTEMPT_MAX), RandomState::new().hash_one(()));
-        Client::new(
-            &self.endpoints,
-            Options {
-                timeout,
-                attempt_timeout,
-                in_session,
-                follows_redirects: !self.flags.no_redirect,
-                seed,
-                ..Options::default()
-            },
-        )
+        let options = Options {
+            timeout: self.flags.timeout,
+            attempt_timeout: self.flags.timeout.min(ATTEMPT_MAX),
+            in_session: !self.flags.no_session,
+            follows_redirects: !self.flags.no_redirect,
+            seed: RandomState::new().hash_one(()),
+            ..Options::default()
+        };
+        Client::new(&self.endpoints, options)
     }
 
     /// Returns a connection to one server.
@@ -180,6 +161,7 @@ impl Context<'_> {
         } else {
             text.to_string()
         };
+
         writeln!(self.stdout, "{}", printable(&text)).map_err(|error| Failure {
             exit: if error.kind() == ErrorKind::BrokenPipe {
                 exit::OK

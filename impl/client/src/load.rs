@@ -54,7 +54,7 @@ pub struct Running {
 ///
 /// # Errors
 ///
-/// The first error of `connect`. No client has started then.
+/// Returns the first error of `connect`. No client has started then.
 pub fn start<T: Target, E>(
     plan: &Plan,
     limits: Limits,
@@ -66,32 +66,39 @@ pub fn start<T: Target, E>(
         .clone()
         .map(connect)
         .collect::<Result<Vec<T>, E>>()?;
-    let (now_us, record) = (monotonic_micros(), Arc::new(record));
+
+    let now_us = monotonic_micros();
     let counts_from_us = now_us + micros(limits.warm_up);
-    let ends_at_us = limits
-        .duration
-        .map_or(u64::MAX, |duration| counts_from_us + micros(duration));
+    let ends_at_us = match limits.duration {
+        Some(duration) => counts_from_us + micros(duration),
+        None => u64::MAX,
+    };
+
+    let record = Arc::new(record);
     let report = Arc::new(Mutex::new(Report::new(counts_from_us)));
     let stop = watch::Sender::new(false);
-    let clients = plan.workers(now_us).zip(targets).map(|(worker, target)| {
+    let mut clients = JoinSet::new();
+
+    for (worker, target) in plan.workers(now_us).zip(targets) {
         let mut client = Connected {
             worker,
             target,
             stop: stop.subscribe(),
         };
-        let (report, record) = (Arc::clone(&report), Arc::clone(&record));
-        async move {
+        let report = Arc::clone(&report);
+        let record = Arc::clone(&record);
+        clients.spawn(async move {
             for _ in 0..limits.operations.unwrap_or(u64::MAX) {
-                let Some((operation, error)) = client.next(ends_at_us).await else {
+                let Some(ended) = client.next(ends_at_us).await else {
                     break;
                 };
-                record(&operation);
-                report.lock().count(&operation, error);
+                record(&ended.operation);
+                report.lock().count(&ended.operation, ended.error);
             }
-        }
-    });
+        });
+    }
     Ok(Running {
-        clients: clients.collect(),
+        clients,
         report,
         stop,
     })
@@ -106,7 +113,9 @@ impl Running {
     /// Waits until all clients have ended, and returns the results. If this is cancelled, the clients keep working.
     pub async fn wait(&mut self) -> Report {
         while let Some(ended) = self.clients.join_next().await {
-            if let Err(Ok(panic)) = ended.map_err(tokio::task::JoinError::try_into_panic) {
+            if let Err(error) = ended
+                && let Ok(panic) = error.try_into_panic()
+            {
                 // Let the other clients record their requests first.
                 self.stop();
                 while self.clients.join_next().await.is_some() {}
@@ -124,15 +133,22 @@ struct Connected<T> {
     stop: watch::Receiver<bool>,
 }
 
+/// Operation that has ended.
+struct Ended {
+    operation: Operation,
+    /// Short name of its error, if it had one.
+    error: Option<&'static str>,
+}
+
 impl<T: Target> Connected<T> {
-    /// Carries out the next operation when it is due. Returns it, and the short name of its error if it had one.
-    /// Returns `None` if the load is over.
-    async fn next(&mut self, ends_at_us: u64) -> Option<(Operation, Option<&'static str>)> {
+    /// Carries out the next operation when it is due. Returns `None` if the load is over.
+    async fn next(&mut self, ends_at_us: u64) -> Option<Ended> {
         let Connected {
             worker,
             target,
             stop,
         } = self;
+
         let due_at_us = worker.due_at_us()?;
         let wait_us = due_at_us.min(ends_at_us).saturating_sub(monotonic_micros());
         // A timer fires up to one tick late. That would lower high rates, so requests are sent a tick early.
@@ -140,10 +156,12 @@ impl<T: Target> Connected<T> {
             let wait = Duration::from_micros(wait_us - TIMER_TICK_US);
             let _ = tokio::time::timeout(wait, stop.wait_for(|stop| *stop)).await;
         }
+
         let now_us = monotonic_micros();
         if *stop.borrow() || now_us.max(due_at_us) >= ends_at_us {
             return None;
         }
+
         let (key, action) = worker.begin(now_us);
         let give_up = async {
             let _ = stop.wait_for(|stop| *stop).await;
@@ -154,10 +172,16 @@ impl<T: Target> Connected<T> {
             result = target.operate(key, action) => Some(result),
             () = give_up => None,
         };
-        let error = result
-            .as_ref()
-            .and_then(|result| Some(result.as_ref().err()?.reason().kind()));
-        let (outcome, reason) = result.map_or((Outcome::Unknown, None), outcome);
-        Some((worker.end(monotonic_micros(), outcome, reason)?, error))
+
+        let error = match &result {
+            Some(Err(failure)) => Some(failure.reason().kind()),
+            Some(Ok(_)) | None => None,
+        };
+        let (outcome, reason) = match result {
+            Some(result) => outcome(result),
+            None => (Outcome::Unknown, None),
+        };
+        let operation = worker.end(monotonic_micros(), outcome, reason)?;
+        Some(Ended { operation, error })
     }
 }

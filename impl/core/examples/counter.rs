@@ -39,7 +39,8 @@ struct Counter {
     value: u64,
 }
 
-struct Server {
+/// One server: the core's driver, with the socket and the files that it needs.
+struct Host {
     driver: Driver,
     started: Instant,
     socket: UdpSocket,
@@ -56,27 +57,34 @@ fn main() -> Result<()> {
     let [_, id, dir] = &std::env::args().collect::<Vec<_>>()[..] else {
         return Err("usage: counter 1|2|3 DIRECTORY".into());
     };
-    let mut server = Server::start(NodeId(id.parse()?), Path::new(dir))?;
+    let mut host = Host::start(NodeId(id.parse()?), Path::new(dir))?;
+
     loop {
-        server.receive()?;
-        while let Some(timer) = server.driver.due(server.now()) {
-            server.step(Input::Timeout(timer));
+        host.receive()?;
+        while let Some(timer) = host.driver.due(host.now()) {
+            host.step(Input::Timeout(timer));
         }
+
         // What the host does for one output can cause another one.
-        while let Some(output) = Some(server.driver.output()).filter(|output| !output.is_empty()) {
-            server.carry_out(output)?;
+        let mut output = host.driver.output();
+        while !output.is_empty() {
+            host.carry_out(output)?;
+            output = host.driver.output();
         }
     }
 }
 
-impl Server {
-    fn start(id: NodeId, dir: &Path) -> Result<Server> {
+impl Host {
+    fn start(id: NodeId, dir: &Path) -> Result<Host> {
         let config = Config::new(id, Voters::new(SERVERS.map(|(id, _)| id)))?;
-        let (socket, dir) = (UdpSocket::bind(address(id)?)?, dir.join(id.to_string()));
+        let socket = UdpSocket::bind(address(id)?)?;
+
+        let dir = dir.join(id.to_string());
         fs::create_dir_all(&dir)?;
-        let (log, counter): (Durable, Counter) =
-            (load(&dir.join("log"))?, load(&dir.join("counter"))?);
+        let log: Durable = load(&dir.join("log"))?;
+        let counter: Counter = load(&dir.join("counter"))?;
         println!("{id} starts with {counter:?}");
+
         let options = Options {
             timing: Some(Timing::new(Span(50_000), Span(500_000))?),
             seed: id.0,
@@ -85,7 +93,7 @@ impl Server {
             ..Options::default()
         };
         let driver = Driver::start(config, log.clone(), options, Time(0));
-        Ok(Server {
+        Ok(Host {
             driver,
             started: Instant::now(),
             socket,
@@ -97,13 +105,8 @@ impl Server {
     }
 
     fn now(&self) -> Time {
-        Time(
-            self.started
-                .elapsed()
-                .as_micros()
-                .try_into()
-                .unwrap_or(u64::MAX),
-        )
+        let micros = self.started.elapsed().as_micros();
+        Time(micros.try_into().unwrap_or(u64::MAX))
     }
 
     fn step(&mut self, input: Input) -> Option<Answer> {
@@ -118,36 +121,37 @@ impl Server {
             .map(|due| due.0.saturating_sub(self.now().0).max(1));
         self.socket
             .set_read_timeout(wait.map(Duration::from_micros))?;
+
         let mut bytes = [0; 1500];
         let Ok((length, source)) = self.socket.recv_from(&mut bytes) else {
             return Ok(());
         };
+        let datagram = &bytes[..length];
+
+        // Servers send messages, and clients send a number as text. Anything else is ignored.
         if let Some(&(from, _)) = SERVERS.iter().find(|(_, port)| *port == source.port()) {
-            let Ok(message) = postcard::from_bytes(&bytes[..length]) else {
-                return Ok(());
-            };
-            self.step(Input::Receive { from, message });
-        } else if let Ok(number) = String::from_utf8_lossy(&bytes[..length])
-            .trim()
-            .parse::<u64>()
-        {
-            match self.step(Input::Propose(Command::new(&number.to_le_bytes()))) {
-                Some(Answer::Proposed(entry)) => _ = self.clients.insert(entry, source),
-                refusal => {
-                    _ = self
-                        .socket
-                        .send_to(format!("{refusal:?}\n").as_bytes(), source)
-                }
+            if let Ok(message) = postcard::from_bytes(datagram) {
+                self.step(Input::Receive { from, message });
             }
+        } else if let Ok(number) = String::from_utf8_lossy(datagram).trim().parse() {
+            self.propose(number, source);
         }
         Ok(())
     }
 
+    /// Proposes a client's number. The client gets its reply when the entry is applied, or a refusal at once.
+    fn propose(&mut self, number: u64, client: SocketAddr) {
+        match self.step(Input::Propose(Command::new(&number.to_le_bytes()))) {
+            Some(Answer::Proposed(entry)) => _ = self.clients.insert(entry, client),
+            refusal => self.reply(client, &format!("{refusal:?}\n")),
+        }
+    }
+
     fn carry_out(&mut self, output: Output) -> Result<()> {
-        output
-            .messages
-            .iter()
-            .try_for_each(|(to, message)| self.send(*to, message))?;
+        for (to, message) in &output.messages {
+            self.send(*to, message)?;
+        }
+
         if let Some(batch) = output.batch {
             let confirmation = batch.write(|writes| {
                 for write in writes {
@@ -157,6 +161,7 @@ impl Server {
             })?;
             self.step(confirmation);
         }
+
         // A snapshot has 8 bytes. So it is its own reference, which the log stores, and it needs only one chunk.
         for chunk in output.chunks_to_send {
             let data = if chunk.length == 0 {
@@ -169,10 +174,11 @@ impl Server {
         for chunk in output.chunks_to_store {
             self.step(chunk.completed(chunk.data.clone()));
         }
-        output
-            .apply
-            .into_iter()
-            .try_for_each(|work| self.apply(work))
+
+        for work in output.apply {
+            self.apply(work)?;
+        }
+        Ok(())
     }
 
     fn apply(&mut self, work: Apply) -> Result<()> {
@@ -204,14 +210,18 @@ impl Server {
             }
             Apply::Read(_) => return Ok(()),
         }
+
+        // The client hears of the new value only when that is on disk.
         save(&self.dir.join("counter"), &self.counter)?;
         println!("{:?}", self.counter);
         if let Some(client) = client {
-            _ = self
-                .socket
-                .send_to(format!("{}\n", self.counter.value).as_bytes(), client);
+            self.reply(client, &format!("{}\n", self.counter.value));
         }
         Ok(())
+    }
+
+    fn reply(&self, client: SocketAddr, text: &str) {
+        _ = self.socket.send_to(text.as_bytes(), client);
     }
 
     /// Sends a message. If that fails, it is lost, which Raft tolerates.

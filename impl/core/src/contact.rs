@@ -110,17 +110,17 @@ impl Raft {
     /// It does not ignore the request if the leader itself asked for the election (`transfer`), or if the request is from
     /// an earlier term: then its sender must learn the current one.
     pub(crate) fn disregards(&self, message: &Message) -> bool {
-        if message.term < self.term
-            || !matches!(
-                message.body,
-                Body::RequestVote {
-                    transfer: false,
-                    ..
-                }
-            )
-        {
+        let is_vote_request = matches!(
+            message.body,
+            Body::RequestVote {
+                transfer: false,
+                ..
+            }
+        );
+        if message.term < self.term || !is_vote_request {
             return false;
         }
+
         if self.is_bound_by_promise() || self.config.lease().is_some() {
             rule!(self, PromiseBindsVotes, self.hears_from_leader())
         } else {
@@ -151,7 +151,9 @@ impl Raft {
         if !self.config.features().check_quorum {
             return;
         }
-        let (id, last) = (self.id(), self.log.last().index);
+
+        let id = self.id();
+        let last = self.log.last().index;
         let voters = self.membership().voters().clone();
         let Role::Leader {
             own_match, quorum, ..
@@ -159,6 +161,7 @@ impl Raft {
         else {
             return;
         };
+
         let hears_majority =
             voters.majority_satisfies(|voter| voter == id || quorum.heard.contains(&voter));
         let disk_moves = quorum.awaited.is_none_or(|awaited| awaited <= *own_match);

@@ -115,6 +115,7 @@ impl Driver {
     ) -> Driver {
         let (raft, effects) = Raft::recover(config, durable);
         observer(&raft, &effects);
+
         let mut driver = Driver {
             disk_io: options.disk_io,
             ready: Output::default(),
@@ -146,6 +147,7 @@ impl Driver {
         input: Input,
         observer: impl FnOnce(&Raft, &Effects),
     ) -> Option<Answer> {
+        // What waited for a confirmed batch leaves before the effects of this step.
         if let Input::Persisted(persisted) = input
             && let Some(batch) = self
                 .writing
@@ -153,12 +155,14 @@ impl Driver {
         {
             self.release(batch);
         }
+
         if let Some(timers) = &mut self.timers {
             timers.before_step(now, &input);
         }
         if let (Some(growth), Input::Compact { .. }) = (&mut self.growth, &input) {
             growth.end_snapshot();
         }
+
         let effects = self.raft.step(now, input);
         observer(&self.raft, &effects);
         self.sort(now, effects)
@@ -186,6 +190,8 @@ impl Driver {
         if let Some(timers) = &mut self.timers {
             timers.after_step(now, &self.raft, &effects);
         }
+
+        // Answers, timers, refusals and chunks never wait for the disk.
         let answer = effects.answer.take();
         effects.ignored = None;
         effects.restart.clear();
@@ -196,15 +202,20 @@ impl Driver {
         self.ready
             .chunks_to_store
             .append(&mut effects.chunks_to_store);
+
+        // A leader's messages may leave while its disk writes (dissertation 10.2.1).
         if self.disk_io == DiskIo::Parallel {
             for (to, message) in effects.take_at_once() {
                 self.ready.send(to, message, self.raft.config.limits());
             }
         }
-        match &mut self.waiting {
-            _ if !effects.waits_for_disk() => self.release(effects),
-            Some(waiting) => waiting.merge(effects),
-            None => self.waiting = Some(effects),
+
+        if !effects.waits_for_disk() {
+            self.release(effects);
+        } else if let Some(waiting) = &mut self.waiting {
+            waiting.merge(effects);
+        } else {
+            self.waiting = Some(effects);
         }
         answer
     }
@@ -224,6 +235,8 @@ impl Driver {
         if let Some(growth) = &mut self.growth {
             growth.add(restored.as_deref(), &committed);
         }
+
+        // A state machine that is durable by itself must not get again what it has applied.
         if self.applied_before > Index(0) {
             committed.retain(|entry| entry.id.index > self.applied_before);
         }

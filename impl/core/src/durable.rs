@@ -94,7 +94,10 @@ impl Durable {
     /// Panics if the record does not continue the log (see [`Log::replace_after`]).
     pub fn apply(&mut self, write: &Write) {
         match write {
-            Write::Vote { term, voted_for } => (self.term, self.voted_for) = (*term, *voted_for),
+            Write::Vote { term, voted_for } => {
+                self.term = *term;
+                self.voted_for = *voted_for;
+            }
             Write::Log { after, entries } => self.log.replace_after(*after, entries),
             Write::Snapshot(snapshot) => {
                 self.log.compact(snapshot.last);

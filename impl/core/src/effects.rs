@@ -249,6 +249,7 @@ impl Effects {
         if !self.writes.is_empty() {
             disk(&self.writes)?;
         }
+
         let mut messages = self.at_once;
         messages.extend(self.after_writes);
         let persisted = Persisted::of(&self.writes);
@@ -273,6 +274,7 @@ impl Effects {
     pub fn merge(&mut self, later: Effects) {
         self.writes.extend(later.writes);
         self.at_once.extend(later.at_once);
+
         for (to, message) in later.after_writes {
             self.after_writes
                 .retain(|(receiver, earlier)| *receiver != to || !supersedes(&message, earlier));
@@ -280,6 +282,7 @@ impl Effects {
         }
         self.chunks_to_send.extend(later.chunks_to_send);
         self.chunks_to_store.extend(later.chunks_to_store);
+
         if let Some(snapshot) = later.restored {
             self.restore(snapshot);
         }
@@ -302,6 +305,7 @@ impl Effects {
 /// as losing it.
 fn supersedes(later: &Message, earlier: &Message) -> bool {
     let is_useless = match (&later.body, &earlier.body) {
+        // An acknowledgement of more entries, in the same round of heartbeats or a later one.
         (
             Body::AppendReply {
                 answer: AppendResult::Accepted { matched },
@@ -321,6 +325,7 @@ fn supersedes(later: &Message, earlier: &Message) -> bool {
             }) = answer;
             had < matched && earlier_round <= round
         }
+        // An acknowledgement of more bytes of the same snapshot.
         (
             Body::SnapshotReply {
                 last,
@@ -335,5 +340,6 @@ fn supersedes(later: &Message, earlier: &Message) -> bool {
         ) => last == of && had < held,
         _ => false,
     };
+
     is_useless && later.term == earlier.term
 }

@@ -55,11 +55,13 @@ impl Raft {
         self.voted_for = rule!(self, CandidateVotesForItself, Some(self.id()));
         // Drop a partly received snapshot: chunks from two leaders must not be mixed.
         self.incoming = None;
+
         // The candidate starts with no votes: its own counts only once it is on disk (`persisted`).
         self.role = Role::Candidate {
             votes: rule!(self, PreVotesAreNoVotes, BTreeSet::new()),
         };
         effects.restart.push(Timer::Election);
+
         let last = self.last_log_id();
         for peer in self.other_voters() {
             self.send_after_writes(peer, Body::RequestVote { last, transfer }, effects);
@@ -103,16 +105,16 @@ impl Raft {
     /// The no-op announces the new leader. Once it is committed, so are all entries from earlier terms (§5.4.2, §8;
     /// dissertation 6.4).
     fn become_leader(&mut self, effects: &mut Effects) {
-        let (peers, quorum) = (BTreeMap::new(), QuorumCheck::default());
         let reads = Reads::at_election(self.config.lease().is_some(), self.commit);
         self.role = Role::Leader {
             own_match: Index(0),
-            peers,
+            peers: BTreeMap::new(),
             kept: None,
-            quorum,
+            quorum: QuorumCheck::default(),
             transfer: None,
             reads,
         };
+
         effects.restart.extend(self.timers());
         // Appending also sends the entry to each server that the leader has no nextIndex for yet, which is all.
         self.append(Payload::Noop, effects);
@@ -160,6 +162,7 @@ impl Raft {
             NonVotersVote,
             may_vote && self.is_candidate_up_to_date(last)
         );
+
         if guard!(self, RefusalKeepsTimer, granted) {
             effects.restart.push(Timer::Election);
         }
@@ -171,6 +174,7 @@ impl Raft {
                 self.become_follower(None, effects);
             }
         }
+
         self.send_after_writes(candidate, Body::VoteReply { granted }, effects);
     }
 

@@ -135,12 +135,11 @@ impl Raft {
     /// Starts to replicate to `peer`, with the initial values of Figure 2: matchIndex is 0, and nextIndex is the entry
     /// that the leader has just appended.
     pub(crate) fn add_follower(&mut self, peer: NodeId, effects: &mut Effects) {
-        let (next_index, window) = (self.log.last().index, Window::new(self.config.limits()));
         let progress = Progress {
             match_index: Index(0),
-            next_index,
+            next_index: self.log.last().index,
             flow: Flow::Probe,
-            window,
+            window: Window::new(self.config.limits()),
             lacks_commit: false,
         };
         self.probe(peer, progress, effects);
@@ -163,6 +162,7 @@ impl Raft {
         let Some(mut progress) = self.progress(peer) else {
             return;
         };
+
         let acknowledged = self.size_between(matched_before, progress.match_index);
         let limits = self.config.limits();
         let in_flight = match progress.flow {
@@ -176,6 +176,7 @@ impl Raft {
                 self.size_between(progress.match_index, progress.next_index.prev())
             }
         };
+
         progress.flow = Flow::Replicate { in_flight };
         self.set_progress(peer, progress);
         self.restart_retry(peer, effects);
@@ -201,10 +202,8 @@ impl Raft {
         if !self.is_compacted(progress.next_index) {
             return progress;
         }
-        let (flow, window) = (
-            Flow::Snapshot { held: 0, sent: 0 },
-            Window::new(self.config.limits()),
-        );
+        let flow = Flow::Snapshot { held: 0, sent: 0 };
+        let window = Window::new(self.config.limits());
         Progress {
             flow,
             window,
@@ -222,14 +221,9 @@ impl Raft {
 
     /// Sends entries to a follower that accepts them, until its window is full or it has been sent all.
     pub(crate) fn fill_window(&mut self, peer: NodeId, effects: &mut Effects) {
-        while let Some(
-            progress @ Progress {
-                flow: Flow::Replicate { in_flight },
-                next_index,
-                ..
-            },
-        ) = self.progress(peer)
-            && next_index <= self.log.last().index
+        while let Some(progress) = self.progress(peer)
+            && let Flow::Replicate { in_flight } = progress.flow
+            && progress.next_index <= self.log.last().index
             && guard!(
                 self,
                 WindowLimitsSending,
@@ -237,18 +231,19 @@ impl Raft {
             )
             && let Some(last) = self.send_entries(peer, true, effects)
         {
-            let flow = Flow::Replicate {
-                in_flight: in_flight + self.size_between(next_index.prev(), last),
-            };
-            self.set_progress(
-                peer,
-                Progress {
-                    next_index: last.next(),
-                    flow,
-                    lacks_commit: false,
-                    ..progress
+            // Assume that the entries will arrive (pipelining).
+            let sent_bytes = self.size_between(progress.next_index.prev(), last);
+            let advanced = Progress {
+                next_index: last.next(),
+                flow: Flow::Replicate {
+                    in_flight: in_flight + sent_bytes,
                 },
-            );
+                lacks_commit: false,
+                ..progress
+            };
+            self.set_progress(peer, advanced);
+
+            // The retry timer runs from the first message that is not acknowledged.
             if !progress.awaits_reply() {
                 self.restart_retry(peer, effects);
             }
@@ -263,6 +258,7 @@ impl Raft {
             return;
         };
         self.restart_retry(peer, effects);
+
         match progress.flow {
             Flow::Probe => rule!(self, RetrySendsEntries, self.send_probe(peer, effects)),
             Flow::Replicate { .. } => {

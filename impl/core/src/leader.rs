@@ -89,6 +89,7 @@ impl fmt::Display for Reads {
             logged,
             lease,
         } = self;
+
         if *round > Round::default() {
             write!(f, " round={round}")?;
         }
@@ -102,6 +103,7 @@ impl fmt::Display for Reads {
             let confirmed: BTreeSet<_> = confirmed.keys().collect();
             write!(f, " reads={reads:?} at {index} confirmed={confirmed:?}")?;
         }
+
         if !waiting.is_empty() {
             write!(f, " waiting={waiting:?}")?;
         }

@@ -84,9 +84,8 @@ impl Log {
 
     /// Returns the entry at `index`, if it is in the log.
     pub fn get(&self, index: Index) -> Option<&Entry> {
-        self.entries.get(position(
-            index.0.checked_sub(self.base.index.0)?.checked_sub(1)?,
-        ))
+        let after_base = index.0.checked_sub(self.base.index.0)?;
+        self.entries.get(position(after_base.checked_sub(1)?))
     }
 
     /// Returns the term of the entry at `index`, or `None` if the log does not know it. The log still knows the term of
@@ -160,9 +159,12 @@ impl Log {
             .iter()
             .rev()
             .find(|entry| entry.id.term <= bound.term);
-        let base =
-            Some(self.base).filter(|base| base.index <= bound.index && base.term <= bound.term);
-        older.map(|entry| entry.id).or(base).unwrap_or(LogId::ZERO)
+
+        match older {
+            Some(entry) => entry.id,
+            None if self.base.index <= bound.index && self.base.term <= bound.term => self.base,
+            None => LogId::ZERO,
+        }
     }
 
     /// Deletes all entries after `index`, then appends `entries`. This is one operation, so that no crash can happen in
@@ -175,12 +177,14 @@ impl Log {
     pub fn replace_after(&mut self, index: Index, entries: &[Entry]) {
         let is_in_log = self.base.index <= index && index <= self.last().index;
         assert!(is_in_log, "index {index} is not in the log {self}");
+
         self.entries.truncate(self.offset(index));
         assert!(
             is_continuation(self.last(), entries),
             "{entries:?} does not continue {self} after {index}"
         );
         self.entries.extend_from_slice(entries);
+
         self.changes
             .truncate(self.changes.partition_point(|at| *at <= index));
         let is_change = |entry: &&Entry| matches!(entry.payload, Payload::Membership(_));

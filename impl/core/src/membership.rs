@@ -209,13 +209,10 @@ impl Membership {
     }
 
     fn with(&self, id: NodeId, standing: Standing) -> Membership {
-        let others = |servers: &mut dyn Iterator<Item = NodeId>| -> BTreeSet<NodeId> {
-            servers.filter(|server| *server != id).collect()
-        };
-        let (mut voters, mut learners) = (
-            others(&mut self.voters.iter()),
-            others(&mut self.learners()),
-        );
+        let is_other = |server: &NodeId| *server != id;
+        let mut voters: BTreeSet<NodeId> = self.voters.iter().filter(is_other).collect();
+        let mut learners: BTreeSet<NodeId> = self.learners().filter(is_other).collect();
+
         match standing {
             Standing::NonMember => {}
             Standing::Learner => _ = learners.insert(id),

@@ -160,6 +160,7 @@ impl Body {
 impl fmt::Display for Body {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())?;
+
         let granted = |granted: &bool| if *granted { "granted" } else { "refused" };
         match self {
             Body::RequestVote {
@@ -205,7 +206,10 @@ impl fmt::Display for Body {
                 refused,
             } => {
                 write!(f, " to {last} holds {held} bytes")?;
-                refused.map_or(Ok(()), |offset| write!(f, " refused={offset}"))
+                match refused {
+                    Some(offset) => write!(f, " refused={offset}"),
+                    None => Ok(()),
+                }
             }
             Body::Removed { at } => write!(f, " at={at}"),
             Body::TimeoutNow | Body::NewerTerm => Ok(()),

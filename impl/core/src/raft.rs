@@ -120,6 +120,7 @@ impl Raft {
         let restored = snapshot.clone();
         let promise = rule!(config, PromiseOutlivesSettings, old_promise);
         let in_contact = rule!(config, PromiseOutlivesRestart, promise > Span(0));
+
         let raft = Raft {
             term,
             voted_for,
@@ -136,15 +137,13 @@ impl Raft {
             },
             config,
         };
-        let restart = raft.timers().collect();
-        (
-            raft,
-            Effects {
-                restored,
-                restart,
-                ..Effects::default()
-            },
-        )
+
+        let effects = Effects {
+            restored,
+            restart: raft.timers().collect(),
+            ..Effects::default()
+        };
+        (raft, effects)
     }
 
     /// Handles one input, and returns its effects. This is the whole protocol.
@@ -155,8 +154,10 @@ impl Raft {
     /// No input causes a panic: messages may be late, duplicated, forged or malformed.
     pub fn step(&mut self, now: Time, input: Input) -> Effects {
         let mut effects = Effects::default();
-        let (term, voted_for) = (self.term, self.voted_for);
+        let term_before = self.term;
+        let vote_before = self.voted_for;
         let announces_commit = self.runs(Timer::Commit) && input != Input::Timeout(Timer::Commit);
+
         match input {
             Input::Receive { from, message } => self.receive(from, message, &mut effects),
             Input::Timeout(Timer::Election) => self.election_timeout(&mut effects),
@@ -180,20 +181,19 @@ impl Raft {
             Input::Stored(stored) => self.stored(stored, &mut effects),
             Input::Persisted(persisted) => self.persisted(persisted, &mut effects),
         }
+
         self.serve_reads(now, &mut effects);
         if !announces_commit && self.runs(Timer::Commit) {
             effects.restart.push(Timer::Commit);
         }
+
         // Terms and votes are written only here, whichever handler changed them, and before any entry of the new term.
-        if (term, voted_for) != (self.term, self.voted_for) {
-            effects.writes.insert(
-                0,
-                Write::Vote {
-                    term: self.term,
-                    voted_for: self.voted_for,
-                },
-            );
+        let term = self.term;
+        let voted_for = self.voted_for;
+        if term != term_before || voted_for != vote_before {
+            effects.writes.insert(0, Write::Vote { term, voted_for });
         }
+
         self.assert_invariants();
         effects
     }
@@ -210,16 +210,18 @@ impl Raft {
         if self.disregards(&message) {
             return self.tell_if_removed(from, &message, effects);
         }
+
         self.observe_term(&message, effects);
         self.tell_if_removed(from, &message, effects);
         if message.term < self.term && !message.body.is_reply() {
             self.reject_stale_request(from, &message, effects);
             return;
         }
+
         match message.body {
             Body::RequestVote { last, .. } => self.handle_request_vote(from, last, effects),
             Body::VoteReply { granted } => {
-                self.handle_vote_reply(from, message.term, granted, effects)
+                self.handle_vote_reply(from, message.term, granted, effects);
             }
             Body::PreVote { last } => self.handle_pre_vote(from, message.term, last, effects),
             Body::PreVoteReply { asked, granted } => {
@@ -231,14 +233,14 @@ impl Raft {
                 commit,
                 round,
             } => {
-                self.handle_append_entries(from, prev, &entries, (commit, round), effects);
+                self.handle_append_entries(from, prev, &entries, commit, round, effects);
             }
             Body::AppendReply {
                 answer,
                 round,
                 promise,
             } => {
-                self.handle_append_reply(from, message.term, answer, (round, promise), effects);
+                self.handle_append_reply(from, message.term, answer, round, promise, effects);
             }
             Body::InstallSnapshot(chunk) => self.handle_install_snapshot(from, chunk, effects),
             Body::SnapshotReply {
@@ -246,7 +248,7 @@ impl Raft {
                 held,
                 refused,
             } => {
-                self.handle_snapshot_reply(from, message.term, (last, held, refused), effects);
+                self.handle_snapshot_reply(from, message.term, last, held, refused, effects);
             }
             Body::Removed { at } => self.handle_removed(at, effects),
             Body::TimeoutNow => self.handle_timeout_now(from, effects),
@@ -289,7 +291,7 @@ impl Raft {
         let synced = rule!(self, CountFinishedWrites, persisted.log);
         match &mut self.role {
             Role::Candidate { .. } if persisted.vote == Some(self.term) => {
-                self.count_vote(id, effects)
+                self.count_vote(id, effects);
             }
             Role::Leader { own_match, .. } => {
                 // An entry from an earlier term may have been replaced since it was written.
@@ -304,24 +306,14 @@ impl Raft {
 
     /// Sends a message in the current term while the disk still writes. Only leaders may do so (dissertation 10.2.1).
     pub(crate) fn send_at_once(&self, to: NodeId, body: Body, effects: &mut Effects) {
-        effects.at_once.push((
-            to,
-            Message {
-                term: self.term,
-                body,
-            },
-        ));
+        let term = self.term;
+        effects.at_once.push((to, Message { term, body }));
     }
 
     /// Sends a message in the current term, once the writes of this step are on disk.
     pub(crate) fn send_after_writes(&self, to: NodeId, body: Body, effects: &mut Effects) {
-        effects.after_writes.insert((
-            to,
-            Message {
-                term: self.term,
-                body,
-            },
-        ));
+        let term = self.term;
+        effects.after_writes.insert((to, Message { term, body }));
     }
 
     /// Asserts the invariants that hold in every state, whatever the network does.
@@ -335,6 +327,7 @@ impl Raft {
             self.commit >= self.log.base().index,
             "{self}: the snapshot covers uncommitted entries"
         );
+
         if let Role::Leader {
             own_match, peers, ..
         } = &self.role
@@ -464,6 +457,7 @@ impl fmt::Display for Raft {
             Role::Candidate { .. } => write!(f, "C {}", self.commit)?,
             Role::Leader { .. } => write!(f, "L {}", self.commit)?,
         }
+
         if let Some(vote) = self.voted_for.filter(|_| !self.is_leader()) {
             write!(f, " vote={vote}")?;
         }
@@ -474,6 +468,7 @@ impl fmt::Display for Raft {
         if let Some(at) = self.removed_at {
             write!(f, " removed={at}")?;
         }
+
         match &self.role {
             Role::Follower {
                 leader: Some(leader),
@@ -497,17 +492,21 @@ impl fmt::Display for Raft {
                 reads,
             } => {
                 write!(f, " disk={own_match}")?;
-                kept.iter().try_for_each(|kept| write!(f, " kept={kept}"))?;
-                peers
-                    .iter()
-                    .try_for_each(|(peer, progress)| write!(f, " {peer}={progress}"))?;
+                if let Some(kept) = kept {
+                    write!(f, " kept={kept}")?;
+                }
+                for (peer, progress) in peers {
+                    write!(f, " {peer}={progress}")?;
+                }
                 if !quorum.heard.is_empty() {
                     write!(f, " heard={:?}", quorum.heard)?;
                 }
                 if let Some(awaited) = quorum.awaited {
                     write!(f, " awaits={awaited}")?;
                 }
-                transfer.map_or(Ok(()), |to| write!(f, " transfer={to}"))?;
+                if let Some(to) = transfer {
+                    write!(f, " transfer={to}")?;
+                }
                 write!(f, "{reads}")
             }
         }

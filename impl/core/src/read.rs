@@ -49,6 +49,7 @@ impl Raft {
         if self.config.features().reads == ReadMode::Log {
             return self.read_through_log(id, effects);
         }
+
         effects.answer = Some(Answer::Reading);
         if self.holds_lease(now) && self.knows_commit() {
             effects.reads.push(ReadAt {
@@ -129,7 +130,8 @@ impl Raft {
     ///
     /// Until an entry of this term is committed, a round only renews the lease, and reads wait for the next one.
     pub(crate) fn begin_round(&mut self, effects: &mut Effects) {
-        let (knows_commit, index) = (self.knows_commit(), self.commit);
+        let knows_commit = self.knows_commit();
+        let index = self.commit;
         let round = rule!(self, NewRoundForEachRead, self.round().next());
         if let Some(reads) = self.reads_mut().filter(|reads| reads.open.is_none()) {
             let confirms = if knows_commit {
@@ -144,15 +146,17 @@ impl Raft {
 
     /// Ends the current round of heartbeats if a majority has replied: answers its reads, and extends the lease.
     fn finish_round(&mut self, now: Time, effects: &mut Effects) {
-        let (id, own) = (self.id(), self.config.promise());
+        let id = self.id();
+        let own_promise = self.config.promise();
         let Some(open) = self.reads_mut().and_then(|reads| reads.open.as_mut()) else {
             return;
         };
         let sent = *open.sent.get_or_insert(now);
         let confirmed = open.confirmed.clone();
+
         let promise_of = |voter| {
             if voter == id {
-                Some(own)
+                Some(own_promise)
             } else {
                 confirmed.get(&voter).copied()
             }

@@ -128,6 +128,7 @@ impl Raft {
                 commit,
             });
         }
+
         let committed = self.log.id_at(commit);
         if !guard!(self, ChangeAfterOwnTermCommit, committed.term == self.term) {
             return Err(Refusal::NoCommitInTerm {
@@ -135,6 +136,7 @@ impl Raft {
                 commit: committed,
             });
         }
+
         let next = rule!(
             self,
             OneServerAtATime(change),
@@ -144,8 +146,10 @@ impl Raft {
             Change::PromoteAfterRound { through, .. } => commit.min(*through),
             _ => commit,
         };
-        self.lagging_new_voter(&next, required)
-            .map_or(Ok(next), Err)
+        match self.lagging_new_voter(&next, required) {
+            Some(refusal) => Err(refusal),
+            None => Ok(next),
+        }
     }
 
     /// Returns a refusal if `next` promotes a learner that lacks entries up to `required`: a voter that lags can block
@@ -174,6 +178,7 @@ impl Raft {
         {
             return;
         }
+
         let members: BTreeSet<NodeId> = self.peers().collect();
         if let Role::Leader { peers, .. } = &mut self.role {
             peers.retain(|peer, _| members.contains(peer));
@@ -195,21 +200,18 @@ impl Raft {
         let Some(at) = self.latest_change().filter(|change| *change <= self.commit) else {
             return;
         };
+
         if at > commit_before {
             let is_gone =
                 |server: &NodeId| self.membership().standing(*server) == Standing::NonMember;
             for server in self.membership_at(at.prev()).servers().filter(is_gone) {
                 if server != self.id() {
-                    self.send_at_once(
-                        server,
-                        Body::Removed {
-                            at: self.log.id_at(at),
-                        },
-                        effects,
-                    );
+                    let at = self.log.id_at(at);
+                    self.send_at_once(server, Body::Removed { at }, effects);
                 }
             }
         }
+
         if rule!(self, RemovedLeaderStepsDown, !self.is_voter()) {
             self.step_down(effects);
         }

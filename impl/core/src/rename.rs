@@ -93,6 +93,7 @@ impl Raft {
             names.node(old.id()),
             "a server gets the configuration of its new name"
         );
+
         let voted_for = voted_for.map(|vote| names.node(vote));
         Raft {
             config,
@@ -163,22 +164,25 @@ impl Reads {
             logged,
             lease,
         } = self;
-        let open = open.as_ref().map(
-            |OpenRound {
-                 index,
-                 reads,
-                 confirmed,
-                 sent,
-             }| OpenRound {
+
+        let open = open.as_ref().map(|open| {
+            let OpenRound {
+                index,
+                reads,
+                confirmed,
+                sent,
+            } = open;
+            let confirmed = confirmed
+                .iter()
+                .map(|(peer, promise)| (names.node(*peer), *promise));
+            OpenRound {
                 index: *index,
                 reads: reads.clone(),
-                confirmed: confirmed
-                    .iter()
-                    .map(|(peer, promise)| (names.node(*peer), *promise))
-                    .collect(),
+                confirmed: confirmed.collect(),
                 sent: *sent,
-            },
-        );
+            }
+        });
+
         Reads {
             round: *round,
             open,
@@ -327,6 +331,7 @@ impl Driver {
             timers,
         } = self;
         assert!(timers.is_none(), "deadlines cannot be renamed");
+
         let mut renamed = Driver {
             raft: raft.renamed(config, names),
             disk_io: *disk_io,
@@ -368,6 +373,7 @@ impl Output {
             Apply::Entry(entry) => Apply::Entry(entry.renamed(names)),
             Apply::Read(_) | Apply::TakeSnapshot(_) => apply.clone(),
         });
+
         Output {
             messages: messages
                 .iter()
@@ -529,6 +535,7 @@ impl Effects {
         } = self;
         let addressed =
             |(to, message): &(NodeId, Message)| (names.node(*to), message.renamed(names));
+
         Effects {
             writes: writes.iter().map(|write| write.renamed(names)).collect(),
             at_once: at_once.iter().map(addressed).collect(),

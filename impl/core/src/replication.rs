@@ -49,6 +49,7 @@ impl Raft {
             effects.answer = Some(Answer::Transferring { to });
             return;
         }
+
         let id = self.append(Payload::Command(command), effects);
         effects.answer = Some(Answer::Proposed(id));
         self.replicate(effects);
@@ -95,40 +96,36 @@ impl Raft {
     ) -> Option<Index> {
         let progress = self.progress(to)?;
         let next = progress.next_index;
-        let (prev, entries) = if self.is_compacted(next) {
+
+        let mut entries = Vec::new();
+        let prev = if self.is_compacted(next) {
             // The term of the entry before nextIndex is unknown. So this heartbeat has prev 0@0, which every log
             // matches, and commits nothing.
-            (LogId::ZERO, Vec::new())
+            LogId::ZERO
         } else {
-            let prev = LogId::new(self.log_with(next).term_at(next.prev())?, next.prev());
-            (
-                prev,
-                if has_entries {
-                    self.entries_for_message(next).to_vec()
-                } else {
-                    Vec::new()
-                },
-            )
+            let prev_term = self.log_with(next).term_at(next.prev())?;
+            if has_entries {
+                entries = self.entries_for_message(next).to_vec();
+            }
+            LogId::new(prev_term, next.prev())
         };
         let last = entries.last().map(|last| last.id.index);
+
         let round = rule!(self, LostRoundRepeated, self.round());
-        self.send_at_once(
-            to,
-            Body::AppendEntries {
-                prev,
-                entries,
-                commit: self.commit,
-                round,
-            },
-            effects,
-        );
-        self.set_progress(
-            to,
-            Progress {
-                lacks_commit: false,
-                ..progress
-            },
-        );
+        let request = Body::AppendEntries {
+            prev,
+            entries,
+            commit: self.commit,
+            round,
+        };
+        self.send_at_once(to, request, effects);
+
+        // The message has carried commitIndex.
+        let informed = Progress {
+            lacks_commit: false,
+            ..progress
+        };
+        self.set_progress(to, informed);
         last
     }
 
@@ -138,7 +135,8 @@ impl Raft {
         from: NodeId,
         term: Term,
         answer: AppendResult,
-        (round, promise): (Round, Span),
+        round: Round,
+        promise: Span,
         effects: &mut Effects,
     ) {
         if !guard!(self, AcksOfThisTerm, term == self.term) {
@@ -163,9 +161,11 @@ impl Raft {
         if !guard!(self, MatchNeverFalls, matched > progress.match_index) {
             return;
         }
+
         let matched_before = core::mem::replace(&mut progress.match_index, matched);
         progress.next_index = progress.next_index.max(matched.next());
         self.set_progress(from, progress);
+
         // If the leader commits its own removal here, it steps down, and the rest does nothing.
         self.advance_commit(effects);
         rule!(self, TransferAfterCatchUp, self.send_timeout_now(effects));
@@ -189,6 +189,7 @@ impl Raft {
         if matches!(progress.flow, Flow::Snapshot { .. }) {
             return;
         }
+
         let logs = self.kept().into_iter().chain([&self.log]);
         let may_match = logs
             .map(|log| log.latest_at_or_below(hint).index)
@@ -200,6 +201,7 @@ impl Raft {
             RejectionGoesBack,
             progress.next_index = may_match.next()
         );
+
         // `hint` may be older than the follower's latest acknowledgement.
         rule!(
             self,
@@ -262,7 +264,8 @@ impl Raft {
         leader: NodeId,
         prev: LogId,
         entries: &[Entry],
-        (leader_commit, round): (Index, Round),
+        leader_commit: Index,
+        round: Round,
         effects: &mut Effects,
     ) {
         // Not in Figure 2: ignore what no correct leader sends.
@@ -270,6 +273,7 @@ impl Raft {
             return;
         }
         self.heard_from_leader(leader, effects);
+
         // Figure 2, steps 2 to 4: check `prev`, delete conflicts, append. Step 1, the term check, is in `receive`.
         let answer = match self.append_if_matching(prev, entries, effects) {
             Ok(matched) => {
@@ -282,6 +286,7 @@ impl Raft {
                 hint,
             },
         };
+
         let promise = self.make_promise(effects);
         self.send_after_writes(
             leader,

@@ -127,7 +127,10 @@ impl<R> Sessions<R> {
         let session = SessionId(at);
         let is_full = self.open.len() >= self.sessions_max.get();
         let expired = if is_full { self.next_to_expire() } else { None };
-        expired.map(|expired| self.open.remove(&expired));
+        if let Some(expired) = expired {
+            self.open.remove(&expired);
+        }
+
         let new = Session {
             used: at,
             unanswered: Sequence::default(),
@@ -148,6 +151,7 @@ impl<R> Sessions<R> {
             return SessionOutcome::Expired;
         };
         session.used = at;
+
         // A client cannot already have the response to the command that it sends.
         session.acknowledge(request.unanswered.min(request.sequence));
         if request.sequence < session.unanswered {
@@ -190,6 +194,7 @@ impl<R> Sessions<R> {
         if 2 * count >= self.sessions_max.get() {
             return oldest;
         }
+
         // An entry belongs to one session at most, so there are no ties.
         let candidates = self
             .open

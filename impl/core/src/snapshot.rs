@@ -55,22 +55,22 @@ impl Raft {
             });
             return;
         }
-        let membership = Arc::new(self.membership_at(through).clone());
-        let last = self.log.id_at(through);
+
+        let snapshot = Snapshot {
+            last: self.log.id_at(through),
+            membership: Arc::new(self.membership_at(through).clone()),
+            length,
+            reference,
+        };
+        let last = snapshot.last;
+
+        // Before the entries go, a leader copies those that its followers still need.
         let needed = rule!(self, NeededEntriesKept, self.needed_entries(through));
         if let Role::Leader { kept, .. } = &mut self.role {
             *kept = needed.map(Arc::new);
         }
-        self.replace_log_start(
-            Snapshot {
-                last,
-                membership,
-                length,
-                reference,
-            }
-            .into(),
-            effects,
-        );
+
+        self.replace_log_start(snapshot.into(), effects);
         self.continue_after_compaction(effects);
         effects.answer = Some(Answer::Compacted(last));
     }
@@ -137,7 +137,7 @@ impl Raft {
         let is_used = self.all_progress().any(|(_, progress)| {
             progress.match_index < kept.last().index && progress.next_index > kept.base().index
         });
-        if let (false, Role::Leader { kept, .. }) = (is_used, &mut self.role) {
+        if !is_used && let Role::Leader { kept, .. } = &mut self.role {
             *kept = None;
         }
     }
@@ -175,6 +175,7 @@ impl Raft {
         let Some(snapshot) = self.snapshot.clone() else {
             return offset;
         };
+
         let length_max = if has_data {
             self.config.limits().chunk_bytes
         } else {
@@ -197,38 +198,48 @@ impl Raft {
         &mut self,
         from: NodeId,
         term: Term,
-        (last, held, refused): (LogId, u64, Option<u64>),
+        last: LogId,
+        held: u64,
+        refused: Option<u64>,
         effects: &mut Effects,
     ) {
         let Some(mut progress) = self.progress(from).filter(|_| term == self.term) else {
             return;
         };
         self.heard_from_follower(from);
-        let length = self
-            .snapshot()
-            .filter(|own| own.last == last)
-            .map_or(0, |own| own.length);
+
+        // A reply about another snapshot gets the length 0, and so is ignored below.
+        let length = match self.snapshot() {
+            Some(snapshot) if snapshot.last == last => snapshot.length,
+            _ => 0,
+        };
         let Flow::Snapshot { held: known, sent } = progress.flow else {
             return;
         };
+
         // During a probe, refusals of the chunks that were on their way are outdated.
-        let is_new = refused.map_or(held > known, |offset| {
-            held < offset && (known..=sent).contains(&offset)
-        });
+        let is_new = match refused {
+            Some(offset) => held < offset && (known..=sent).contains(&offset),
+            None => held > known,
+        };
         if !rule!(self, RefusedChunkGoesBack(refused), is_new) || held >= length {
             return;
         }
-        let (limits, mut next) = (*self.config.limits(), held);
+
+        let limits = *self.config.limits();
+        let mut next = held;
         if refused.is_some() {
+            // A chunk was lost: probe from what the follower has.
             progress.window = progress.window.halved(sent - known, &limits);
             self.send_chunk(from, held, true, effects);
         } else {
-            (progress.window, next) =
-                (progress.window.grown(held - known, &limits), sent.max(held));
+            progress.window = progress.window.grown(held - known, &limits);
+            next = sent.max(held);
             while next < length && progress.window.is_open(next - held) {
                 next = self.send_chunk(from, next, true, effects);
             }
         }
+
         progress.flow = Flow::Snapshot { held, sent: next };
         self.set_progress(from, progress);
         self.restart_retry(from, effects);
@@ -292,13 +303,14 @@ impl Raft {
     /// Passes a chunk to the host if it is the next one (Figure 13, steps 2 and 3). Otherwise tells the leader how many
     /// bytes this server has.
     fn add_chunk(&mut self, leader: NodeId, chunk: Chunk, effects: &mut Effects) {
-        let (last, offset) = (chunk.last, chunk.offset);
+        let Chunk { last, offset, .. } = chunk;
         let current = self.incoming.filter(|incoming| incoming.last == last);
         let incoming = current.unwrap_or(Incoming {
             last,
             received: 0,
             stored: 0,
         });
+
         // A delayed chunk of the leader's previous snapshot must not end the transfer of its latest one.
         let is_outdated = self.incoming.is_some_and(|incoming| incoming.last > last);
         let is_news = !chunk.data.is_empty() || chunk.length == 0 && current.is_none();
@@ -310,27 +322,27 @@ impl Raft {
             effects.chunks_to_store.push(chunk);
             return;
         }
+
         if is_news {
             effects.ignored = Some(Ignored::OutOfPlace {
                 offset,
                 held: incoming.received,
             });
         }
+
+        // After a gap, the leader must go back to what has arrived. Otherwise it hears what the host has confirmed.
         let refused = (offset > incoming.received).then_some(offset);
         let held = if refused.is_some() {
             incoming.received
         } else {
             incoming.stored
         };
-        self.send_after_writes(
-            leader,
-            Body::SnapshotReply {
-                last,
-                held,
-                refused,
-            },
-            effects,
-        );
+        let reply = Body::SnapshotReply {
+            last,
+            held,
+            refused,
+        };
+        self.send_after_writes(leader, reply, effects);
     }
 
     /// Handles the host's answer to a chunk. Entries may have arrived and been committed while it stored the chunk.
@@ -340,6 +352,7 @@ impl Raft {
         let Some(incoming @ Incoming { last, .. }) = self.incoming else {
             return;
         };
+
         match stored {
             Stored::Part(of, held) if of == last && held <= incoming.received => {
                 self.incoming = Some(Incoming {
@@ -347,15 +360,12 @@ impl Raft {
                     ..incoming
                 });
                 if let Some(leader) = self.leader() {
-                    self.send_after_writes(
-                        leader,
-                        Body::SnapshotReply {
-                            last,
-                            held,
-                            refused: None,
-                        },
-                        effects,
-                    );
+                    let reply = Body::SnapshotReply {
+                        last,
+                        held,
+                        refused: None,
+                    };
+                    self.send_after_writes(leader, reply, effects);
                 }
             }
             Stored::Whole(snapshot)

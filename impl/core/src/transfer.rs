@@ -22,15 +22,14 @@ impl Raft {
     /// Starts a transfer of leadership to `to`, in place of any other one. A transfer to this server itself only ends the
     /// other one. Asking for the same transfer again does not extend its timeout.
     pub(crate) fn start_transfer(&mut self, to: NodeId, effects: &mut Effects) {
-        let (id, leader, is_voter) = (
-            self.id(),
-            self.leader(),
-            self.membership().voters().contains(to),
-        );
+        let id = self.id();
+        let leader = self.leader();
+        let is_voter = self.membership().voters().contains(to);
         let Role::Leader { transfer, .. } = &mut self.role else {
             effects.answer = Some(Answer::NotLeader { leader });
             return;
         };
+
         if to == id {
             *transfer = None;
             effects.answer = Some(Answer::StaysLeader);

@@ -164,24 +164,20 @@ impl Driver {
     pub fn start_timers(&mut self, now: Time, timing: Timing, seed: u64) {
         self.timers = Some(Box::new(Timers::new(timing, seed)));
         let restart = self.raft.timers().collect();
-        self.sort(
-            now,
-            Effects {
-                restart,
-                ..Effects::default()
-            },
-        );
+        let effects = Effects {
+            restart,
+            ..Effects::default()
+        };
+        self.sort(now, effects);
     }
 
     /// Starts a timer again at the time `now`, without telling the core that it was due.
     pub fn skip_timeout(&mut self, now: Time, timer: Timer) {
-        self.sort(
-            now,
-            Effects {
-                restart: alloc::vec![timer],
-                ..Effects::default()
-            },
-        );
+        let effects = Effects {
+            restart: alloc::vec![timer],
+            ..Effects::default()
+        };
+        self.sort(now, effects);
     }
 
     /// Tells the core that writes are on disk, like a faulty host that does not wait for the sync. The effects that
@@ -199,7 +195,8 @@ impl Driver {
 
     /// Drops everything that waits for the disk, like a faulty host after a failed write.
     pub fn forget_unsynced(&mut self) {
-        (self.writing, self.waiting) = (None, None);
+        self.writing = None;
+        self.waiting = None;
     }
 }
 

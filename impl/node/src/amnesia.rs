@@ -160,11 +160,19 @@ struct Contact {
     /// Last write of this server that the peer knows of.
     knows: WriteId,
     /// Time of the last datagram to the peer, and the write that it announced.
-    told: Option<(Time, WriteId)>,
+    told: Option<Told>,
     /// True if the peer needs this server's claims now.
     is_urgent: bool,
     /// True if this incarnation has had a datagram from the peer's intact log.
     is_heard: bool,
+}
+
+/// Last datagram to a peer.
+#[derive(Clone, Copy, Debug)]
+struct Told {
+    sent_at: Time,
+    /// Write that the datagram announced.
+    write: WriteId,
 }
 
 impl WriteId {
@@ -220,6 +228,11 @@ impl KnownWrites {
         self.own.last().copied().unwrap_or_default()
     }
 
+    /// Returns the last write that `peer` has announced, or the default if it has announced none.
+    fn last_of_peer(&self, peer: NodeId) -> WriteId {
+        self.peers.get(&peer).copied().unwrap_or_default()
+    }
+
     /// Returns the last own write of an incarnation, if the log has any.
     fn last_of(&self, incarnation: u64) -> WriteId {
         self.own
@@ -248,18 +261,17 @@ impl AmnesiaGuard {
         if let Some(proof) = wal.known_writes().refusal {
             return Err(GuardError::Refused(proof));
         }
+
         if wal.known_writes().own.is_empty() {
             let first = WriteId {
                 incarnation,
                 number: 1,
             };
-            wal.write_with(
-                &[],
-                &KnownWrites {
-                    own: vec![first],
-                    ..KnownWrites::default()
-                },
-            )?;
+            let known = KnownWrites {
+                own: vec![first],
+                ..KnownWrites::default()
+            };
+            wal.write_with(&[], &known)?;
         }
 
         Ok(AmnesiaGuard {
@@ -339,13 +351,10 @@ impl AmnesiaGuard {
         if is_leader && !self.trusted.contains(&received.from) {
             self.trusted.push(received.from);
         }
+
         if self.lacks(claims.of_receiver) {
-            let wait = Span(
-                self.timing
-                    .election()
-                    .0
-                    .saturating_mul(LEADER_WAIT_TIMEOUTS),
-            );
+            let election = self.timing.election();
+            let wait = Span(election.0.saturating_mul(LEADER_WAIT_TIMEOUTS));
             self.waits_until = Some(now.after(wait));
         }
     }
@@ -370,14 +379,16 @@ impl AmnesiaGuard {
             !self.members.contains(&received.from) && !self.trusted.contains(&received.from);
 
         // Only an initial member campaigns with an empty log, and ours are not unknown.
-        if let Some(
-            Body::RequestVote {
-                last: LogId::ZERO, ..
-            }
-            | Body::PreVote { last: LogId::ZERO },
-        ) = body
-            && is_unknown
-        {
+        let campaigns_with_empty_log = matches!(
+            body,
+            Some(
+                Body::RequestVote {
+                    last: LogId::ZERO,
+                    ..
+                } | Body::PreVote { last: LogId::ZERO }
+            )
+        );
+        if campaigns_with_empty_log && is_unknown {
             return true;
         }
 
@@ -393,41 +404,40 @@ impl AmnesiaGuard {
     /// Returns whether a datagram shows that its sender still has the write that this server knows of.
     pub fn is_from_intact_log(&self, received: &Received) -> bool {
         let Claims { last, earlier, .. } = received.header.claims;
-        let known = self
-            .known
-            .peers
-            .get(&received.from)
-            .copied()
-            .unwrap_or_default();
+        let known = self.known.last_of_peer(received.from);
+        let shows_known = |write: WriteId| write.implies(known) || write.predates_empty_log(known);
+
         // If the process that made the known write announces an earlier one, its datagram was only overtaken.
-        received.incarnation == known.incarnation
-            || [last, earlier]
-                .iter()
-                .any(|write| write.implies(known) || write.predates_empty_log(known))
+        received.incarnation == known.incarnation || shows_known(last) || shows_known(earlier)
     }
 
     /// Returns the claims for a datagram that is sent to `peer` now.
     pub fn send(&mut self, peer: NodeId, now: Time) -> Claims {
         let last = self.known.last();
         let contact = self.contacts.entry(peer).or_default();
-        (contact.told, contact.is_urgent) = (Some((now, last)), false);
-        let own = &self.known.own;
-        let earlier = match own
+        contact.told = Some(Told {
+            sent_at: now,
+            write: last,
+        });
+        contact.is_urgent = false;
+
+        // Choose the earlier write that shows the peer that this log still has the one that it knows of.
+        let own_writes = &self.known.own;
+        let of_known_incarnation = own_writes
             .iter()
-            .rfind(|write| write.incarnation == contact.knows.incarnation)
-        {
+            .rfind(|write| write.incarnation == contact.knows.incarnation);
+        let earlier = match of_known_incarnation {
             Some(write) if *write != last => Some(write),
             // The peer knows of a log that this server has never had.
-            None if contact.knows != WriteId::default() => own.first(),
+            None if contact.knows != WriteId::default() => own_writes.first(),
             // After a restart, the peer most likely knows of the previous incarnation. This saves a round trip.
-            _ => own.iter().nth_back(1),
+            _ => own_writes.iter().nth_back(1),
         };
-        let earlier = earlier.copied().unwrap_or_default();
-        let of_receiver = self.known.peers.get(&peer).copied().unwrap_or_default();
+
         Claims {
             last,
-            earlier,
-            of_receiver,
+            earlier: earlier.copied().unwrap_or_default(),
+            of_receiver: self.known.last_of_peer(peer),
             founding_id: self.known.founding_id,
         }
     }
@@ -470,11 +480,8 @@ impl AmnesiaGuard {
 
     /// Returns whether this server's log lacks a write that it should have.
     fn lacks(&self, write: WriteId) -> bool {
-        let is_harmless = self
-            .known
-            .own
-            .first()
-            .is_some_and(|first| first.predates_empty_log(write));
+        let first = self.known.own.first();
+        let is_harmless = first.is_some_and(|first| first.predates_empty_log(write));
         !is_harmless && !self.known.last_of(write.incarnation).implies(write)
     }
 
@@ -489,23 +496,28 @@ impl AmnesiaGuard {
 
     /// Notes what `peer` knows of this server. If its log is intact, also notes its last write.
     fn note_claims(&mut self, peer: NodeId, claims: Claims, is_intact: bool, now: Time) {
-        let Claims {
-            last, of_receiver, ..
-        } = claims;
-        let known = self.known.peers.get(&peer).copied().unwrap_or_default();
         let contact = self.contacts.entry(peer).or_default();
-        contact.knows = of_receiver;
+        contact.knows = claims.of_receiver;
         contact.is_heard |= is_intact;
+
         // A server that has not joined, and has made only its first write, has nothing to lose. It may start anew.
         let matters = |write: WriteId| write.number > 1 || self.members.contains(&peer);
-        let own = self.known.last();
-        contact.is_urgent |=
-            !is_intact || matters(own) && of_receiver.incarnation < own.incarnation;
-        if is_intact && matters(last) && last.number > known.number {
-            self.known.peers.insert(peer, last);
-            self.unsaved.peers.insert(peer, last);
-            let is_new = last.incarnation != known.incarnation;
-            let due = if is_new {
+
+        // Answer at once if the peer must learn of its loss, or of this server's new incarnation.
+        let own_last = self.known.last();
+        let has_missed_restart =
+            matters(own_last) && claims.of_receiver.incarnation < own_last.incarnation;
+        contact.is_urgent |= !is_intact || has_missed_restart;
+
+        let announced = claims.last;
+        let known = self.known.last_of_peer(peer);
+        if is_intact && matters(announced) && announced.number > known.number {
+            self.known.peers.insert(peer, announced);
+            self.unsaved.peers.insert(peer, announced);
+
+            // A new incarnation is saved at once. Other writes can wait for this server's next record.
+            let is_new_incarnation = announced.incarnation != known.incarnation;
+            let due = if is_new_incarnation {
                 now
             } else {
                 now.after(self.timing.election())
@@ -522,17 +534,20 @@ impl AmnesiaGuard {
     pub fn greetings(&mut self, members: impl Iterator<Item = NodeId>, now: Time) -> Vec<NodeId> {
         self.members.clear();
         self.members.extend(members);
+
         let last = self.known.last();
         for member in &self.members {
             let contact = self.contacts.entry(*member).or_default();
-            contact.is_urgent |= contact.told.is_none_or(|(at, told)| {
-                at.after(if told == last {
-                    self.timing.election()
-                } else {
-                    self.timing.heartbeat()
-                }) <= now
-            });
+            let is_due = match contact.told {
+                None => true,
+                Some(told) if told.write == last => {
+                    told.sent_at.after(self.timing.election()) <= now
+                }
+                Some(told) => told.sent_at.after(self.timing.heartbeat()) <= now,
+            };
+            contact.is_urgent |= is_due;
         }
+
         self.contacts
             .iter()
             .filter(|(_, contact)| contact.is_urgent)

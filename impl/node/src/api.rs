@@ -122,7 +122,7 @@ pub enum Consistency {
 pub struct Written {
     /// Index of the log entry that wrote or deleted the value.
     pub revision: u64,
-    /// Tells whether the key had a value before.
+    /// True if the key had a value before.
     pub existed: bool,
     /// True if an earlier attempt already took effect, but its response was lost.
     pub repeated: bool,
@@ -131,7 +131,7 @@ pub struct Written {
 /// Result of a compare-and-swap.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Swapped {
-    /// Tells whether the key had the expected value, so that the new one was written.
+    /// True if the key had the expected value, so that the new one was written.
     pub swapped: bool,
     /// Index of the log entry that wrote the new value; 0 if none was written.
     pub revision: u64,
@@ -244,11 +244,10 @@ impl Members {
 
     /// Returns the names of the voters.
     pub fn voters(&self) -> impl Iterator<Item = &str> {
-        let voters = self
-            .members
+        self.members
             .iter()
-            .filter(|member| member.standing == Standing::Voter);
-        voters.map(|member| member.server.as_str())
+            .filter(|member| member.standing == Standing::Voter)
+            .map(|member| member.server.as_str())
     }
 }
 

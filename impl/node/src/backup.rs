@@ -72,13 +72,12 @@ pub fn from_log(disk: &impl Disk) -> Result<Salvaged, SalvageError> {
 
     let mut store = snapshots::load(disk, snapshot.as_deref())?;
     let applied = store.applied().index;
-    for entry in log
-        .entries()
-        .iter()
-        .filter(|entry| entry.id.index > applied)
-    {
-        store.apply(entry);
+    for entry in log.entries() {
+        if entry.id.index > applied {
+            store.apply(entry);
+        }
     }
+
     Ok(Salvaged {
         store,
         refusal: inspected.known.refusal(),
@@ -90,10 +89,8 @@ pub fn from_log(disk: &impl Disk) -> Result<Salvaged, SalvageError> {
 /// `last` and `checksum` identify the backup. Servers that were restored from different backups, or for different
 /// members, get different tokens, and so ignore each other.
 pub fn token(last: LogId, checksum: [u8; 4], members: &Peers) -> String {
-    let hash = cluster_id(&format!(
-        "{last} {:08x} {members}",
-        u32::from_le_bytes(checksum)
-    ));
+    let checksum = u32::from_le_bytes(checksum);
+    let hash = cluster_id(&format!("{last} {checksum:08x} {members}"));
     let shortened = hash >> (128 - 4 * TOKEN_DIGITS);
     format!("{TOKEN_MARK}{shortened:0TOKEN_DIGITS$x}")
 }
@@ -120,13 +117,11 @@ pub fn restore(
         length,
         reference: checksum.into(),
     };
-    wal.write(&[
-        Write::Vote {
-            term: last.term,
-            voted_for: None,
-        },
-        Write::Snapshot(snapshot.into()),
-    ])?;
+    let vote = Write::Vote {
+        term: last.term,
+        voted_for: None,
+    };
+    wal.write(&[vote, Write::Snapshot(snapshot.into())])?;
     Ok(())
 }
 

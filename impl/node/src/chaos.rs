@@ -69,7 +69,7 @@ pub enum ChaosRequest {
     Message {
         /// Name of the receiver.
         peer: String,
-        /// Which of the messages to that receiver, from 1 for the oldest.
+        /// Position of the message among those to that receiver, from 1 for the oldest.
         place: usize,
         /// True if the message is dropped.
         #[serde(default)]
@@ -215,8 +215,15 @@ impl FaultCounters {
 /// Current state of all links of one server.
 #[derive(Debug)]
 pub struct Links {
-    faults: RwLock<BTreeMap<(NodeId, bool), LinkFault>>,
+    faults: RwLock<BTreeMap<OneWayLink, LinkFault>>,
     rng: Mutex<ChaCha8Rng>,
+}
+
+/// One direction of the link to a peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct OneWayLink {
+    peer: NodeId,
+    goes_out: bool,
 }
 
 /// Effect of the faults on one datagram.
@@ -233,15 +240,11 @@ pub enum Delivery {
 impl LinkFault {
     /// Returns whether all values are in their valid ranges.
     pub fn is_valid(self) -> bool {
-        let LinkFault {
-            drop,
-            duplicate,
-            delay_ms,
-            jitter_ms,
-            ..
-        } = self;
         let is_probability = |value: f64| (0.0..=1.0).contains(&value);
-        is_probability(drop) && is_probability(duplicate) && delay_ms >= 0.0 && jitter_ms >= 0.0
+        is_probability(self.drop)
+            && is_probability(self.duplicate)
+            && self.delay_ms >= 0.0
+            && self.jitter_ms >= 0.0
     }
 }
 
@@ -259,10 +262,22 @@ impl Links {
     pub fn set(&self, peer: NodeId, direction: Direction, fault: LinkFault) {
         let mut faults = self.faults.write();
         if direction != Direction::In {
-            faults.insert((peer, true), fault);
+            faults.insert(
+                OneWayLink {
+                    peer,
+                    goes_out: true,
+                },
+                fault,
+            );
         }
         if direction != Direction::Out {
-            faults.insert((peer, false), fault);
+            faults.insert(
+                OneWayLink {
+                    peer,
+                    goes_out: false,
+                },
+                fault,
+            );
         }
         faults.retain(|_, fault| *fault != LinkFault::default());
     }
@@ -274,26 +289,33 @@ impl Links {
 
     /// Decides what happens to one datagram to or from `peer`, and counts the injected faults.
     pub fn delivery(&self, peer: NodeId, goes_out: bool, fired: &FaultCounters) -> Delivery {
-        let Some(link) = self.faults.read().get(&(peer, goes_out)).copied() else {
+        let link = OneWayLink { peer, goes_out };
+        let Some(fault) = self.faults.read().get(&link).copied() else {
             return Delivery::Immediate;
         };
-        if link.cut {
+
+        if fault.cut {
             fired.increment(Fault::LinkCut);
             return Delivery::Lost;
         }
-        if self.happens(link.drop) {
+        if self.happens(fault.drop) {
             fired.increment(Fault::LinkDrop);
             return Delivery::Lost;
         }
-        let copies = 1 + usize::from(self.happens(link.duplicate));
-        let delays: Vec<_> = (0..copies).map(|_| self.delay(link)).collect();
-        if copies > 1 {
+
+        let is_duplicated = self.happens(fault.duplicate);
+        let copies = if is_duplicated { 2 } else { 1 };
+        let delays: Vec<_> = (0..copies).map(|_| self.delay(fault)).collect();
+        let is_delayed = delays.iter().any(|delay| !delay.is_zero());
+        if !is_duplicated && !is_delayed {
+            return Delivery::Immediate;
+        }
+
+        if is_duplicated {
             fired.increment(Fault::LinkDuplicate);
         }
-        if delays.iter().any(|delay| !delay.is_zero()) {
+        if is_delayed {
             fired.increment(Fault::LinkDelay);
-        } else if copies == 1 {
-            return Delivery::Immediate;
         }
         Delivery::Delayed(delays)
     }
@@ -301,11 +323,13 @@ impl Links {
     /// Describes all active faults, one line per link and direction.
     pub fn describe(&self) -> Vec<String> {
         let faults = self.faults.read();
-        let line = |(&(peer, goes_out), fault): (&(NodeId, bool), &LinkFault)| {
-            let preposition = if goes_out { "to" } else { "from" };
+        let line = |(link, fault): (&OneWayLink, &LinkFault)| {
+            let peer = link.peer;
+            let preposition = if link.goes_out { "to" } else { "from" };
             if fault.cut {
                 return format!("link {preposition} {peer}: cut");
             }
+
             let LinkFault {
                 drop,
                 duplicate,

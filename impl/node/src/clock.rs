@@ -38,8 +38,8 @@ impl Default for Clock {
 impl Clock {
     /// Returns what the clock shows at the real time `real`.
     pub fn now(&self, real: Time) -> Time {
-        self.reading
-            .after(Span(self.elapsed(real).0.saturating_sub(self.setback.0)))
+        let advance = self.elapsed(real).0.saturating_sub(self.setback.0);
+        self.reading.after(Span(advance))
     }
 
     /// Returns how much real time passes after `real` until the clock shows `due`, or `None` if it never will.
@@ -48,11 +48,14 @@ impl Clock {
         if remaining == 0 {
             return Some(Span(0));
         }
-        let setback_left = self.setback.0.saturating_sub(self.elapsed(real).0);
-        let distance =
-            u128::from(remaining.saturating_add(setback_left)) * u128::from(TRUE_RATE_PPM);
-        let span = distance.checked_add(u128::from(self.rate_ppm).checked_sub(1)?)?
-            / u128::from(self.rate_ppm);
+        if self.rate_ppm == 0 {
+            return None;
+        }
+
+        // The clock must first make up for what is left of a setback.
+        let remaining_setback = self.setback.0.saturating_sub(self.elapsed(real).0);
+        let clock_span = u128::from(remaining.saturating_add(remaining_setback));
+        let span = (clock_span * u128::from(TRUE_RATE_PPM)).div_ceil(u128::from(self.rate_ppm));
         Some(Span(u64::try_from(span).unwrap_or(u64::MAX)))
     }
 
@@ -66,12 +69,14 @@ impl Clock {
     /// still for that long.
     pub fn jump(&mut self, micros: i64, real: Time) {
         self.rebase(real);
-        let by = micros.unsigned_abs();
+        let distance = micros.unsigned_abs();
         if micros < 0 {
-            self.setback.0 = self.setback.0.saturating_add(by);
+            self.setback.0 = self.setback.0.saturating_add(distance);
         } else {
-            self.reading = self.reading.after(Span(by.saturating_sub(self.setback.0)));
-            self.setback.0 = self.setback.0.saturating_sub(by);
+            // A jump forward first cancels a setback.
+            let advance = distance.saturating_sub(self.setback.0);
+            self.reading = self.reading.after(Span(advance));
+            self.setback.0 = self.setback.0.saturating_sub(distance);
         }
     }
 
@@ -87,6 +92,7 @@ impl Clock {
         Span(u64::try_from(elapsed).unwrap_or(u64::MAX))
     }
 
+    /// Moves `changed_at` to `real`, without changing what the clock shows.
     fn rebase(&mut self, real: Time) {
         let elapsed = self.elapsed(real);
         self.reading = self.now(real);

@@ -141,9 +141,11 @@ impl Event {
 
     /// Returns the first half of the event's sentence: what happened.
     pub fn summary(&self) -> String {
-        let suffix = |words: &str, index: &Option<u64>| {
-            index.map_or(String::new(), |index| format!(" {words} {index}"))
+        let suffix = |words: &str, index: &Option<u64>| match index {
+            Some(index) => format!(" {words} {index}"),
+            None => String::new(),
         };
+
         match &self.kind {
             EventKind::Role { from, to, .. } if from == to => {
                 format!("{to} moves to term {}", self.term)
@@ -205,15 +207,20 @@ impl Event {
         if let Ok(fields) = serde_json::from_str::<serde_json::Value>(line) {
             return serde_json::from_str(fields["event"].as_str()?).ok();
         }
+
         // Quotes within a JSON string are escaped, so the last match is the field itself.
-        serde_json::from_str(&line[line.rfind("event={\"")? + "event=".len()..]).ok()
+        let field_start = line.rfind("event={\"")?;
+        let json = &line[field_start + "event=".len()..];
+        serde_json::from_str(json).ok()
     }
 }
 
 impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.summary())?;
-        self.because()
-            .map_or(Ok(()), |because| write!(f, ": {because}"))
+        if let Some(because) = self.because() {
+            write!(f, ": {because}")?;
+        }
+        Ok(())
     }
 }

@@ -108,8 +108,12 @@ pub fn named(name: &str) -> Option<(NodeId, u64)> {
         .strip_suffix(SUFFIX)?
         .strip_prefix('n')?
         .split_once('-')?;
-    let found = (NodeId(server.parse().ok()?), incarnation.parse().ok()?);
-    (self::name(found.0, found.1) == name).then_some(found)
+    let server = NodeId(server.parse().ok()?);
+    let incarnation = incarnation.parse().ok()?;
+
+    // Other spellings of the numbers, such as `n01`, are not names of journals.
+    let is_canonical = self::name(server, incarnation) == name;
+    is_canonical.then_some((server, incarnation))
 }
 
 /// Compresses a finished journal with gzip. The file keeps its name.
@@ -123,6 +127,7 @@ pub fn compress(path: &Path) -> io::Result<()> {
     if journal.metadata()?.len() > u64::from(u32::MAX) {
         return Ok(());
     }
+
     let compressed = path.with_extension("gz");
     let mut encoder = GzEncoder::new(File::create(&compressed)?, Compression::fast());
     io::copy(&mut journal, &mut encoder)?;
@@ -159,11 +164,13 @@ impl Journal {
             .append(true)
             .create_new(true)
             .open(path)?;
+
         let head = Head {
             identity,
             incarnation,
         };
         file.write_all(&head.encode())?;
+
         let buffer = Buffer {
             bytes: Vec::new(),
             open_record: None,
@@ -175,15 +182,13 @@ impl Journal {
         };
         let buffer = Arc::new(Mutex::new(buffer));
         let recorder = Recorder(Arc::clone(&buffer));
-        Ok((
-            Journal {
-                file,
-                incarnation,
-                buffer,
-                has_failed: false,
-            },
-            recorder,
-        ))
+        let journal = Journal {
+            file,
+            incarnation,
+            buffer,
+            has_failed: false,
+        };
+        Ok((journal, recorder))
     }
 
     /// Returns the number of the incarnation that this journal records. It is 1 for the first recorded incarnation of a
@@ -206,6 +211,7 @@ impl Journal {
         if buffer.bytes.is_empty() {
             return Ok(());
         }
+
         let written = self.file.write_all(&buffer.bytes);
         self.has_failed = written.is_err();
         buffer.bytes.clear();
@@ -269,10 +275,11 @@ impl Observer for Recorder {
 }
 
 impl Buffer {
+    /// Begins a record, with room for its header.
     fn begin(&mut self, kind: Kind) {
-        let at = self.bytes.len();
-        self.open_record = Some(at);
-        self.bytes.resize(at + HEAD_BYTES, 0);
+        let start = self.bytes.len();
+        self.open_record = Some(start);
+        self.bytes.resize(start + HEAD_BYTES, 0);
         self.bytes.push(kind as u8);
     }
 
@@ -280,23 +287,27 @@ impl Buffer {
         record::put(&mut self.bytes, value);
     }
 
+    /// Completes the open record by filling in its header.
     fn seal(&mut self) {
-        if let Some(at) = self.open_record.take() {
-            record::seal(&mut self.bytes[at..], self.seed, self.records);
+        if let Some(start) = self.open_record.take() {
+            record::seal(&mut self.bytes[start..], self.seed, self.records);
             self.records += 1;
         }
     }
 
     /// Closes the record of a step in which the core panicked, if there is one, and marks it as unfinished.
     fn seal_unfinished(&mut self) {
-        if let Some(at) = self.open_record {
-            if self.bytes[at + HEAD_BYTES] == Kind::Step as u8 {
-                self.bytes[at + HEAD_BYTES] = Kind::Unfinished as u8;
-                self.seal();
-            } else {
-                self.bytes.truncate(at);
-                self.open_record = None;
-            }
+        let Some(start) = self.open_record else {
+            return;
+        };
+
+        let kind = &mut self.bytes[start + HEAD_BYTES];
+        if *kind == Kind::Step as u8 {
+            *kind = Kind::Unfinished as u8;
+            self.seal();
+        } else {
+            self.bytes.truncate(start);
+            self.open_record = None;
         }
     }
 }
@@ -316,10 +327,11 @@ impl fmt::Debug for Buffer {
 fn next_incarnation(dir: &Path, server: NodeId) -> io::Result<u64> {
     let mut last = 0;
     for entry in fs::read_dir(dir)? {
-        let of = entry?.file_name().to_str().and_then(named);
-        last = of
-            .filter(|of| of.0 == server)
-            .map_or(last, |of| last.max(of.1));
+        if let Some((owner, incarnation)) = entry?.file_name().to_str().and_then(named)
+            && owner == server
+        {
+            last = last.max(incarnation);
+        }
     }
     Ok(last + 1)
 }

@@ -126,11 +126,7 @@ impl Store {
 
     /// Returns the value of a key, with its revision.
     pub fn get(&self, key: &[u8]) -> Option<Pair> {
-        let stored = self.shards[shard_of(key)].get(key)?;
-        Some(Pair {
-            value: stored.value().into(),
-            revision: stored.revision,
-        })
+        self.shards[shard_of(key)].get(key).map(Stored::to_pair)
     }
 
     /// Returns the keys and values of this store, without the servers, the sessions and the founding id of its cluster.
@@ -162,15 +158,7 @@ impl Store {
     /// Returns all keys with their values, in no particular order.
     pub fn pairs(&self) -> impl Iterator<Item = (&Bytes, Pair)> {
         let stored = self.shards.iter().flat_map(|shard| shard.iter());
-        stored.map(|(key, stored)| {
-            (
-                key,
-                Pair {
-                    value: stored.value().into(),
-                    revision: stored.revision,
-                },
-            )
-        })
+        stored.map(|(key, stored)| (key, stored.to_pair()))
     }
 
     /// Returns the number of keys.
@@ -226,16 +214,18 @@ impl Store {
             "entries are applied in order, each once"
         );
         self.applied = entry.id;
-        // If another leader has replaced the configuration entry, its no-op is here instead.
-        match self
-            .prepared
-            .take()
-            .filter(|_| matches!(entry.payload, Payload::Membership(_)))
+
+        // A prepared change takes effect only with its configuration entry. If another leader has replaced that entry,
+        // its no-op is here instead.
+        if let Some(change) = self.prepared.take()
+            && matches!(entry.payload, Payload::Membership(_))
         {
-            Some(MemberChange::Add(server, address)) => self.peers.insert(server, address),
-            Some(MemberChange::Remove(server)) => _ = self.removed.insert(server),
-            None => {}
+            match change {
+                MemberChange::Add(server, address) => self.peers.insert(server, address),
+                MemberChange::Remove(server) => _ = self.removed.insert(server),
+            }
         }
+
         let Payload::Command(encoded) = &entry.payload else {
             return Applied::Nothing;
         };
@@ -245,9 +235,11 @@ impl Store {
         }
     }
 
-    fn execute(&mut self, at: Index, command: Command, encoded: &Arc<[u8]>) -> Applied {
+    /// Executes the command of the entry at `index`. `encoded` is the same command, as the log stores it.
+    fn execute(&mut self, index: Index, command: Command, encoded: &Arc<[u8]>) -> Applied {
         // The table of sessions compares ids with the times of their last use, so both have the offset.
-        let SessionId(session_time) = self.session_opened_at(at);
+        let SessionId(session_time) = self.session_opened_at(index);
+
         match command {
             Command::Open => {
                 Applied::Opened(Arc::make_mut(&mut self.sessions).open(session_time).session)
@@ -269,17 +261,20 @@ impl Store {
                 let shard = Arc::make_mut(&mut self.shards[shard_of(&operation.key().0)]);
                 let Some(request) = request else {
                     return Applied::Done {
-                        response: operation.execute(at, encoded, shard),
+                        response: operation.execute(index, encoded, shard),
                         is_repeated: false,
                     };
                 };
-                let sessions = Arc::make_mut(&mut self.sessions);
-                let mut whole = None;
+
+                // The session may keep only a shortened response, but the first attempt gets the whole one.
+                let mut whole_response = None;
                 let execute = || {
-                    whole
-                        .insert(operation.execute(at, encoded, shard))
-                        .to_kept()
+                    let response = operation.execute(index, encoded, shard);
+                    let kept = response.to_kept();
+                    whole_response = Some(response);
+                    kept
                 };
+                let sessions = Arc::make_mut(&mut self.sessions);
                 let (kept, is_repeated) = match sessions.apply(session_time, request, execute) {
                     SessionOutcome::Executed(response) => (response, false),
                     SessionOutcome::Repeated(response) => (response, true),
@@ -287,7 +282,7 @@ impl Store {
                     SessionOutcome::Expired => return Applied::Expired,
                 };
                 Applied::Done {
-                    response: whole.unwrap_or_else(|| kept.clone()),
+                    response: whole_response.unwrap_or_else(|| kept.clone()),
                     is_repeated,
                 }
             }
@@ -307,11 +302,18 @@ impl Stored {
     fn value(&self) -> &[u8] {
         &self.bytes[self.start..]
     }
+
+    fn to_pair(&self) -> Pair {
+        Pair {
+            value: self.value().into(),
+            revision: self.revision,
+        }
+    }
 }
 
 impl PartialEq for Stored {
     fn eq(&self, other: &Stored) -> bool {
-        (self.revision, self.value()) == (other.revision, other.value())
+        self.revision == other.revision && self.value() == other.value()
     }
 }
 

@@ -72,8 +72,15 @@ pub struct Worker {
     /// Interval between two requests, or 0 if the rate is not limited.
     interval_us: u64,
     due_at_us: u64,
-    /// Key, action and start of the request in progress.
-    in_progress: Option<(String, Action, u64)>,
+    in_progress: Option<InProgress>,
+}
+
+/// Request that has no outcome yet.
+#[derive(Debug)]
+struct InProgress {
+    key: String,
+    action: Action,
+    start_us: u64,
 }
 
 impl Plan {
@@ -95,7 +102,9 @@ impl Worker {
     fn new(id: u64, plan: Plan, now_us: u64) -> Worker {
         let mut rng = ChaCha8Rng::seed_from_u64(plan.seed);
         rng.set_stream(id);
-        let (mut interval_us, mut due_at_us) = (0, now_us);
+
+        let mut interval_us = 0;
+        let mut due_at_us = now_us;
         if let Some(rate @ 1..) = plan.rate {
             let clients = float(plan.clients.end - plan.clients.start);
             let interval = Duration::from_secs_f64(clients / f64::from(rate));
@@ -104,6 +113,7 @@ impl Worker {
             interval_us = micros(interval);
             due_at_us += interval_us + micros(delay);
         }
+
         Worker {
             id,
             plan,
@@ -116,7 +126,7 @@ impl Worker {
         }
     }
 
-    /// Gives the values of this client another size than the plan has, in bytes.
+    /// Sets the size of this client's values, in bytes, in place of the one in the plan.
     pub fn set_value_bytes(&mut self, bytes: usize) {
         self.plan.value_bytes = bytes;
     }
@@ -128,21 +138,28 @@ impl Worker {
 
     /// Starts the next request, and returns its key and action.
     pub fn begin(&mut self, now_us: u64) -> (&str, &Action) {
-        let (reads, writes) = (u64::from(self.plan.reads.0), u64::from(self.plan.reads.1));
-        let number = self.below(self.plan.keys);
-        let key = self.plan.key(number);
-        let action = if self.below(reads + writes) < reads {
+        let key_number = self.below(self.plan.keys);
+        let key = self.plan.key(key_number);
+
+        let (reads, writes) = self.plan.reads;
+        let is_read = self.below(u64::from(reads) + u64::from(writes)) < u64::from(reads);
+        let action = if is_read {
             Action::Get
         } else {
             self.next_write(&key)
         };
-        let (key, action, _) = self.in_progress.insert((key, action, now_us));
-        (key, action)
+
+        let request = self.in_progress.insert(InProgress {
+            key,
+            action,
+            start_us: now_us,
+        });
+        (&request.key, &request.action)
     }
 
     /// Returns the action of the request in progress.
     pub fn action(&self) -> Option<&Action> {
-        self.in_progress.as_ref().map(|(_, action, _)| action)
+        self.in_progress.as_ref().map(|request| &request.action)
     }
 
     /// Ends the request in progress, if there is one, and returns it. `reason` says why it failed, or why its outcome
@@ -153,15 +170,22 @@ impl Worker {
         outcome: Outcome,
         reason: Option<String>,
     ) -> Option<Operation> {
-        let (key, action, start_us) = self.in_progress.take()?;
+        let InProgress {
+            key,
+            action,
+            start_us,
+        } = self.in_progress.take()?;
+
         // After a slow response, a client sends no burst of requests to make up for its rate.
         self.due_at_us = now_us.max(self.due_at_us + self.interval_us);
+
         // A read changes nothing, so without a value it counts as failed, not as unknown.
         let outcome = if action == Action::Get && outcome == Outcome::Unknown {
             Outcome::Failed
         } else {
             outcome
         };
+
         let operation = Operation::new(self.id, key, action, (start_us, now_us), outcome);
         if self.plan.mix == Mix::All {
             self.remember(&operation);
@@ -176,14 +200,18 @@ impl Worker {
         if self.plan.mix == Mix::Puts {
             return Action::Put(self.next_value());
         }
+
         match self.below(100) {
             ..CAS_PERCENT => {
                 let expected = self.seen.get(key).cloned().flatten();
                 // One in eight compare-and-swaps deletes the key.
-                Action::Cas {
-                    expected,
-                    value: (self.below(8) > 0).then(|| self.next_value()),
-                }
+                let is_delete = self.below(8) == 0;
+                let value = if is_delete {
+                    None
+                } else {
+                    Some(self.next_value())
+                };
+                Action::Cas { expected, value }
             }
             percent if percent < CAS_PERCENT + DELETE_PERCENT => Action::Delete,
             _ => Action::Put(self.next_value()),

@@ -51,6 +51,7 @@ impl Metrics {
     pub fn document(&self) -> StatusDocument {
         let status = &self.status;
         let (fsync_p50_us, fsync_p99_us) = self.syncs.percentiles();
+
         StatusDocument {
             server: status.server.to_string(),
             cluster: format!("{:032x}", self.cluster),
@@ -79,16 +80,16 @@ impl Metrics {
     }
 
     fn peers(&self) -> Vec<PeerStatus> {
-        let known = self.traffic.by_peer();
+        let traffic = self.traffic.by_peer();
         let peer = |(server, progress): &(NodeId, Progress)| {
-            let round_trip = known.get(server).map(|peer| peer.round_trip);
+            let round_trip = traffic.get(server).map(|peer| peer.round_trip);
             let heard = round_trip.and_then(|round_trip| round_trip.heard_at());
             let mean = round_trip.and_then(|round_trip| round_trip.mean());
             PeerStatus {
                 server: server.to_string(),
                 matched: progress.match_index.0,
                 lag: self.status.last.0.saturating_sub(progress.match_index.0),
-                heard_ms_ago: heard.map(|at| self.now_us.saturating_sub(at) / 1000),
+                heard_ms_ago: heard.map(|heard_us| self.now_us.saturating_sub(heard_us) / 1000),
                 round_trip_us: mean.map(raftlab_units::micros),
             }
         };

@@ -32,9 +32,9 @@ use std::mem;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Answer, Apply, Batch, Body, Change, Compaction, Config, DiskIo, Driver, Durable, Effects,
-    Entry, Ignored, Index, Input, LogId, Membership, Message, NodeId, Options, Raft, ReadAt,
-    ReadId, Refusal, Snapshot, Span, Standing, Term, Time, Timing, Write,
+    Answer, Apply, Batch, Body, Change, Chunk, Compaction, Config, DiskIo, Driver, Durable,
+    Effects, Entry, Ignored, Index, Input, LogId, Membership, Message, NodeId, Options, Raft,
+    ReadAt, ReadId, Refusal, Snapshot, Span, Standing, Term, Time, Timing, Write,
 };
 
 use self::catch_up::Round;
@@ -110,8 +110,8 @@ pub struct Node {
     /// Clients that wait for a command or a membership change, by its entry. After a server has lost leadership and won
     /// it again, several clients may wait at one index, in different terms.
     proposals: BTreeMap<LogId, Waiter>,
-    /// Clients that wait for a read, with the key.
-    reads: BTreeMap<ReadId, (Waiter, Bytes)>,
+    /// Clients that wait for a read.
+    reads: BTreeMap<ReadId, WaitingRead>,
     /// Id of the latest read.
     last_read: u64,
     /// Founding id that this server proposes if it leads a cluster that has none.
@@ -130,6 +130,13 @@ pub struct Node {
 struct Waiter {
     request_id: RequestId,
     since: Time,
+}
+
+/// Client that waits for the value of a key.
+#[derive(Debug)]
+struct WaitingRead {
+    waiter: Waiter,
+    key: Bytes,
 }
 
 impl Waiter {
@@ -160,7 +167,7 @@ pub struct Settings {
     pub seed: u64,
     /// Behavior of a leader while its disk writes.
     pub disk_io: DiskIo,
-    /// Moment at which a snapshot is taken; `None` for only when the [quota](crate::quota) demands one.
+    /// Policy for taking snapshots. With `None`, one is taken only when the [quota](crate::quota) demands it.
     pub compaction: Option<Compaction>,
 }
 
@@ -291,6 +298,8 @@ impl Node {
         if let Some(observer) = &mut observer {
             observer.before_recovery(&config, disk_io, &durable);
         }
+
+        // Without a policy, the driver gets one that never fires, so that the quota can still ask for a snapshot.
         let compaction = compaction.or(Some(Compaction::Entries(u64::MAX)));
         let options = Options {
             timing: Some(timing),
@@ -304,6 +313,7 @@ impl Node {
                 observer.after_step(raft, effects);
             }
         });
+
         Node {
             driver,
             timing,
@@ -411,46 +421,59 @@ impl Node {
     /// Processes an input. `now` is the time on the server's clock. Read it after the input has arrived.
     pub fn step(&mut self, now: Time, input: NodeInput) {
         match input {
-            NodeInput::Core(Input::Receive {
-                message:
-                    Message {
-                        body: Body::InstallSnapshot(_),
-                        ..
-                    },
-                ..
-            }) if now < self.paused_until => {
+            NodeInput::Core(input) if now < self.paused_until && is_snapshot_chunk(&input) => {
                 self.counters.chunks_ignored += 1;
             }
-            NodeInput::Core(input) if self.lacks_room_for(&input) => {}
-            NodeInput::Core(input) => _ = self.step_core(now, input),
+            NodeInput::Core(input) => {
+                if !self.lacks_room_for(&input) {
+                    self.step_core(now, input);
+                }
+            }
             NodeInput::Request(id, request) => self.request(now, id, request),
             NodeInput::Snapshot(SnapshotInput::Finished(input, store)) => {
-                let snapshot = self.raft().snapshot().cloned();
-                let answer = self.step_core(now, input);
-                let is_taken = matches!(answer, Some(Answer::Compacted(_)));
-                self.counters.snapshots_taken += u64::from(is_taken);
-                let is_installed =
-                    self.raft().snapshot().map(Arc::as_ptr) != snapshot.as_ref().map(Arc::as_ptr);
-                self.space.has_snapshot_failed &= !is_taken && !is_installed;
-                self.received
-                    .extend(store.filter(|_| is_installed).map(|store| *store));
+                self.finish_snapshot_job(now, input, store);
             }
             NodeInput::Snapshot(SnapshotInput::Damaged(chunk)) => {
                 self.counters.chunks_ignored += 1;
                 self.step_core(now, chunk.failed());
             }
             NodeInput::Snapshot(SnapshotInput::DiskFull(chunk)) => {
-                self.counters.snapshots_failed += 1;
-                self.space.has_snapshot_failed = true;
-                match chunk {
-                    Some(chunk) => {
-                        self.paused_until =
-                            now.after(Span(self.timing.election().0 * FULL_DISK_PAUSE));
-                        self.step_core(now, chunk.failed());
-                    }
-                    None => self.driver.snapshot_failed(),
-                }
+                self.give_up_snapshot(now, chunk.as_ref());
             }
+        }
+    }
+
+    /// Tells the core that a snapshot is taken, or that a chunk is stored. `store` comes with the last chunk.
+    fn finish_snapshot_job(&mut self, now: Time, input: Input, store: Option<Box<Store>>) {
+        let old_snapshot = self.raft().snapshot().cloned();
+        let answer = self.step_core(now, input);
+        let is_taken = matches!(answer, Some(Answer::Compacted(_)));
+        let is_installed =
+            self.raft().snapshot().map(Arc::as_ptr) != old_snapshot.as_ref().map(Arc::as_ptr);
+
+        if is_taken {
+            self.counters.snapshots_taken += 1;
+        }
+        if is_taken || is_installed {
+            self.space.has_snapshot_failed = false;
+        }
+        if is_installed && let Some(store) = store {
+            self.received.push_back(*store);
+        }
+    }
+
+    /// Gives up a snapshot because the disk is full: the leader's, to which `chunk` belongs, or else this server's own.
+    fn give_up_snapshot(&mut self, now: Time, chunk: Option<&Chunk>) {
+        self.counters.snapshots_failed += 1;
+        self.space.has_snapshot_failed = true;
+
+        match chunk {
+            Some(chunk) => {
+                let pause = Span(self.timing.election().0 * FULL_DISK_PAUSE);
+                self.paused_until = now.after(pause);
+                self.step_core(now, chunk.failed());
+            }
+            None => self.driver.snapshot_failed(),
         }
     }
 
@@ -481,13 +504,13 @@ impl Node {
                 let is_member = self.raft().membership().standing(server) != Standing::NonMember;
                 is_member && logged.is_some_and(|logged| logged.peer != address.peer)
             };
+
+            // Propose each address only once per term: it stays outdated until its entry is applied.
             let proposal = (self.raft().term(), address.clone());
             if is_outdated && self.proposed_addresses.get(&server) != Some(&proposal) {
                 self.proposed_addresses.insert(server, proposal);
-                self.step_core(
-                    now,
-                    Input::Propose(Command::Note { server, address }.encode()),
-                );
+                let note = Command::Note { server, address };
+                self.step_core(now, Input::Propose(note.encode()));
             }
         }
     }
@@ -517,9 +540,13 @@ impl Node {
     /// Returns the [`output`](Node::output), but applies at most `limit` entries and reads for it.
     pub fn output_applying(&mut self, limit: usize) -> Output {
         let output = self.driver.output();
-        if let Some(observer) = self.observer.as_mut().filter(|_| !output.is_empty()) {
+        if let Some(observer) = &mut self.observer
+            && !output.is_empty()
+        {
             observer.output_taken();
         }
+
+        // What exceeds the limit stays in the queue for the next output.
         self.unapplied.extend(output.apply);
         for _ in 0..limit {
             let Some(apply) = self.unapplied.pop_front() else {
@@ -533,20 +560,24 @@ impl Node {
             }
         }
         self.lag.apply(self.store.applied().index);
+
         let leader = self.raft().leader();
-        for (waiter, _) in output.refused.iter().filter_map(|id| self.reads.remove(id)) {
-            self.counters.reads_refused += 1;
-            self.output
-                .replies
-                .push((waiter.request_id, Reply::NotLeader(leader)));
+        for id in &output.refused {
+            if let Some(read) = self.reads.remove(id) {
+                self.counters.reads_refused += 1;
+                self.reply(read.waiter.request_id, Reply::NotLeader(leader));
+            }
         }
-        self.output
-            .jobs
-            .extend(output.chunks_to_send.into_iter().map(Job::Send));
+
+        for chunk in output.chunks_to_send {
+            self.output.jobs.push(Job::Send(chunk));
+        }
         for chunk in output.chunks_to_store {
+            // The last chunk completes a store, which can share memory with the present one.
             let present = chunk.is_last().then(|| self.store.clone());
             self.output.jobs.push(Job::Receive(chunk, present));
         }
+
         Output {
             messages: output.messages,
             batch: output.batch,
@@ -554,32 +585,35 @@ impl Node {
         }
     }
 
+    fn reply(&mut self, request_id: RequestId, reply: Reply) {
+        self.output.replies.push((request_id, reply));
+    }
+
+    /// Handles the request of a client: replies at once, or passes it to the core.
     fn request(&mut self, now: Time, id: RequestId, request: Request) {
         // Session ids depend on the founding id, so its entry must come before those of clients.
         self.propose_founding_id(now);
 
         if let Some(refusal) = self.refuse_for_space(&request) {
-            return self.output.replies.push((id, refusal));
+            self.reply(id, refusal);
+            return;
         }
 
-        let reply = match request {
-            Request::GetStale(key) => self.value(&key),
-            Request::Export => Reply::Store(Box::new(self.store.clone())),
+        match request {
+            Request::GetStale(key) => self.reply(id, self.value(&key)),
+            Request::Export => self.reply(id, Reply::Store(Box::new(self.store.clone()))),
             Request::Execute(_) | Request::Get(_) if self.backlog() >= self.limits.uncommitted => {
-                Reply::Busy
+                self.reply(id, Reply::Busy);
             }
-            Request::Get(key) => return self.read(now, id, key),
-            Request::Execute(command) => {
-                return self.ask(now, id, Input::Propose(command.encode()));
+            Request::Get(key) => self.read(now, id, key),
+            Request::Execute(command) => self.ask(now, id, Input::Propose(command.encode())),
+            Request::Change(Change::Promote(learner)) => self.promote(now, id, learner),
+            Request::Change(change) => self.change(now, id, change, None),
+            Request::Add(server, address) => {
+                self.change(now, id, Change::AddLearner(server), Some(address));
             }
-            Request::Change(Change::Promote(learner)) => return self.promote(now, id, learner),
-            Request::Change(change) => return self.change(now, id, change, None),
-            Request::Add(server, at) => {
-                return self.change(now, id, Change::AddLearner(server), Some(at));
-            }
-            Request::Transfer(to) => return self.ask(now, id, Input::Transfer(to)),
-        };
-        self.output.replies.push((id, reply));
+            Request::Transfer(to) => self.ask(now, id, Input::Transfer(to)),
+        }
     }
 
     /// Passes an input to the driver, and notes what the status and the observer need of it.
@@ -587,43 +621,43 @@ impl Node {
         if let Some(observer) = &mut self.observer {
             observer.before_step(now, &input);
         }
-        match &input {
-            Input::Receive {
-                message:
-                    Message {
-                        term,
-                        body: Body::AppendEntries { commit, .. },
-                    },
-                ..
-            } if *term >= self.raft().term() => {
-                self.lag.hear(*commit, now);
+        self.note_input(now, &input);
+
+        let before = Before::new(self.raft(), &input);
+        let old_last = self.raft().log().last().index;
+        let answer = self.driver.step_observed(now, input, |raft, effects| {
+            if let Some(observer) = &mut self.observer {
+                observer.after_step(raft, effects);
+            }
+            self.counters.count(effects, old_last);
+        });
+
+        if let Some(reason) = before.reason(self.raft()) {
+            self.role_reason = reason;
+        }
+        answer
+    }
+
+    /// Acts on what an input means outside of the core: the leader's commitIndex, or a snapshot that has become durable.
+    fn note_input(&mut self, now: Time, input: &Input) {
+        match input {
+            Input::Receive { message, .. } => {
+                if let Body::AppendEntries { commit, .. } = message.body
+                    && message.term >= self.raft().term()
+                {
+                    self.lag.hear(commit, now);
+                }
             }
             Input::Persisted(_) => {
-                let snapshots = self
-                    .driver
-                    .writing()
-                    .into_iter()
-                    .flatten()
-                    .filter_map(|write| match write {
-                        Write::Snapshot(snapshot) => Some(Job::Remove(snapshot.last.index)),
-                        _ => None,
-                    });
-                self.output.jobs.extend(snapshots);
+                // Once the log has recorded a snapshot, the files of older ones can go.
+                for write in self.driver.writing().into_iter().flatten() {
+                    if let Write::Snapshot(snapshot) = write {
+                        self.output.jobs.push(Job::Remove(snapshot.last.index));
+                    }
+                }
             }
             _ => {}
         }
-        let (before, last) = (
-            Before::new(self.raft(), &input),
-            self.raft().log().last().index,
-        );
-        let answer = self.driver.step_observed(now, input, |raft, effects| {
-            self.observer
-                .iter_mut()
-                .for_each(|observer| observer.after_step(raft, effects));
-            self.counters.count(effects, last);
-        });
-        self.role_reason = before.reason(self.raft()).unwrap_or(self.role_reason);
-        answer
     }
 
     /// Changes the membership. `address` belongs to the server that is added, if any. Appends nothing unless the whole
@@ -637,10 +671,10 @@ impl Node {
     ) {
         match self.prepare_change(&change, address) {
             Ok(Some(prepared)) => {
-                _ = self.step_core(now, Input::Propose(Command::Prepare(prepared).encode()));
+                self.step_core(now, Input::Propose(Command::Prepare(prepared).encode()));
             }
             Ok(None) => {}
-            Err(refusal) => return self.output.replies.push((request_id, refusal)),
+            Err(refusal) => return self.reply(request_id, refusal),
         }
         self.ask(now, request_id, Input::Reconfigure(change));
     }
@@ -659,16 +693,18 @@ impl Node {
         let Ok(next) = raft.check_change(change) else {
             return Ok(None);
         };
-        let (log, applied) = (raft.log(), self.store.applied().index);
+
         // The previous change is committed, but the store may not know yet which server it removed.
-        if log
-            .membership_at_or_below(log.last().index)
-            .is_some_and(|(at, _)| at > applied)
+        let log = raft.log();
+        if let Some((changed_at, _)) = log.membership_at_or_below(log.last().index)
+            && changed_at > self.store.applied().index
         {
             return Err(Reply::Busy);
         }
-        let only_in = |one: &Membership, other: &Membership| {
-            one.servers()
+
+        let only_in = |membership: &Membership, other: &Membership| {
+            membership
+                .servers()
                 .find(|server| other.standing(*server) == Standing::NonMember)
         };
         match only_in(&next, raft.membership()) {
@@ -683,73 +719,57 @@ impl Node {
         let reply = match self.step_core(now, input) {
             Some(Answer::Proposed(id)) => {
                 self.counters.proposed += 1;
-                self.proposals.insert(
-                    id,
-                    Waiter {
-                        request_id,
-                        since: now,
-                    },
-                );
-                None
+                let waiter = Waiter {
+                    request_id,
+                    since: now,
+                };
+                self.proposals.insert(id, waiter);
+                return;
             }
-            Some(Answer::NotLeader { leader }) => Some(Reply::NotLeader(leader)),
-            Some(Answer::Transferring { to }) => Some(Reply::Transferring(to)),
-            Some(Answer::StaysLeader) => Some(Reply::Transferring(self.raft().id())),
-            Some(Answer::NotAVoter(server)) => Some(Reply::NoPeer(server)),
-            Some(Answer::Refused(refusal)) => Some(Reply::Refused(refusal)),
+            Some(Answer::NotLeader { leader }) => Reply::NotLeader(leader),
+            Some(Answer::Transferring { to }) => Reply::Transferring(to),
+            Some(Answer::StaysLeader) => Reply::Transferring(self.raft().id()),
+            Some(Answer::NotAVoter(server)) => Reply::NoPeer(server),
+            Some(Answer::Refused(refusal)) => Reply::Refused(refusal),
             Some(Answer::Reading | Answer::Compacted(_) | Answer::NotCompacted { .. }) | None => {
-                None
+                return;
             }
         };
-        self.output
-            .replies
-            .extend(reply.map(|reply| (request_id, reply)));
+        self.reply(request_id, reply);
     }
 
+    /// Begins a linearizable read. The client waits until the core releases it, unless the core refuses it at once.
     fn read(&mut self, now: Time, request_id: RequestId, key: Bytes) {
         self.last_read += 1;
         let id = ReadId(self.last_read);
+
         match self.step_core(now, Input::Read(id)) {
-            Some(Answer::NotLeader { leader }) => {
-                self.output
-                    .replies
-                    .push((request_id, Reply::NotLeader(leader)));
-            }
+            Some(Answer::NotLeader { leader }) => self.reply(request_id, Reply::NotLeader(leader)),
             // In the read mode `log`, reads are refused during a leadership transfer. Redirect to the successor.
-            Some(Answer::Transferring { to }) => {
-                self.output
-                    .replies
-                    .push((request_id, Reply::NotLeader(Some(to))));
-            }
+            Some(Answer::Transferring { to }) => self.reply(request_id, Reply::NotLeader(Some(to))),
             _ => {
-                _ = self.reads.insert(
-                    id,
-                    (
-                        Waiter {
-                            request_id,
-                            since: now,
-                        },
-                        key,
-                    ),
-                )
+                let waiter = Waiter {
+                    request_id,
+                    since: now,
+                };
+                self.reads.insert(id, WaitingRead { waiter, key });
             }
         }
     }
 
+    /// Applies a committed entry, and replies to the clients whose outcome it decides.
     fn apply(&mut self, entry: &Entry) {
         let outcome = self.store.apply(entry);
         self.counters.applied += 1;
+
         let proposer = self.proposals.remove(&entry.id);
-        let replaced = self.take_proposals_up_to(entry.id);
-        self.counters.replaced += replaced.len() as u64;
-        self.output.replies.extend(
-            replaced
-                .into_values()
-                .map(|waiter| (waiter.request_id, Reply::Replaced)),
-        );
-        self.output
-            .replies
-            .extend(proposer.map(|waiter| (waiter.request_id, Reply::Done(entry.id, outcome))));
+        for waiter in self.take_proposals_up_to(entry.id).into_values() {
+            self.counters.replaced += 1;
+            self.reply(waiter.request_id, Reply::Replaced);
+        }
+        if let Some(waiter) = proposer {
+            self.reply(waiter.request_id, Reply::Done(entry.id, outcome));
+        }
     }
 
     /// Removes and returns the waiting proposals whose outcome is known now that `last` is committed: those from an
@@ -758,16 +778,13 @@ impl Node {
     /// Each of them is either in the log before `last`, or can never be committed: any log with both entries has them
     /// in this order (§5.4.1).
     fn take_proposals_up_to(&mut self, last: LogId) -> BTreeMap<LogId, Waiter> {
-        if self
-            .proposals
-            .first_key_value()
-            .is_none_or(|(first, _)| *first > last)
-        {
+        let first = self.proposals.keys().next();
+        if first.is_none_or(|first| *first > last) {
             return BTreeMap::new();
         }
-        let later = self
-            .proposals
-            .split_off(&LogId::new(last.term, last.index.next()));
+
+        let after_last = LogId::new(last.term, last.index.next());
+        let later = self.proposals.split_off(&after_last);
         mem::replace(&mut self.proposals, later)
     }
 
@@ -775,23 +792,24 @@ impl Node {
     /// time.
     fn answer_timed_out(&mut self, now: Time) {
         let wait = self.limits.wait;
-        let proposals = std::iter::from_fn(|| {
-            let first = self.proposals.first_entry()?;
-            first.get().has_timed_out(now, wait).then(|| first.remove())
-        });
-        let reads = std::iter::from_fn(|| {
-            let first = self.reads.first_entry()?;
-            first
-                .get()
-                .0
-                .has_timed_out(now, wait)
-                .then(|| first.remove().0)
-        });
-        self.output.replies.extend(
-            proposals
-                .chain(reads)
-                .map(|waiter| (waiter.request_id, Reply::Unknown)),
-        );
+
+        while let Some(oldest) = self.proposals.first_entry()
+            && oldest.get().has_timed_out(now, wait)
+        {
+            let waiter = oldest.remove();
+            self.output
+                .replies
+                .push((waiter.request_id, Reply::Unknown));
+        }
+
+        while let Some(oldest) = self.reads.first_entry()
+            && oldest.get().waiter.has_timed_out(now, wait)
+        {
+            let waiter = oldest.remove().waiter;
+            self.output
+                .replies
+                .push((waiter.request_id, Reply::Unknown));
+        }
     }
 
     /// Returns the number of this leader's uncommitted entries or of its unconfirmed reads, whichever is higher.
@@ -799,12 +817,18 @@ impl Node {
     fn backlog(&self) -> u64 {
         let raft = self.raft();
         let Some(reads) = raft.reads() else { return 0 };
+
+        // Entries that the leader has inherited from earlier terms do not count.
         let entries = raft.log().entries();
-        let own = entries.len() - entries.partition_point(|entry| entry.id.term < raft.term());
+        let inherited = entries.partition_point(|entry| entry.id.term < raft.term());
+        let of_this_term = (entries.len() - inherited) as u64;
         let uncommitted = raft.log().last().index.0 - raft.commit().0;
-        uncommitted.min(own as u64).max(reads.waiting.len() as u64)
+        uncommitted
+            .min(of_this_term)
+            .max(reads.waiting.len() as u64)
     }
 
+    /// Replaces the store with that of an installed snapshot.
     fn restore(&mut self, snapshot: &Snapshot) {
         // Of several snapshots that waited for the same write, the driver passes on only the last.
         let mut received = std::iter::from_fn(|| self.received.pop_front());
@@ -812,12 +836,11 @@ impl Node {
             .find(|store| store.applied() == snapshot.last)
             .expect("an installed snapshot was loaded");
         self.counters.snapshots_installed += 1;
-        let covered = self.take_proposals_up_to(snapshot.last);
-        self.output.replies.extend(
-            covered
-                .into_values()
-                .map(|waiter| (waiter.request_id, Reply::Unknown)),
-        );
+
+        // A snapshot does not say which commands it contains.
+        for waiter in self.take_proposals_up_to(snapshot.last).into_values() {
+            self.reply(waiter.request_id, Reply::Unknown);
+        }
     }
 
     fn answer(&mut self, read: ReadAt) {
@@ -825,11 +848,9 @@ impl Node {
             self.store.applied().index >= read.index,
             "all entries that a read must reflect are applied before it"
         );
-        if let Some((waiter, key)) = self.reads.remove(&read.id) {
+        if let Some(WaitingRead { waiter, key }) = self.reads.remove(&read.id) {
             self.counters.reads += 1;
-            self.output
-                .replies
-                .push((waiter.request_id, self.value(&key)));
+            self.reply(waiter.request_id, self.value(&key));
         }
     }
 
@@ -845,11 +866,19 @@ impl Counters {
             Write::Log { after, .. } => Some(*after),
             Write::Vote { .. } | Write::Snapshot(_) | Write::Promise(_) => None,
         });
-        self.truncated += kept.min().map_or(0, |kept| last.0.saturating_sub(kept.0));
-        self.chunks_ignored += u64::from(
-            effects
-                .ignored
-                .is_some_and(|why| !matches!(why, Ignored::OtherTerm(_))),
-        );
+        if let Some(last_kept) = kept.min() {
+            self.truncated += last.0.saturating_sub(last_kept.0);
+        }
+
+        if let Some(reason) = effects.ignored
+            && !matches!(reason, Ignored::OtherTerm(_))
+        {
+            self.chunks_ignored += 1;
+        }
     }
+}
+
+/// Returns whether an input is a chunk of the leader's snapshot.
+fn is_snapshot_chunk(input: &Input) -> bool {
+    matches!(input, Input::Receive { message, .. } if matches!(message.body, Body::InstallSnapshot(_)))
 }

@@ -78,19 +78,15 @@ impl Operation {
         (start_us, end_us): (u64, u64),
         outcome: Outcome,
     ) -> Operation {
-        let (end_us, gave_up_us) = if outcome == Outcome::Unknown {
-            (None, Some(end_us))
-        } else {
-            (Some(end_us), None)
-        };
+        let is_unknown = outcome == Outcome::Unknown;
         Operation {
             client,
             key,
             action,
             start_us,
-            end_us,
+            end_us: (!is_unknown).then_some(end_us),
             outcome,
-            gave_up_us,
+            gave_up_us: is_unknown.then_some(end_us),
             reason: None,
         }
     }
@@ -144,12 +140,10 @@ impl fmt::Display for Operation {
             Outcome::Read(value) => write!(f, " → {}", Shown(value)),
             Outcome::Swapped => f.write_str(" swapped"),
             Outcome::Unequal(value) => write!(f, " not swapped: {}", Shown(value)),
-            Outcome::Failed => {
-                f.write_str(" failed")?;
-                self.reason
-                    .iter()
-                    .try_for_each(|reason| write!(f, ": {reason}"))
-            }
+            Outcome::Failed => match &self.reason {
+                Some(reason) => write!(f, " failed: {reason}"),
+                None => f.write_str(" failed"),
+            },
             Outcome::Unknown => f.write_str(" ?"),
         }
     }

@@ -96,12 +96,14 @@ pub enum PeersError {
 ///
 /// Returns an error if the name is invalid.
 pub fn server_name(text: &str) -> Result<NodeId, PeersError> {
-    let digits = text
-        .strip_prefix('n')
-        .filter(|digits| !digits.starts_with(['0', '+']));
-    let id = digits.and_then(|digits| digits.parse().ok());
-    id.map(NodeId)
-        .ok_or_else(|| PeersError::Name(text.to_string()))
+    // Each server has one name, so `n01` and `n+1` are not allowed.
+    if let Some(digits) = text.strip_prefix('n')
+        && !digits.starts_with(['0', '+'])
+        && let Ok(number) = digits.parse()
+    {
+        return Ok(NodeId(number));
+    }
+    Err(PeersError::Name(text.to_string()))
 }
 
 impl Peers {
@@ -132,18 +134,20 @@ impl Peers {
 
     /// Adds all addresses from `newer`, which replace older ones.
     pub fn extend(&mut self, newer: &Peers) {
-        newer
-            .iter()
-            .for_each(|(server, address)| self.insert(server, address));
+        for (server, address) in newer.iter() {
+            self.insert(server, address);
+        }
     }
 
     /// Returns an error if two servers have the same UDP address.
-    fn clash(&self) -> Option<PeersError> {
+    fn check_distinct(&self) -> Result<(), PeersError> {
         let mut seen = BTreeMap::new();
-        self.iter().find_map(|(server, address)| {
-            let other = seen.insert(address.peer.clone(), server)?;
-            Some(PeersError::SameAddress(other, server, address.peer))
-        })
+        for (server, address) in self.iter() {
+            if let Some(other) = seen.insert(address.peer.clone(), server) {
+                return Err(PeersError::SameAddress(other, server, address.peer));
+            }
+        }
+        Ok(())
     }
 }
 
@@ -159,47 +163,61 @@ impl FromStr for Peers {
     /// Parses `n1=127.0.0.1:7001,n2=127.0.0.1:7002`. A server's client address can follow after `@`.
     fn from_str(text: &str) -> Result<Peers, PeersError> {
         let mut peers = Peers::default();
-        for server in text
-            .split(',')
-            .map(str::trim)
-            .filter(|server| !server.is_empty())
-        {
-            let (name, addresses) = server
-                .split_once('=')
-                .ok_or_else(|| PeersError::NoAddress(server.to_string()))?;
-            let name = server_name(name.trim())?;
-            let (peer, http) = match addresses.split_once('@') {
-                Some((peer, http)) => (peer, Some(address(name, http)?)),
-                None => (addresses, None),
-            };
-            let address = Address {
-                peer: address(name, peer)?,
-                http,
-            };
-            if peers.0.insert(name, address).is_some() {
-                return Err(PeersError::Twice(name));
+        for entry in text.split(',').map(str::trim) {
+            if entry.is_empty() {
+                continue;
+            }
+            let (server, address) = parse_entry(entry)?;
+            if peers.0.insert(server, address).is_some() {
+                return Err(PeersError::Twice(server));
             }
         }
+
         if peers.0.is_empty() {
             return Err(PeersError::Empty);
         }
-        peers.clash().map_or(Ok(peers), Err)
+        peers.check_distinct()?;
+        Ok(peers)
     }
 }
 
-fn address(server: NodeId, text: &str) -> Result<HostPort, PeersError> {
-    let read = text.trim().parse().ok().filter(HostPort::is_specific);
-    read.ok_or_else(|| PeersError::Address {
-        server,
-        address: text.trim().to_string(),
-    })
+/// Parses one server of a list: `n1=127.0.0.1:7001`, or `n1=127.0.0.1:7001@127.0.0.1:8001`.
+fn parse_entry(entry: &str) -> Result<(NodeId, Address), PeersError> {
+    let Some((name, addresses)) = entry.split_once('=') else {
+        return Err(PeersError::NoAddress(entry.to_string()));
+    };
+    let server = server_name(name.trim())?;
+
+    let (peer, http) = match addresses.split_once('@') {
+        Some((peer, http)) => (peer, Some(parse_host_port(server, http)?)),
+        None => (addresses, None),
+    };
+    let peer = parse_host_port(server, peer)?;
+    Ok((server, Address { peer, http }))
+}
+
+/// Parses an address of `server` to which others can send.
+fn parse_host_port(server: NodeId, text: &str) -> Result<HostPort, PeersError> {
+    let text = text.trim();
+    match text.parse::<HostPort>() {
+        Ok(address) if address.is_specific() => Ok(address),
+        _ => Err(PeersError::Address {
+            server,
+            address: text.to_string(),
+        }),
+    }
 }
 
 impl fmt::Display for Peers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (at, (server, Address { peer, http })) in self.iter().enumerate() {
-            write!(f, "{}{server}={peer}", if at > 0 { "," } else { "" })?;
-            http.map_or(Ok(()), |http| write!(f, "@{http}"))?;
+        for (index, (server, address)) in self.iter().enumerate() {
+            if index > 0 {
+                f.write_str(",")?;
+            }
+            write!(f, "{server}={}", address.peer)?;
+            if let Some(http) = address.http {
+                write!(f, "@{http}")?;
+            }
         }
         Ok(())
     }

@@ -14,13 +14,13 @@ pub const FLAGS: [(&str, &str, &str); 10] = [
     (
         "heartbeat-interval",
         "TIME",
-        "Time between heartbeats of the leader [default: 100ms]",
+        "Time between two heartbeats of the leader [default: 100ms]",
     ),
     (
         "election-timeout",
         "TIME",
-        "Time without a leader after which a server starts an election; randomized between one and two times this \
-         value [default: 1s]",
+        "Time without a leader after which a server starts an election. Each timeout is chosen at random, between \
+         one and two times this value [default: 1s]",
     ),
     (
         "pre-vote",
@@ -52,20 +52,20 @@ pub const FLAGS: [(&str, &str, &str); 10] = [
     (
         "snapshot-count",
         "N",
-        "Take a snapshot after this many log entries instead, whatever their size; 0 for only when the quota \
-         demands one",
+        "Take a snapshot after this many log entries instead, whatever their size. With 0, a snapshot is taken only \
+         when the quota demands one",
     ),
     (
         "mtu",
         "BYTES",
-        "Size of the largest packet between servers, which batches of entries do not exceed [default: that of the \
+        "Size of the largest packet between servers. Batches of entries are cut to fit it [default: that of the \
          routes to the peers, at most 1500; 65535 on loopback]",
     ),
     (
         "disk-io",
         "HOW",
-        "`parallel`: a leader sends entries while its disk writes them (dissertation 10.2.1); `inline`: it writes \
-         them first [default: parallel]",
+        "When a leader sends new entries: with `parallel`, while its disk writes them (dissertation 10.2.1); with \
+         `inline`, after that [default: parallel]",
     ),
 ];
 
@@ -129,18 +129,8 @@ impl Protocol {
                 let count = parse(value, "a whole number")?;
                 self.compaction = (count > 0).then_some(Compaction::Entries(count));
             }
-            "mtu" => {
-                let mtu = value.parse().ok().filter(|mtu| *mtu >= MTU_MIN);
-                self.mtu =
-                    Some(mtu.ok_or_else(|| format!("it must be {MTU_MIN} to {}", u16::MAX))?);
-            }
-            "disk-io" => {
-                self.disk_io = match value {
-                    "parallel" => DiskIo::Parallel,
-                    "inline" => DiskIo::Inline,
-                    _ => return Err("it must be parallel or inline".into()),
-                }
-            }
+            "mtu" => self.mtu = Some(mtu(value)?),
+            "disk-io" => self.disk_io = disk_io(value)?,
             _ => return Err(format!("--{flag} is not a flag of the protocol")),
         }
         Ok(())
@@ -171,11 +161,13 @@ impl Protocol {
             reason = "a share of a timeout"
         )]
         let drift = Span((raftlab_units::format::float(promise.0) * self.drift).ceil() as u64);
+
         let reads = match self.reads {
             Reads::Index => ReadMode::Index,
             Reads::Log => ReadMode::Log,
             Reads::Lease => ReadMode::Lease(Lease { promise, drift }),
         };
+
         Features {
             pre_vote: self.pre_vote,
             check_quorum: self.check_quorum,
@@ -189,17 +181,30 @@ impl Protocol {
 ///
 /// # Errors
 ///
-/// Returns that it must be as `expected`.
+/// Returns a message that says that the value must be as `expected`.
 pub fn parse<T: FromStr>(value: &str, expected: &str) -> Result<T, String> {
     value.parse().map_err(|_| format!("it must be {expected}"))
 }
 
+fn mtu(text: &str) -> Result<u16, String> {
+    match text.parse() {
+        Ok(mtu) if mtu >= MTU_MIN => Ok(mtu),
+        _ => Err(format!("it must be {MTU_MIN} to {}", u16::MAX)),
+    }
+}
+
+fn disk_io(text: &str) -> Result<DiskIo, String> {
+    match text {
+        "parallel" => Ok(DiskIo::Parallel),
+        "inline" => Ok(DiskIo::Inline),
+        _ => Err("it must be parallel or inline".into()),
+    }
+}
+
 /// Parses `10%` as 0.1.
 fn share(text: &str) -> Result<f64, String> {
-    let number: f64 = parse(
-        text.strip_suffix('%').unwrap_or_default().trim(),
-        "a percentage, such as 10%",
-    )?;
+    let digits = text.strip_suffix('%').unwrap_or_default().trim();
+    let number: f64 = parse(digits, "a percentage, such as 10%")?;
     if !(0.0..=100.0).contains(&number) {
         return Err(format!(
             "{number}% is out of range: the drift must be 0% to 100%"

@@ -36,11 +36,12 @@ impl<T> Queue<T> {
 
     /// Removes and returns the next event, if it happens no later than `until`.
     pub fn pop(&mut self, until: Time) -> Option<(Time, T)> {
-        let next = self
-            .events
-            .first_entry()
-            .filter(|next| next.key().0 <= until)?;
-        Some((next.key().0, next.remove()))
+        let next = self.events.first_entry()?;
+        let (time, _) = *next.key();
+        if time > until {
+            return None;
+        }
+        Some((time, next.remove()))
     }
 
     /// Removes and returns one of the events after `now` for which `is_wanted` holds. `place` is its position among

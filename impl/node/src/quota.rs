@@ -78,12 +78,8 @@ impl Quota {
     /// Returns a quota of whole MiB that is at least twice this one, and twice `store_bytes`.
     #[must_use]
     pub fn doubled(self, store_bytes: u64) -> Quota {
-        Quota(
-            self.0
-                .max(store_bytes)
-                .div_ceil(MIB)
-                .saturating_mul(2 * MIB),
-        )
+        let mebibytes = self.0.max(store_bytes).div_ceil(MIB);
+        Quota(mebibytes.saturating_mul(2 * MIB))
     }
 
     /// Returns the quota in bytes.

@@ -26,6 +26,7 @@ pub struct Retry {
     deadline: Time,
     /// Number of failed attempts since the last backoff.
     failures: usize,
+    /// Maximum length of the next backoff.
     backoff: Span,
     /// True if an attempt of the current request may have taken effect.
     is_unknown: bool,
@@ -115,15 +116,20 @@ impl Retry {
             NextServer::Following => self.server = (self.server + 1) % servers.max(1),
             NextServer::Same | NextServer::Overloaded => {}
         }
+
         if attempt.is_final || now >= self.deadline {
             return self.give_up();
         }
-        if attempt.next != NextServer::Overloaded && self.failures < servers {
+        let has_untried_servers = self.failures < servers;
+        if has_untried_servers && attempt.next != NextServer::Overloaded {
             return Step::Send;
         }
+
+        // Pause for a random time between half of the backoff and all of it.
         let half = self.backoff.0 / 2;
         let pause = Span(half + u64::from(rng.next_u32()) % half);
-        (self.failures, self.backoff) = (0, BACKOFF_MAX.min(Span(2 * self.backoff.0)));
+        self.failures = 0;
+        self.backoff = BACKOFF_MAX.min(Span(2 * self.backoff.0));
         Step::Backoff(self.deadline.min(now.after(pause)))
     }
 

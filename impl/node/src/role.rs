@@ -93,7 +93,7 @@ pub enum RoleReason {
 pub(crate) struct Before {
     role: Role,
     term: Term,
-    input: Trigger,
+    trigger: Trigger,
 }
 
 /// Summary of a step's input, with just enough detail to explain a change of role.
@@ -101,37 +101,40 @@ pub(crate) struct Before {
 enum Trigger {
     Message(NodeId),
     TimeoutNow(NodeId),
-    /// A leader checks whether it hears from a majority. True if its disk has stalled.
-    Quorum(bool),
+    /// A leader checks whether it hears from a majority.
+    QuorumCheck {
+        has_disk_stalled: bool,
+    },
     Other,
 }
 
 impl Before {
     pub(crate) fn new(raft: &Raft, input: &Input) -> Before {
-        let input = match input {
+        let trigger = match input {
             Input::Receive { from, message } if matches!(message.body, Body::TimeoutNow) => {
                 Trigger::TimeoutNow(*from)
             }
             Input::Receive { from, .. } => Trigger::Message(*from),
-            Input::Timeout(Timer::Quorum) => Trigger::Quorum(matches!(
-                raft.role(),
-                raftlab_core::Role::Leader { own_match, quorum, .. } if quorum.awaited.is_some_and(|awaited| awaited > *own_match)
-            )),
+            Input::Timeout(Timer::Quorum) => Trigger::QuorumCheck {
+                has_disk_stalled: has_disk_stalled(raft),
+            },
             _ => Trigger::Other,
         };
         Before {
             role: Role::of(raft),
             term: raft.term(),
-            input,
+            trigger,
         }
     }
 
     /// Returns why the step changed the role or the term, or `None` if it changed neither.
     pub(crate) fn reason(&self, after: &Raft) -> Option<RoleReason> {
-        if (self.role, self.term) == (Role::of(after), after.term()) {
+        let role = Role::of(after);
+        if role == self.role && after.term() == self.term {
             return None;
         }
-        Some(match (Role::of(after), self.input) {
+
+        Some(match (role, self.trigger) {
             (Role::Leader, _) => RoleReason::Votes,
             (Role::Candidate, Trigger::TimeoutNow(leader)) => RoleReason::Transfer(Some(leader)),
             (Role::Candidate, _) if self.role == Role::PreCandidate => RoleReason::PreVotes,
@@ -147,18 +150,36 @@ impl Before {
                     RoleReason::Removed
                 }
             }
-            (Role::Follower, Trigger::Quorum(true)) => RoleReason::StalledDisk,
-            (Role::Follower, Trigger::Quorum(false)) => RoleReason::NoMajority,
-            (Role::Follower, _) => RoleReason::Removed,
+            (Role::Follower, Trigger::QuorumCheck { has_disk_stalled }) => {
+                if has_disk_stalled {
+                    RoleReason::StalledDisk
+                } else {
+                    RoleReason::NoMajority
+                }
+            }
+            (Role::Follower, Trigger::Other) => RoleReason::Removed,
         })
     }
 }
 
+/// Returns whether a leader's disk still lacks the entry that it was writing at the last quorum check.
+fn has_disk_stalled(raft: &Raft) -> bool {
+    let raftlab_core::Role::Leader {
+        own_match, quorum, ..
+    } = raft.role()
+    else {
+        return false;
+    };
+    quorum.awaited.is_some_and(|awaited| awaited > *own_match)
+}
+
 impl fmt::Display for RoleReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = |server: &Option<NodeId>| {
-            server.map_or("another server".into(), |server| server.to_string())
+        let name = |server: &Option<NodeId>| match server {
+            Some(server) => server.to_string(),
+            None => "another server".into(),
         };
+
         match self {
             RoleReason::Started => f.write_str("it has started"),
             RoleReason::NoLeader => f.write_str("it hears from no leader (§5.2)"),

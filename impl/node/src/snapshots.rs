@@ -138,7 +138,8 @@ impl<D: Disk> Snapshots<D> {
     /// Returns an error if the process must end.
     pub fn step(&mut self, job: Job) -> Result<ControlFlow<Done, Job>, JobError> {
         const FULL: Done = Done::Input(SnapshotInput::DiskFull(None));
-        Ok(ControlFlow::Break(match job {
+
+        let done = match job {
             Job::Take(store) => {
                 let last = store.applied();
                 match self.unless_full(TAKING, write(&self.disk, store))? {
@@ -152,27 +153,38 @@ impl<D: Disk> Snapshots<D> {
                     length,
                     reference: checksum.into(),
                 };
-                let published = self.unless_full(TAKING, publish(&self.disk, TAKING, last))?;
-                published.map_or(FULL, |()| {
-                    Done::Input(SnapshotInput::Finished(compact, None))
-                })
+                match self.unless_full(TAKING, publish(&self.disk, TAKING, last))? {
+                    Some(()) => Done::Input(SnapshotInput::Finished(compact, None)),
+                    None => FULL,
+                }
             }
             Job::Send(chunk) => {
-                Done::Message(chunk.to, chunk.message(self.read_chunk(&chunk)?.into()))
+                let data = self.read_chunk(&chunk)?;
+                Done::Message(chunk.to, chunk.message(data.into()))
             }
             Job::Receive(chunk, present) => self.receive(chunk, present.as_ref())?,
-            Job::Remove(before) => {
-                let mut names = self
-                    .disk
-                    .names()
-                    .map_err(WriteError::of("listing the directory"))?;
-                names.retain(|name| snapshot_index(name).is_some_and(|index| index < before));
-                let removed = names.iter().try_for_each(|name| self.disk.remove(name));
-                removed
-                    .map(|()| Done::Nothing)
-                    .map_err(WriteError::of("removing a snapshot"))?
+            Job::Remove(index) => {
+                self.remove_before(index)?;
+                Done::Nothing
             }
-        }))
+        };
+        Ok(ControlFlow::Break(done))
+    }
+
+    /// Removes the files of the snapshots that end before `first_kept`.
+    fn remove_before(&self, first_kept: Index) -> Result<(), WriteError> {
+        let names = self
+            .disk
+            .names()
+            .map_err(WriteError::of("listing the directory"))?;
+        for name in names {
+            if snapshot_index(&name).is_some_and(|index| index < first_kept) {
+                self.disk
+                    .remove(&name)
+                    .map_err(WriteError::of("removing a snapshot"))?;
+            }
+        }
+        Ok(())
     }
 
     /// Reads a chunk. Before the last one, checks the whole file: a follower must not complete a damaged snapshot.
@@ -188,17 +200,22 @@ impl<D: Disk> Snapshots<D> {
             .disk
             .read_at(&name, *offset, *length)
             .map_err(WriteError::of(format!("reading {name}")))?;
+
+        // An earlier check counts only for the same snapshot, and only until a new transfer begins.
+        if *offset == 0 || self.checked != Some(snapshot.last) {
+            self.checked = None;
+        }
+
         let is_last = *length > 0 && offset + length == snapshot.length;
-        self.checked = self
-            .checked
-            .filter(|last| *last == snapshot.last && *offset > 0);
-        if is_last && self.checked.is_none() || data.len() as u64 != *length {
+        let is_cut_short = data.len() as u64 != *length;
+        if is_cut_short || (is_last && self.checked.is_none()) {
             verify(&self.disk, snapshot)?;
             self.checked = Some(snapshot.last);
         }
         Ok(data)
     }
 
+    /// Stores a chunk of the leader's snapshot. With the last one comes the `present` store, and the new one is loaded.
     fn receive(&mut self, chunk: Chunk, present: Option<&Store>) -> Result<Done, JobError> {
         // The rest of a snapshot that was given up.
         if chunk.offset > 0 && self.receiving.is_none() {
@@ -222,23 +239,32 @@ impl<D: Disk> Snapshots<D> {
         if self.unless_full(RECEIVING, appended)?.is_none() {
             return Ok(Done::Input(SnapshotInput::DiskFull(Some(chunk))));
         }
+
         let Some(present) = present else {
             return Ok(Done::Input(SnapshotInput::Finished(chunk.stored(), None)));
         };
         let (store, checksum) = read(&self.disk, chunk.last, present)?;
+        let completed = chunk.completed(checksum.into());
         Ok(Done::Input(SnapshotInput::Finished(
-            chunk.completed(checksum.into()),
+            completed,
             Some(store.into()),
         )))
     }
 
+    /// Writes a chunk to the file [`RECEIVING`]. After the last one, syncs the file and gives it its name.
     fn append(&mut self, chunk: &Chunk) -> io::Result<()> {
-        let begun = self.receiving.take().filter(|_| chunk.offset > 0);
-        let mut writer = begun.map_or_else(|| Writer::create(&self.disk, RECEIVING), Ok)?;
+        let unfinished = self.receiving.take().filter(|_| chunk.offset > 0);
+        let mut writer = match unfinished {
+            Some(writer) => writer,
+            None => Writer::create(&self.disk, RECEIVING)?,
+        };
+
+        // Give up a large snapshot at its first chunk if it will not fit.
         let is_large = chunk.offset == 0 && chunk.length >= SYNC_BYTES;
         if is_large && self.disk.free_bytes()?.saturating_sub(RESERVE_BYTES) < chunk.length {
             return Err(ErrorKind::StorageFull.into());
         }
+
         writer.append(&self.disk, &chunk.data)?;
         if chunk.is_last() {
             writer.file.sync()?;
@@ -268,19 +294,24 @@ impl<D: Disk> Snapshots<D> {
 /// Returns an error if the file cannot be read.
 pub fn load(disk: &impl Disk, snapshot: Option<&Snapshot>) -> Result<Store, RestoreError> {
     let empty = Store::default();
-    snapshot.map_or(Ok(empty.clone()), |snapshot| {
-        Ok(read(disk, snapshot.last, &empty)?.0)
-    })
+    let Some(snapshot) = snapshot else {
+        return Ok(empty);
+    };
+
+    let (store, _) = read(disk, snapshot.last, &empty)?;
+    Ok(store)
 }
 
 /// Writes `store` to its snapshot file, and returns the file's length and checksum.
 pub(crate) fn save(disk: &impl Disk, store: Store) -> Result<Summary, WriteError> {
     let last = store.applied();
-    let saved =
-        write(disk, store).and_then(|summary| publish(disk, TAKING, last).map(|()| summary));
-    saved.map_err(WriteError::of("writing the snapshot"))
+    let failed = || WriteError::of("writing the snapshot");
+    let summary = write(disk, store).map_err(failed())?;
+    publish(disk, TAKING, last).map_err(failed())?;
+    Ok(summary)
 }
 
+/// Reads the snapshot up to `last`, and returns its store and its checksum. The store shares memory with `similar`.
 fn read(disk: &impl Disk, last: LogId, similar: &Store) -> Result<(Store, [u8; 4]), RestoreError> {
     let file = BufReader::with_capacity(256 << 10, Reader::new(disk, snapshot_name(last)));
     let (store, checksum) = Store::restore(file, similar)?;
@@ -293,12 +324,14 @@ fn read(disk: &impl Disk, last: LogId, similar: &Store) -> Result<(Store, [u8; 4
 
 /// Writes a store to the file [`TAKING`], and syncs it.
 fn write<D: Disk>(disk: &D, store: Store) -> io::Result<Summary> {
-    let (mut summary, mut writer) = (Summary::default(), Writer::create(disk, TAKING)?);
+    let mut writer = Writer::create(disk, TAKING)?;
+    let mut summary = Summary::default();
     for piece in store.into_pieces() {
         summary.add(&piece);
         writer.append(disk, &piece)?;
     }
-    writer.file.sync().map(|()| summary)
+    writer.file.sync()?;
+    Ok(summary)
 }
 
 /// Makes a synced file the snapshot up to `last`.
@@ -312,13 +345,12 @@ fn publish(disk: &impl Disk, name: &str, last: LogId) -> io::Result<()> {
 impl<D: Disk> Writer<D> {
     /// Creates a file, in place of an unfinished one.
     fn create(disk: &D, name: &str) -> io::Result<Writer<D>> {
-        disk.remove(name).or_else(|error| {
-            if error.kind() == ErrorKind::NotFound {
-                Ok(())
-            } else {
-                Err(error)
-            }
-        })?;
+        if let Err(error) = disk.remove(name)
+            && error.kind() != ErrorKind::NotFound
+        {
+            return Err(error);
+        }
+
         Ok(Writer {
             file: disk.create(name)?,
             length: 0,
@@ -329,6 +361,7 @@ impl<D: Disk> Writer<D> {
     fn append(&mut self, disk: &D, bytes: &[u8]) -> io::Result<()> {
         self.file.write_at(self.length, bytes)?;
         self.length += bytes.len() as u64;
+
         if self.length - self.synced >= SYNC_BYTES {
             self.file.sync()?;
             self.synced = self.length;

@@ -79,6 +79,12 @@ impl Status {
             .membership()
             .servers()
             .filter_map(|peer| Some((peer, raft.progress(peer)?)));
+        let log = raft.log();
+        let membership_at = match log.membership_at_or_below(log.last().index) {
+            Some((index, _)) => index,
+            None => log.base().index,
+        };
+
         Status {
             server: raft.id(),
             term: raft.term(),
@@ -87,15 +93,12 @@ impl Status {
             leader: raft.leader(),
             commit: raft.commit(),
             applied: node.store().applied().index,
-            last: raft.log().last().index,
-            last_term: raft.log().last().term,
+            last: log.last().index,
+            last_term: log.last().term,
             founding_id: node.store().founding_id(),
-            base: raft.log().base().index,
+            base: log.base().index,
             membership: raft.membership().clone(),
-            membership_at: raft
-                .log()
-                .membership_at_or_below(raft.log().last().index)
-                .map_or(raft.log().base().index, |(at, _)| at),
+            membership_at,
             progress: progress.collect(),
             peers: node.store().peers().clone(),
             proposals: node.proposals(),
@@ -117,7 +120,7 @@ impl Status {
     /// Returns whether `node` has [changes](Status::changes) since this status. That is much cheaper than a new status.
     pub fn is_outdated(&self, node: &Node) -> bool {
         let raft = node.raft();
-        let noted = |count: Counters| {
+        let event_counts = |count: Counters| {
             [
                 count.snapshots_taken,
                 count.snapshots_installed,
@@ -125,8 +128,11 @@ impl Status {
                 count.truncated,
             ]
         };
-        (self.term, self.role, self.leader) != (raft.term(), Role::of(raft), raft.leader())
-            || noted(self.counters) != noted(node.counters())
+
+        self.term != raft.term()
+            || self.role != Role::of(raft)
+            || self.leader != raft.leader()
+            || event_counts(self.counters) != event_counts(node.counters())
             || self.is_removed != raft.is_removed()
             || self.membership != *raft.membership()
     }
@@ -134,7 +140,8 @@ impl Status {
     /// Returns the events between this status and the later one, `after`.
     pub fn changes(&self, after: &Status) -> Vec<EventKind> {
         let mut changes = Vec::new();
-        if (self.role, self.term) != (after.role, after.term) {
+
+        if self.role != after.role || self.term != after.term {
             changes.push(EventKind::Role {
                 from: self.role,
                 to: after.role,
@@ -142,19 +149,23 @@ impl Status {
             });
         }
         if let Some(leader) = after.leader
-            && (self.leader, self.term) != (Some(leader), after.term)
+            && (self.leader != Some(leader) || self.term != after.term)
         {
             changes.push(EventKind::Leader {
                 leader: leader.to_string(),
             });
         }
+
         if self.membership != after.membership {
-            let (members, since) = (after.membership.clone(), Some(after.membership_at.0));
-            changes.push(EventKind::Members { members, since });
+            changes.push(EventKind::Members {
+                members: after.membership.clone(),
+                since: Some(after.membership_at.0),
+            });
         }
         if after.is_removed && !self.is_removed {
             changes.push(EventKind::Removed);
         }
+
         if self.counters.snapshots_taken != after.counters.snapshots_taken {
             changes.push(EventKind::Snapshot {
                 through: after.base.0,
@@ -168,10 +179,12 @@ impl Status {
                 through: Some(after.base.0),
             });
         }
+
         if self.counters.truncated < after.counters.truncated {
             let count = Some(after.counters.truncated - self.counters.truncated);
             changes.push(EventKind::Truncated { count, from: None });
         }
+
         changes
     }
 }

@@ -40,6 +40,7 @@ impl SyncDurations {
         let bucket = SYNC_BUCKETS_US.partition_point(|bound| *bound < micros);
         self.buckets[bucket].fetch_add(1, Ordering::Relaxed);
         self.sum_us.fetch_add(micros, Ordering::Relaxed);
+
         let mut recent = self.recent.lock();
         if recent.len() == RECENT_SYNCS {
             recent.pop_front();
@@ -70,8 +71,6 @@ impl SyncDurations {
 /// Returns a percentile of sorted values, or 0 if there are none.
 pub fn percentile(sorted: &[u64], percent: usize) -> u64 {
     let last = sorted.len().saturating_sub(1);
-    sorted
-        .get((sorted.len() * percent / 100).min(last))
-        .copied()
-        .unwrap_or(0)
+    let rank = (sorted.len() * percent / 100).min(last);
+    sorted.get(rank).copied().unwrap_or(0)
 }

@@ -130,6 +130,7 @@ impl Traffic {
         }
         self.received_bytes
             .fetch_add(bytes as u64, Ordering::Relaxed);
+
         let mut peers = self.peers.lock();
         let peer = peers.entry(received.from).or_default();
         let arrival = peer
@@ -142,11 +143,12 @@ impl Traffic {
             Arrival::Restarted => peer.restarts += 1,
             Arrival::Old | Arrival::Outdated => {}
         }
-        if arrival == Arrival::Late && now.saturating_sub(peer.newest_at) > LATE_MAX
-            || !arrival.is_first()
-        {
+
+        let is_too_late = arrival == Arrival::Late && now.saturating_sub(peer.newest_at) > LATE_MAX;
+        if is_too_late || !arrival.is_first() {
             return false;
         }
+
         if arrival != Arrival::Late {
             peer.newest_at = now;
         }
@@ -182,10 +184,8 @@ impl Traffic {
     /// Returns the number of messages sent, by kind.
     pub fn sent_by_kind(&self) -> impl Iterator<Item = (&'static str, u64)> + '_ {
         Kind::ALL.iter().map(|kind| {
-            (
-                kind.name(),
-                self.sent[*kind as usize].load(Ordering::Relaxed),
-            )
+            let count = self.sent[*kind as usize].load(Ordering::Relaxed);
+            (kind.name(), count)
         })
     }
 

@@ -125,7 +125,7 @@ pub struct Wal<D: Disk> {
     header: Header,
     file: D::File,
     /// Offset of the next record.
-    at: u64,
+    offset: u64,
     /// Buffer for the payload of a record.
     payload: Vec<u8>,
     /// Buffer for a record.
@@ -136,9 +136,18 @@ pub struct Wal<D: Disk> {
     is_disk_full: bool,
     /// Number of bytes written to each earlier segment of full length, by its number.
     finished: BTreeMap<u64, u64>,
-    /// Old segments that can become the spare segment: the name of each file, and the number of bytes written to it.
-    reusable: Vec<(String, u64)>,
+    /// Old segments that can become the spare segment.
+    reusable: Vec<Reusable>,
+    /// Error of the first write that failed. No write follows it.
     failed: Option<WriteError>,
+}
+
+/// File of an old segment.
+#[derive(Debug)]
+struct Reusable {
+    name: String,
+    /// Number of bytes that were written to it. The rest is still free space.
+    written: u64,
 }
 
 /// Result of opening a log.
@@ -168,28 +177,33 @@ impl<D: Disk> Wal<D> {
             report: recovery,
             ..
         } = recover::recover(&disk, identity, &mut |_| {})?;
+
         let (unfinished, covered): (Vec<_>, Vec<_>) = leftovers
             .into_iter()
             .partition(|name| name.ends_with(UNFINISHED));
         remove(&disk, &unfinished)?;
-        let room = ROOM_BYTES.min(segment_bytes);
-        let Last { header, payloads } = last.unwrap_or_else(|| Last {
-            header: checkpoint_header(identity, 1, LogId::ZERO, 1),
-            payloads: vec![encode(
-                Vec::new(),
-                &recover::checkpoint(&durable, true),
-                &known,
-            )],
+
+        // What was read from the last segment may be only in the page cache, so write it again. A new log begins with
+        // an empty checkpoint instead.
+        let Last { header, payloads } = last.unwrap_or_else(|| {
+            let writes = recover::checkpoint(&durable, true);
+            Last {
+                header: checkpoint_header(identity, 1, LogId::ZERO, 1),
+                payloads: vec![encode(Vec::new(), &writes, &known)],
+            }
         });
+        let room = ROOM_BYTES.min(segment_bytes);
         let (header, bytes) = new_segment(&header, &payloads, |used| used + room);
         let name = segment_name(header.number);
         write_file(&disk, &name, &bytes, header.len)?;
         mark_newest(&disk, header.number)?;
+
         // Remove the obsolete files only now: recovery needed them until the new segment's name was durable.
         remove(&disk, &covered)?;
         let file = disk
             .open(&name)
             .map_err(OpenError::io(format!("opening {name} for writing")))?;
+
         let wal = Wal {
             disk,
             identity,
@@ -197,7 +211,7 @@ impl<D: Disk> Wal<D> {
             durable: durable.clone(),
             known,
             starts,
-            at: header.initial_end,
+            offset: header.initial_end,
             header,
             file,
             payload: Vec::new(),
@@ -250,10 +264,9 @@ impl<D: Disk> Wal<D> {
         if let Some(failed) = &self.failed {
             return Err(failed.clone());
         }
-        match self
-            .prepare_some()
-            .map_err(WriteError::of("preparing the next segment"))
-        {
+
+        let prepared = self.prepare_some();
+        match prepared.map_err(WriteError::of("preparing the next segment")) {
             Err(full) if full.is_full => {
                 self.delete_spare();
                 Ok(false)
@@ -262,40 +275,41 @@ impl<D: Disk> Wal<D> {
                 self.failed = Some(failed.clone());
                 Err(failed)
             }
-            more => more,
+            Ok(has_more) => Ok(has_more),
         }
     }
 
     fn prepare_some(&mut self) -> std::io::Result<bool> {
-        let snapshot_bytes = self
-            .durable
-            .snapshot
-            .as_ref()
-            .map_or(0, |snapshot| snapshot.length);
-        if !self.reusable.is_empty()
-            && self.disk.free_bytes()?.saturating_sub(AMPLE_BYTES) / 2 < snapshot_bytes
-        {
+        if !self.reusable.is_empty() && !self.has_ample_space()? {
             self.remove_reusable()?;
         }
         if self.is_disk_full {
             return Ok(false);
         }
-        let spare = match &mut self.spare {
-            Some(spare) => spare,
-            none => none.insert(match self.reusable.pop() {
-                Some((name, written)) => {
-                    Spare::recycle(&self.disk, &name, self.segment_bytes, written)?
-                }
-                None => Spare::create(&self.disk, self.segment_bytes)?,
-            }),
+
+        if let Some(spare) = &mut self.spare {
+            return spare.clean_some();
+        }
+        let spare = match self.reusable.pop() {
+            Some(old) => Spare::recycle(&self.disk, &old.name, self.segment_bytes, old.written)?,
+            None => Spare::create(&self.disk, self.segment_bytes)?,
         };
-        spare.clean_some()
+        self.spare.insert(spare).clean_some()
+    }
+
+    /// Returns whether the disk has room for two more snapshots besides [`AMPLE_BYTES`].
+    fn has_ample_space(&self) -> std::io::Result<bool> {
+        let snapshot = self.durable.snapshot.as_ref();
+        let snapshot_bytes = snapshot.map_or(0, |snapshot| snapshot.length);
+        let room = self.disk.free_bytes()?.saturating_sub(AMPLE_BYTES);
+        Ok(room / 2 >= snapshot_bytes)
     }
 
     fn remove_reusable(&mut self) -> std::io::Result<()> {
-        self.reusable
-            .drain(..)
-            .try_for_each(|(name, _)| self.disk.remove(&name))
+        for old in self.reusable.drain(..) {
+            self.disk.remove(&old.name)?;
+        }
+        Ok(())
     }
 
     /// Deletes the spare segment, so that its space is available for records.
@@ -313,7 +327,7 @@ impl<D: Disk> Wal<D> {
 
     /// Returns the free space of the last segment, in bytes.
     pub fn room(&self) -> u64 {
-        self.header.len - self.at
+        self.header.len - self.offset
     }
 
     /// Returns the contents of the log.
@@ -333,13 +347,13 @@ impl<D: Disk> Wal<D> {
 
     /// Writes a checkpoint for each snapshot, and all writes between two snapshots as one record.
     fn write_all(&mut self, mut writes: &[Write], known: &KnownWrites) -> Result<(), WriteError> {
-        while let Some(at) = writes
-            .iter()
-            .position(|write| matches!(write, Write::Snapshot(_)))
-        {
-            self.append(&writes[..at], &KnownWrites::default())?;
-            self.durable.apply(&writes[at]);
-            writes = &writes[at + 1..];
+        let is_snapshot = |write: &Write| matches!(write, Write::Snapshot(_));
+        while let Some(position) = writes.iter().position(is_snapshot) {
+            self.append(&writes[..position], &KnownWrites::default())?;
+            self.durable.apply(&writes[position]);
+            writes = &writes[position + 1..];
+
+            // The ids become durable with the last write, even if that is a snapshot.
             if writes.is_empty() {
                 self.known.extend(known);
                 return self.checkpoint();
@@ -354,33 +368,38 @@ impl<D: Disk> Wal<D> {
         if writes.is_empty() && known.is_empty() {
             return Ok(());
         }
+
         for write in writes {
             self.durable.apply(write);
         }
         self.known.extend(known);
+
         self.payload.clear();
         self.payload = encode(std::mem::take(&mut self.payload), writes, known);
         let len = frame::framed_len(self.payload.len()) as u64;
-        if self.at + len > self.header.len {
+        if self.offset + len > self.header.len {
             self.next_segment(len)?;
         }
         self.starts.note(self.header.number, writes);
+
+        // The header of a record is valid only at its own position, so frame it only now that the segment is chosen.
         self.frame.clear();
-        frame::append(&mut self.frame, &self.payload, self.header.seed(), self.at);
-        let operation = || {
-            format!(
-                "writing to {} at byte {}",
-                segment_name(self.header.number),
-                self.at
-            )
+        frame::append(
+            &mut self.frame,
+            &self.payload,
+            self.header.seed(),
+            self.offset,
+        );
+
+        let failed = |error| {
+            let name = segment_name(self.header.number);
+            WriteError::of(format!("writing to {name} at byte {}", self.offset))(error)
         };
         self.file
-            .write_at(self.at, &self.frame)
-            .map_err(|error| WriteError::of(operation())(error))?;
-        self.file
-            .sync()
-            .map_err(|error| WriteError::of(operation())(error))?;
-        self.at += len;
+            .write_at(self.offset, &self.frame)
+            .map_err(failed)?;
+        self.file.sync().map_err(failed)?;
+        self.offset += len;
         Ok(())
     }
 
@@ -398,19 +417,25 @@ impl<D: Disk> Wal<D> {
 
     /// Creates a checkpoint, and removes the segments that it does not need, or keeps them for reuse.
     fn checkpoint(&mut self) -> Result<(), WriteError> {
-        let (number, log) = (self.header.number + 1, &self.durable.log);
-        let is_short =
-            log.entries().iter().map(Entry::size).sum::<u64>() <= self.segment_bytes / COPIED_SHARE;
-        let entries_from = self
-            .starts
-            .segment_after(log.base().index)
-            .filter(|_| !is_short)
-            .unwrap_or(number);
+        let number = self.header.number + 1;
+        let log = &self.durable.log;
+
+        // A few entries are copied into the checkpoint. Many stay in their segments, of which it names the first.
+        let entry_bytes: u64 = log.entries().iter().map(Entry::size).sum();
+        let entries_from = if entry_bytes <= self.segment_bytes / COPIED_SHARE {
+            number
+        } else {
+            self.starts
+                .segment_after(log.base().index)
+                .unwrap_or(number)
+        };
+
         let writes = recover::checkpoint(&self.durable, entries_from == number);
         let header = checkpoint_header(self.identity, number, log.base(), entries_from);
         let payload = encode(Vec::new(), &writes, &self.known);
         let (header, bytes) = new_segment(&header, &[payload], |used| self.segment_len(used));
         self.continue_in(header, &bytes)?;
+
         self.starts.forget_before(entries_from);
         self.starts.note(number, &writes);
         self.is_disk_full = false;
@@ -422,6 +447,7 @@ impl<D: Disk> Wal<D> {
     /// the last checkpoint are more than the log needs, and are removed too.
     fn retire_before(&mut self, first: u64) -> std::io::Result<()> {
         self.remove_reusable()?;
+
         for name in self.disk.names()? {
             let Some(number) = segment_number(&name).filter(|number| *number < first) else {
                 continue;
@@ -429,7 +455,10 @@ impl<D: Disk> Wal<D> {
             if let Some(written) = self.finished.remove(&number) {
                 let temporary = format!("{name}{UNFINISHED}");
                 self.disk.rename(&name, &temporary)?;
-                self.reusable.push((temporary, written));
+                self.reusable.push(Reusable {
+                    name: temporary,
+                    written,
+                });
             } else {
                 self.disk.remove(&name)?;
             }
@@ -458,8 +487,9 @@ impl<D: Disk> Wal<D> {
         let name = segment_name(header.number);
         let spare = self.spare.take_if(|spare| spare.is_ready(header.len));
         self.file = if let Some(spare) = spare {
-            let made = spare.become_segment(&self.disk, &name, bytes);
-            made.map_err(WriteError::of(format!("writing {name}")))?
+            spare
+                .become_segment(&self.disk, &name, bytes)
+                .map_err(WriteError::of(format!("writing {name}")))?
         } else {
             write_file(&self.disk, &name, bytes, header.len)?;
             self.disk
@@ -467,10 +497,13 @@ impl<D: Disk> Wal<D> {
                 .map_err(WriteError::of(format!("opening {name} for writing")))?
         };
         mark_newest(&self.disk, header.number)?;
+
+        // Only a segment of full length can be reused later.
         if self.header.len == self.segment_bytes {
-            self.finished.insert(self.header.number, self.at);
+            self.finished.insert(self.header.number, self.offset);
         }
-        (self.header, self.at) = (header, bytes.len() as u64);
+        self.header = header;
+        self.offset = bytes.len() as u64;
         Ok(())
     }
 }
@@ -506,10 +539,12 @@ fn new_segment(
         len: len(initial_end),
         ..header.clone()
     };
-    let (seed, mut bytes) = (header.seed(), header.encode().to_vec());
+
+    let seed = header.seed();
+    let mut bytes = header.encode().to_vec();
     for payload in payloads {
-        let at = bytes.len() as u64;
-        frame::append(&mut bytes, payload, seed, at);
+        let offset = bytes.len() as u64;
+        frame::append(&mut bytes, payload, seed, offset);
     }
     (header, bytes)
 }
@@ -536,57 +571,55 @@ fn checkpoint_header(
 /// no write to it may have returned yet.
 fn mark_newest<D: Disk>(disk: &D, number: u64) -> Result<(), WriteError> {
     let name = marker_name(number);
-    let marked = (|| {
-        match disk
-            .names()?
-            .iter()
-            .rfind(|old| marker_number(old).is_some())
-        {
+    let mark = || {
+        let names = disk.names()?;
+        let old_marker = names.iter().rfind(|old| marker_number(old).is_some());
+        match old_marker {
             Some(old) if *old == name => {}
             Some(old) => disk.rename(old, &name)?,
             None => drop(disk.create(&name)?),
         }
         disk.sync()
-    })();
-    marked.map_err(WriteError::of(format!("writing {name}")))
+    };
+    mark().map_err(WriteError::of(format!("writing {name}")))
 }
 
 /// Writes a file with these bytes, and free space up to `len`, under a temporary name, syncs it, and renames it. When it
 /// returns, the new name is durable.
 fn write_file<D: Disk>(disk: &D, name: &str, bytes: &[u8], len: u64) -> Result<(), WriteError> {
     let temporary = format!("{name}{UNFINISHED}");
-    let written = (|| {
+    let write = || {
         let mut file = disk.create(&temporary)?;
         file.write_at(0, bytes)?;
         write_free(&mut file, bytes.len() as u64, len)?;
         file.sync()?;
         disk.rename(&temporary, name)?;
         disk.sync()
-    })();
-    written.map_err(WriteError::of(format!("writing {name}")))
+    };
+    write().map_err(WriteError::of(format!("writing {name}")))
 }
 
+/// Fills a file with free space between two offsets.
 fn write_free(file: &mut impl File, from: u64, to: u64) -> std::io::Result<()> {
-    let free = vec![
-        frame::FREE;
-        usize::try_from(to.saturating_sub(from))
-            .unwrap_or(FILL_BYTES)
-            .min(FILL_BYTES)
-    ];
-    let mut at = from;
-    while at < to {
-        let some = usize::try_from(to - at)
-            .unwrap_or(FILL_BYTES)
-            .min(FILL_BYTES);
-        file.write_at(at, &free[..some])?;
-        at += some as u64;
+    let next_len = |offset: u64| {
+        let remaining = usize::try_from(to.saturating_sub(offset)).unwrap_or(usize::MAX);
+        remaining.min(FILL_BYTES)
+    };
+    let free = vec![frame::FREE; next_len(from)];
+
+    let mut offset = from;
+    while offset < to {
+        let len = next_len(offset);
+        file.write_at(offset, &free[..len])?;
+        offset += len as u64;
     }
     Ok(())
 }
 
 fn remove<D: Disk>(disk: &D, names: &[String]) -> Result<(), WriteError> {
-    names.iter().try_for_each(|name| {
+    for name in names {
         disk.remove(name)
-            .map_err(WriteError::of(format!("removing {name}")))
-    })
+            .map_err(WriteError::of(format!("removing {name}")))?;
+    }
+    Ok(())
 }

@@ -131,11 +131,11 @@ pub struct Received {
     pub header: Header,
     /// Raft message; `None` in a greeting.
     pub message: Option<Message>,
-    /// What the sender of a greeting says of itself.
+    /// Information about the sender, which a greeting may carry.
     pub announcement: Option<Announcement>,
 }
 
-/// What a server says of itself in a greeting.
+/// Information that a server gives about itself in a greeting.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Announcement {
     /// Addresses that it advertises. They tell its peers that it has moved.
@@ -187,7 +187,7 @@ pub enum Dropped {
 /// Returns the ID of the cluster with this token.
 pub fn cluster_id(token: &str) -> u128 {
     let hash = *blake3::hash(token.as_bytes()).as_bytes();
-    u128::from_le_bytes(std::array::from_fn(|at| hash[at]))
+    u128::from_le_bytes(std::array::from_fn(|index| hash[index]))
 }
 
 /// Returns the core's limits for a path on which a packet has at most `mtu` bytes.
@@ -273,9 +273,8 @@ impl Codec {
         bytes.extend_from_slice(MAGIC);
         bytes.extend_from_slice(&[VERSION, 0, 0, 0]);
         bytes.extend_from_slice(&self.cluster.to_le_bytes());
-        for word in [self.own.0, to.0] {
-            bytes.extend_from_slice(&word.to_le_bytes());
-        }
+        bytes.extend_from_slice(&self.own.0.to_le_bytes());
+        bytes.extend_from_slice(&to.0.to_le_bytes());
         *bytes = postcard::to_extend(&(self.incarnation, header), std::mem::take(bytes)).ok()?;
         Some(())
     }
@@ -294,22 +293,29 @@ impl Codec {
     ///
     /// Returns the reason if the datagram must be dropped.
     pub fn decode(&self, bytes: &[u8]) -> Result<Received, Dropped> {
-        let check = |holds: bool, or: Dropped| if holds { Ok(()) } else { Err(or) };
-        let u64_at =
-            |at: usize| u64::from_le_bytes(bytes[at..at + 8].try_into().unwrap_or_default());
-        check(bytes.len() >= COMMON_BYTES, Dropped::Short)?;
-        check(&bytes[..4] == MAGIC, Dropped::NotOurs)?;
-        check(
+        let require = |holds: bool, reason: Dropped| if holds { Ok(()) } else { Err(reason) };
+        let server_at = |offset: usize| {
+            let id = bytes[offset..offset + 8].try_into().unwrap_or_default();
+            NodeId(u64::from_le_bytes(id))
+        };
+
+        // These fields are the same in every version, so they are checked before the version.
+        require(bytes.len() >= COMMON_BYTES, Dropped::Short)?;
+        require(&bytes[..4] == MAGIC, Dropped::NotOurs)?;
+        require(
             bytes[8..24] == self.cluster.to_le_bytes(),
             Dropped::OtherCluster,
         )?;
-        check(u64_at(32) == self.own.0, Dropped::OtherReceiver)?;
-        check(bytes[4] == VERSION, Dropped::OtherVersion)?;
-        check(bytes.len() >= COMMON_BYTES + TAG_BYTES, Dropped::Short)?;
+        require(server_at(32) == self.own, Dropped::OtherReceiver)?;
+        require(bytes[4] == VERSION, Dropped::OtherVersion)?;
+
+        // Nothing is decoded before it is authenticated.
+        require(bytes.len() >= COMMON_BYTES + TAG_BYTES, Dropped::Short)?;
         let (sealed, tag) = bytes.split_at(bytes.len() - TAG_BYTES);
-        check(self.key.is_tag(sealed, tag), Dropped::WrongSeal)?;
-        let from = NodeId(u64_at(24));
-        check(from != self.own, Dropped::OwnName)?;
+        require(self.key.is_tag(sealed, tag), Dropped::WrongSeal)?;
+
+        let from = server_at(24);
+        require(from != self.own, Dropped::OwnName)?;
         let ((incarnation, header), body) =
             postcard::take_from_bytes(&sealed[COMMON_BYTES..]).map_err(|_| Dropped::Malformed)?;
 

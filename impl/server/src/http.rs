@@ -63,7 +63,7 @@ pub struct App {
     pub handle: Handle,
     /// ID of the cluster.
     pub cluster: u128,
-    /// Rules that decide which connections and requests the client port accepts.
+    /// Policy that decides which connections and requests the client port accepts.
     pub access: Arc<guard::Access>,
 }
 
@@ -81,12 +81,14 @@ pub async fn serve(
     until: impl Future<Output = ()> + Send + 'static,
 ) -> io::Result<()> {
     listener.set_nonblocking(true)?;
-    let (listener, access) = (TcpListener::from_std(listener)?, Arc::clone(&app.access));
+    let listener = TcpListener::from_std(listener)?;
+    let access = Arc::clone(&app.access);
     connections::serve(listener, &access, router(app), connections_max, until).await;
     Ok(())
 }
 
 fn router(app: App) -> Router {
+    // Only the leader can handle these two, so other servers redirect them.
     let kv = async |app, body| {
         kv::kv(app, body)
             .await
@@ -97,6 +99,16 @@ fn router(app: App) -> Router {
             .await
             .map_err(|error| error.or_redirect("/v1/members"))
     };
+
+    let unknown_path = async || {
+        error_response(
+            Code::NotFound,
+            "unknown path: try /status, /metrics or /v1/kv",
+        )
+    };
+    let access_control =
+        axum::middleware::from_fn_with_state(Arc::clone(&app.access), guard::check);
+
     Router::new()
         .route("/v1/kv", post(kv))
         .route("/v1/members", get(members::list).post(change))
@@ -107,16 +119,8 @@ fn router(app: App) -> Router {
         .route("/livez", get(views::livez))
         .route("/readyz", get(views::readyz))
         .route("/metrics", get(views::metrics))
-        .fallback(|| async {
-            error_response(
-                Code::NotFound,
-                "unknown path: try /status, /metrics or /v1/kv",
-            )
-        })
-        .layer(axum::middleware::from_fn_with_state(
-            Arc::clone(&app.access),
-            guard::check,
-        ))
+        .fallback(unknown_path)
+        .layer(access_control)
         .with_state(app)
 }
 
@@ -133,21 +137,13 @@ impl ErrorResponse {
     /// Returns the response to a request for `path`. If it names the leader's address, it is a redirect, which general
     /// clients such as `curl -L` follow with the same method and body.
     fn or_redirect(self, path: &str) -> Response {
+        let Some(leader) = &self.0.leader_http else {
+            return self.into_response();
+        };
+
         // Without a scheme, a client behind a reverse proxy keeps using HTTPS.
-        match self
-            .0
-            .leader_http
-            .as_ref()
-            .map(|leader| format!("//{leader}{path}"))
-        {
-            Some(leader) => (
-                StatusCode::TEMPORARY_REDIRECT,
-                [(header::LOCATION, leader)],
-                self,
-            )
-                .into_response(),
-            None => self.into_response(),
-        }
+        let headers = [(header::LOCATION, format!("//{leader}{path}"))];
+        (StatusCode::TEMPORARY_REDIRECT, headers, self).into_response()
     }
 }
 
@@ -200,27 +196,24 @@ impl App {
     }
 
     /// Submits a request to the core, and waits for the reply. After a timeout, the outcome of a change is unknown.
-    async fn ask(&self, ask: Request, timeout_ms: Option<u64>) -> Result<Reply, ErrorResponse> {
-        let changes = !matches!(
-            ask,
+    async fn ask(&self, request: Request, timeout_ms: Option<u64>) -> Result<Reply, ErrorResponse> {
+        let timeout = parse_timeout(timeout_ms)?;
+        let is_read = matches!(
+            request,
             Request::Get(_) | Request::GetStale(_) | Request::Export
         );
-        let is_transfer = matches!(ask, Request::Transfer(_));
-        let timeout = timeout_ms.map_or(TIMEOUT, Duration::from_millis);
-        if timeout > TIMEOUT_MAX {
-            let (max, asked) = (TIMEOUT_MAX.as_millis(), timeout.as_millis());
-            let message = format!(
-                "timeout_ms is too large: it may be at most {max}, but the request has {asked}"
-            );
-            return Err(error_response(Code::Malformed, message));
-        }
+        let is_transfer = matches!(request, Request::Transfer(_));
+
         let (sender, receiver) = oneshot::channel();
         let respond = move |reply| drop(sender.send(reply));
-        self.handle.ask(ask, respond).map_err(rejected)?;
-        let (code, message) = match tokio::time::timeout(timeout, receiver)
+        self.handle.ask(request, respond).map_err(rejected)?;
+
+        // The channel fails if the server stops before it has replied.
+        let outcome = tokio::time::timeout(timeout, receiver)
             .await
-            .unwrap_or(Ok(Reply::Unknown))
-        {
+            .unwrap_or(Ok(Reply::Unknown));
+
+        let (code, message) = match outcome {
             Ok(Reply::NotLeader(leader)) => return Err(self.not_leader(leader)),
             Ok(Reply::Transferring(to)) if !is_transfer => return Err(self.not_leader(Some(to))),
             Ok(Reply::Refused(reason)) => (Code::Refused, reason.to_string()),
@@ -233,7 +226,7 @@ impl App {
             Ok(Reply::Replaced) => (Code::Replaced, REPLACED.into()),
             Ok(Reply::Busy) => (Code::Busy, BUSY.into()),
             Ok(Reply::OverQuota(exceeded)) => return Err(self.over_quota(exceeded)),
-            Ok(Reply::Unknown) | Err(_) if changes => (Code::Unknown, UNKNOWN.into()),
+            Ok(Reply::Unknown) | Err(_) if !is_read => (Code::Unknown, UNKNOWN.into()),
             Ok(Reply::Unknown) => (Code::TimedOut, TIMED_OUT.into()),
             Err(_) => (Code::Stopping, "the server is stopping".into()),
             Ok(reply) => return Ok(reply),
@@ -274,11 +267,12 @@ impl App {
     }
 
     fn not_leader(&self, leader: Option<NodeId>) -> ErrorResponse {
-        let own = self.handle.shared().server;
-        let message = leader.map_or_else(
-            || format!("{own} is not the leader, and no leader is known: try again later"),
-            |leader| format!("{own} is not the leader: send the request to {leader}"),
-        );
+        let server = self.handle.shared().server;
+        let message = match leader {
+            Some(leader) => format!("{server} is not the leader: send the request to {leader}"),
+            None => format!("{server} is not the leader, and no leader is known: try again later"),
+        };
+
         let leader_http = leader.and_then(|leader| self.handle.address_of(leader)?.http);
         let leader = leader.map(|leader| leader.to_string());
         ErrorResponse(Box::new(ErrorDocument {
@@ -288,6 +282,20 @@ impl App {
             leader_http,
         }))
     }
+}
+
+/// Returns the time for which a request with this `timeout_ms` waits.
+fn parse_timeout(timeout_ms: Option<u64>) -> Result<Duration, ErrorResponse> {
+    let timeout = timeout_ms.map_or(TIMEOUT, Duration::from_millis);
+    if timeout > TIMEOUT_MAX {
+        let message = format!(
+            "timeout_ms is too large: it may be at most {}, but the request has {}",
+            TIMEOUT_MAX.as_millis(),
+            timeout.as_millis()
+        );
+        return Err(error_response(Code::Malformed, message));
+    }
+    Ok(timeout)
 }
 
 fn rejected(reason: Rejected) -> ErrorResponse {

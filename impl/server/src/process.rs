@@ -47,10 +47,10 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use raftlab_core::{Config, DiskIo, LogId, Message, NodeId, Span, Time};
+use raftlab_core::{Config, DiskIo, Durable, LogId, Message, NodeId, Span, Time};
 use raftlab_node::amnesia::{Amnesia, AmnesiaGuard};
 use raftlab_node::chaos::{ChaosRequest, DiskFault, FaultCounters};
-use raftlab_node::clock::{Clock, TRUE_RATE_PPM};
+use raftlab_node::clock::TRUE_RATE_PPM;
 use raftlab_node::disk::{Directory, SharedDiskFault, create_durably};
 use raftlab_node::event::EventKind;
 use raftlab_node::journal::Journal;
@@ -109,13 +109,13 @@ pub struct Options {
     pub settings: Settings,
     /// Limit on the size of the store; the default, or less on a small disk, if absent.
     pub quota: Option<Quota>,
-    /// Syncs writes to disk. Without this, a crash of the machine loses acknowledged writes.
+    /// True if writes are synced to disk. Without this, a crash of the machine loses acknowledged writes.
     pub is_synced: bool,
-    /// Enables fault injection.
+    /// True if fault injection is enabled.
     pub chaos: bool,
     /// Directory for the journal: the recorded inputs of the core. Nothing is recorded if absent.
     pub record: Option<PathBuf>,
-    /// Accepts initial members that differ from those of the first start. Unsafe: two majorities may share no server.
+    /// True if the initial members may differ from those of the first start. Unsafe: two majorities may share no server.
     pub allow_other_members: bool,
 }
 
@@ -159,9 +159,10 @@ struct WaitingClient(Arc<Shared>);
 
 impl WaitingClient {
     fn admit(shared: &Arc<Shared>) -> Option<WaitingClient> {
-        let waiting_client = WaitingClient(Arc::clone(shared));
-        (shared.waiting.fetch_add(1, Ordering::Relaxed) < WAITING_CLIENTS_MAX)
-            .then_some(waiting_client)
+        // A client that is refused is dropped at once, which takes back its count.
+        let client = WaitingClient(Arc::clone(shared));
+        let waiting_before = shared.waiting.fetch_add(1, Ordering::Relaxed);
+        (waiting_before < WAITING_CLIENTS_MAX).then_some(client)
     }
 }
 
@@ -197,41 +198,58 @@ impl Input {
     }
 }
 
+/// Directory of the log, with its injected faults and this server's share of the disk.
+struct OpenedDisk {
+    directory: Directory,
+    profile: Arc<SharedDiskFault>,
+    share: DiskShare,
+}
+
+/// Parts of a server that has recovered, but has no threads yet.
+struct Parts {
+    node: Node,
+    wal: disk_thread::Log,
+    journal: Option<Journal>,
+    share: DiskShare,
+    port: Arc<Port>,
+    key: Key,
+    recovery: Recovery,
+}
+
 impl Process {
     /// Reads the log, binds the peer address, and starts the threads.
     ///
     /// # Errors
     ///
     /// Returns an error if the log, the key or a directory cannot be used, or the address is taken.
-    #[expect(clippy::missing_panics_doc, reason = "every MTU has valid limits")]
     pub fn start(options: Options) -> Result<Process, StartError> {
-        let (own, listen) = (options.config.id(), options.listen_peer);
-        let mut all = [Some(listen), options.listen_http].into_iter().flatten();
-        if let Some(exposed) = all.find(|address| options.chaos && !address.ip().is_loopback()) {
-            return Err(StartError::ChaosExposed(exposed));
-        }
-        // Create a missing key only at the first start, on loopback. Otherwise the peers would not have the new key.
-        let is_first_key = listen.ip().is_loopback() && !incarnation::exists(&options.data_dir);
-        let key = if is_first_key {
-            Key::read_or_create
-        } else {
-            Key::read
-        }(&options.key_file)?;
-        let (fired, is_stopping) = (
-            Arc::new(FaultCounters::default()),
-            Arc::new(AtomicBool::new(false)),
-        );
-        let (disk, profile, share) = open_disk(&options, &fired, &is_stopping)?;
+        let server = options.config.id();
+        let listen = options.listen_peer;
+        let cannot_listen = |error| StartError::Listen {
+            address: listen,
+            error,
+        };
+        check_chaos_is_local(&options)?;
+        let key = read_key(&options)?;
+
+        // Recover the log, and check that the flags fit what earlier starts have left.
+        let fired = Arc::new(FaultCounters::default());
+        let is_stopping = Arc::new(AtomicBool::new(false));
+        let OpenedDisk {
+            directory,
+            profile,
+            share,
+        } = open_disk(&options, &fired, &is_stopping)?;
         let identity = Identity {
             cluster: cluster_id(&options.token),
-            server: own,
+            server,
         };
         let segment_bytes = share.segment_bytes(options.peers.names().count());
         let Opened {
             mut wal,
             durable,
             recovery,
-        } = Wal::open(disk, identity, segment_bytes)?;
+        } = Wal::open(directory, identity, segment_bytes)?;
         initial_members::check_backup(&options, &durable)?;
         warn_of_promise(durable.promise, &options.config);
         initial_members::check(
@@ -239,149 +257,115 @@ impl Process {
             &options.config,
             options.allow_other_members,
         )?;
-        let socket = open_socket(listen).map_err(|error| StartError::Listen {
-            address: listen,
-            error,
-        })?;
+
+        // Begin a new incarnation. Its number must be on disk before the first datagram leaves.
+        let socket = open_socket(listen).map_err(cannot_listen)?;
         let incarnation = incarnation::next(&options.data_dir)?;
         share.save();
-        let amnesia = AmnesiaGuard::start(
-            &mut wal,
-            incarnation,
-            options.peers.names().collect(),
-            options.settings.timing,
-        )?
-        .with_initial_members(options.config.initial_membership());
-        let codec = Codec::new(identity.cluster, own, incarnation, key.clone());
-        let recording = options
-            .record
-            .as_deref()
-            .map(|dir| open_journal(dir, identity));
-        let (journal, observer) = recording.transpose()?.unzip();
+        let peers = options.peers.names().collect();
+        let amnesia = AmnesiaGuard::start(&mut wal, incarnation, peers, options.settings.timing)?
+            .with_initial_members(options.config.initial_membership());
+
+        // Start the core, from the log and its snapshot.
+        let (journal, observer) = match &options.record {
+            Some(dir) => Some(open_journal(dir, identity)?),
+            None => None,
+        }
+        .unzip();
         let mtu = options
             .mtu
             .unwrap_or_else(|| mtu::guess(listen, &options.peers));
-        let config = options
-            .config
-            .clone()
-            .with_limits(wire::limits(mtu))
-            .expect("every MTU has valid limits");
-        let store = snapshots::load(wal.disk(), durable.snapshot.as_deref())?;
-        let settings = options.settings;
         let founding_id = amnesia.new_founding_id(RandomState::new().hash_one(incarnation));
-        let node = Node::recover(config, durable, store, settings, Time(0), observer)
+        let node = recover_node(&options, wal.disk(), durable, mtu, observer)?
             .with_founding_id(founding_id)
             .with_quota(share.quota());
-        let shared = Arc::new(Shared::new(
+
+        let shared = Shared::new(
             Status::of(&node),
             amnesia,
-            settings.seed,
+            options.settings.seed,
             fired,
             profile,
             is_stopping,
-        ));
-        let run = Process::run(
-            options,
-            recovery,
-            (socket, codec, key, mtu),
-            shared,
-            (wal, node, journal),
-            share,
         );
-        run.map_err(|error| StartError::Listen {
-            address: listen,
-            error,
-        })
+        let codec = Codec::new(identity.cluster, server, incarnation, key.clone());
+        let address = options.address.clone();
+        let port = Port::new(socket, codec, mtu, address, share.disk(), Arc::new(shared));
+        let parts = Parts {
+            node,
+            wal,
+            journal,
+            share,
+            port: Arc::new(port),
+            key,
+            recovery,
+        };
+        Process::start_threads(options, parts).map_err(cannot_listen)
     }
 
-    /// Starts the threads.
-    fn run(
-        options: Options,
-        recovery: Recovery,
-        (socket, codec, key, mtu): (UdpSocket, Codec, Key, u16),
-        shared: Arc<Shared>,
-        (wal, node, journal): (disk_thread::Log, Node, Option<Journal>),
-        share: DiskShare,
-    ) -> io::Result<Process> {
-        let Options {
-            peers,
-            settings,
-            address,
-            chaos,
-            ..
-        } = options;
-        let (inputs, inbox) = Inbox::new();
+    /// Greets the listed servers, and starts the threads.
+    fn start_threads(options: Options, parts: Parts) -> io::Result<Process> {
+        let Parts {
+            node,
+            wal,
+            journal,
+            share,
+            port,
+            key,
+            recovery,
+        } = parts;
+        let (mut inputs, mut inbox) = Inbox::new();
         let mut threads = Vec::new();
-        let port = Arc::new(Port::new(
-            socket,
-            codec,
-            mtu,
-            address,
-            share.disk(),
-            Arc::clone(&shared),
-        ));
-        port.update_addresses(|book| book.listed = peers);
-        if chaos {
-            let (port, core) = (Arc::clone(&port), inputs.clone());
+        port.update_addresses(|book| book.listed = options.peers);
+
+        if options.chaos {
+            let port = Arc::clone(&port);
+            let core = inputs.clone();
             threads.push(thread::spawn(move || port.deliver_delayed(&core)));
         }
-        let mut listener = Listener::new(Arc::clone(&port));
+
         // Faults of the disk apply to the log alone.
         let snapshot_disk = wal.disk().without_faults();
+
         // If writes never wait for a disk, other threads would only cost time: a hand-over takes longer than a write.
         // Fault injection needs the other threads, because it delays messages and disk writes.
-        let is_single_threaded = !chaos && !wal.disk().sync_takes_time();
-        let disk = if is_single_threaded || settings.disk_io == DiskIo::Inline {
+        let is_single_threaded = !options.chaos && !wal.disk().sync_takes_time();
+        let disk = if is_single_threaded || options.settings.disk_io == DiskIo::Inline {
             Disk::OwnThread(Box::new(wal))
         } else {
-            let (batches, given) = sync_channel(1);
-            let (done, shared) = (inputs.clone(), Arc::clone(&shared));
+            let (sender, batches) = sync_channel(1);
+            let core = inputs.clone();
+            let shared = Arc::clone(&port.shared);
             threads.push(thread::spawn(move || {
-                disk_thread::write_batches(wal, &given, &done, &shared)
+                disk_thread::write_batches(wal, &batches, &core, &shared);
             }));
-            Disk::Thread(batches)
+            Disk::Thread(sender)
         };
-        let (inputs, inbox) = if is_single_threaded {
-            inbox.listen(inputs, listener)?
+
+        let mut listener = Listener::new(Arc::clone(&port));
+        if is_single_threaded {
+            (inputs, inbox) = inbox.listen(inputs, listener)?;
         } else {
             let core = inputs.clone();
             threads.push(thread::spawn(move || listener.listen(&core)));
-            (inputs, inbox)
-        };
+        }
+
         let (snapshots, snapshot_threads) = SnapshotThreads::start(&snapshot_disk, &port, &inputs);
         threads.extend(snapshot_threads);
-        let (known, weak_port) = (Arc::clone(&port.known), Arc::downgrade(&port));
-        let book = Arc::clone(&port.book);
-        let core = Core {
-            node,
-            disk,
-            share,
-            snapshots,
-            port,
-            datagram: Vec::new(),
-            journal,
-            shared: Arc::clone(&shared),
-            clock: Clock::default(),
-            clients: BTreeMap::new(),
-            request_id: 0,
-            logged: Peers::default(),
-            announced_at: Time(0),
-            published: None,
-        };
-        let core = thread::spawn(move || core.run(inbox));
-        let fault_key = chaos.then_some(key);
+
         let handle = Handle {
             inputs,
-            shared,
-            known,
-            book,
-            port: weak_port,
-            fault_key,
+            shared: Arc::clone(&port.shared),
+            known: Arc::clone(&port.known),
+            book: Arc::clone(&port.book),
+            port: Arc::downgrade(&port),
+            fault_key: options.chaos.then_some(key),
         };
+        let core = Core::new(node, disk, share, snapshots, port, journal);
         Ok(Process {
             handle,
             recovery,
-            core,
+            core: thread::spawn(move || core.run(inbox)),
             threads,
         })
     }
@@ -426,13 +410,57 @@ impl Process {
         let result = core.join().unwrap_or(Err(EndError::Panic));
         handle.shared.stop_all();
         drop(handle);
-        let panicked = threads.into_iter().any(|thread| thread.join().is_err());
-        result.and(if panicked {
-            Err(EndError::Panic)
-        } else {
-            Ok(())
-        })
+
+        let has_panicked = threads.into_iter().any(|thread| thread.join().is_err());
+        match result {
+            Ok(()) if has_panicked => Err(EndError::Panic),
+            result => result,
+        }
     }
+}
+
+/// Refuses fault injection if other machines can reach the server.
+fn check_chaos_is_local(options: &Options) -> Result<(), StartError> {
+    let addresses = [Some(options.listen_peer), options.listen_http];
+    for address in addresses.into_iter().flatten() {
+        if options.chaos && !address.ip().is_loopback() {
+            return Err(StartError::ChaosExposed(address));
+        }
+    }
+    Ok(())
+}
+
+/// Reads the cluster's key.
+fn read_key(options: &Options) -> Result<Key, StartError> {
+    // Create a missing key only at the first start, on loopback. Otherwise the peers would not have the new key.
+    let may_create =
+        options.listen_peer.ip().is_loopback() && !incarnation::exists(&options.data_dir);
+    if may_create {
+        Ok(Key::read_or_create(&options.key_file)?)
+    } else {
+        Ok(Key::read(&options.key_file)?)
+    }
+}
+
+/// Loads the snapshot, and starts a node whose messages fit into packets of `mtu` bytes.
+fn recover_node(
+    options: &Options,
+    disk: &Directory,
+    durable: Durable,
+    mtu: u16,
+    observer: Option<Box<dyn Observer>>,
+) -> Result<Node, StartError> {
+    let config = options.config.clone().with_limits(wire::limits(mtu));
+    let config = config.expect("every MTU has valid limits");
+    let store = snapshots::load(disk, durable.snapshot.as_deref())?;
+    Ok(Node::recover(
+        config,
+        durable,
+        store,
+        options.settings,
+        Time(0),
+        observer,
+    ))
 }
 
 /// Warns if a promise not to vote, made before this start, binds the server for longer than its settings suggest.
@@ -457,34 +485,39 @@ fn open_socket(address: SocketAddr) -> io::Result<UdpSocket> {
     Ok(socket)
 }
 
+/// Locks the directory of the log, checks that the server may start from it, and measures its disk.
 fn open_disk(
     options: &Options,
     fired: &Arc<FaultCounters>,
     is_stopping: &Arc<AtomicBool>,
-) -> Result<(Directory, Arc<SharedDiskFault>, DiskShare), StartError> {
+) -> Result<OpenedDisk, StartError> {
     initial_members::check_directories(options)?;
     let path = options.log_dir();
     let in_directory = StartError::at(&path);
     create_durably(&options.data_dir).map_err(in_directory)?;
     let directory = Directory::open(path.clone()).map_err(in_directory)?;
-    let profile = SharedDiskFault::read(
+
+    let mut profile = SharedDiskFault::read(
         &path,
         options.chaos,
         Arc::clone(fired),
         Arc::clone(is_stopping),
     )
     .map_err(in_directory)?;
-    let profile = Arc::new(if options.is_synced {
-        profile
-    } else {
-        profile.without_syncs()
-    });
-    let disk = directory.with_faults(Arc::clone(&profile));
-    initial_members::check_log(&disk, options)?;
-    let is_readable = !profile.fault().stall;
-    probe::warn_of_slow_disk(&disk, options.settings.timing, is_readable);
-    let share = DiskShare::measure(options, &disk).map_err(in_directory)?;
-    Ok((disk, profile, share))
+    if !options.is_synced {
+        profile = profile.without_syncs();
+    }
+    let profile = Arc::new(profile);
+    let directory = directory.with_faults(Arc::clone(&profile));
+
+    initial_members::check_log(&directory, options)?;
+    probe::warn_of_slow_disk(&directory, options.settings.timing, profile.fault().stall);
+    let share = DiskShare::measure(options, &directory).map_err(in_directory)?;
+    Ok(OpenedDisk {
+        directory,
+        profile,
+        share,
+    })
 }
 
 fn open_journal(
@@ -509,26 +542,32 @@ impl Handle {
     /// Returns an error if the request was rejected. Then it has no effect.
     pub fn ask(
         &self,
-        ask: Request,
+        request: Request,
         respond: impl FnOnce(Reply) + Send + 'static,
     ) -> Result<(), Rejected> {
-        if let Request::Execute(command) = &ask
+        if let Request::Execute(command) = &request
             && command.bytes_max() > COMMAND_BYTES_MAX
         {
             return Err(Rejected::TooLarge {
                 bytes_max: COMMAND_BYTES_MAX,
             });
         }
-        let taken = WaitingClient::admit(&self.shared)
-            .ok_or(Rejected::Busy)
-            .and_then(|waiting_client| {
+
+        let queued = match WaitingClient::admit(&self.shared) {
+            Some(waiting_client) => {
                 let respond = move |reply| {
                     drop(waiting_client);
                     respond(reply);
                 };
-                self.inputs.try_send(Input::Request(ask, Box::new(respond)))
-            });
-        taken.inspect_err(|_| _ = self.shared.refused.fetch_add(1, Ordering::Relaxed))
+                self.inputs
+                    .try_send(Input::Request(request, Box::new(respond)))
+            }
+            None => Err(Rejected::Busy),
+        };
+        if queued.is_err() {
+            self.shared.refused.fetch_add(1, Ordering::Relaxed);
+        }
+        queued
     }
 
     /// Tells the server to stop, without waiting for it.
@@ -571,10 +610,10 @@ impl Handle {
     /// log. A running member does so once per election timeout.
     pub fn greeted_by(&self, period: Span) -> BTreeMap<NodeId, LogId> {
         let since = self.shared.micros().saturating_sub(period.0);
-        self.port
-            .upgrade()
-            .map(|port| port.contacts.greetings_since(since))
-            .unwrap_or_default()
+        match self.port.upgrade() {
+            Some(port) => port.contacts.greetings_since(since),
+            None => BTreeMap::new(),
+        }
     }
 
     /// Injects a fault, or heals all faults. `token` is the cluster's [token for fault injection](Key::fault_token).
@@ -595,12 +634,16 @@ impl Handle {
         if !request.has_valid_durations() {
             return Err(ChaosError::TooLong);
         }
-        self.shared.emit(
-            self.status().term,
-            EventKind::Fault {
-                request: request.clone(),
-            },
-        );
+
+        let event = EventKind::Fault {
+            request: request.clone(),
+        };
+        self.shared.emit(self.status().term, event);
+        self.apply_fault(request)
+    }
+
+    /// Injects a fault that is authorized. Faults of the clock and the timers go through the core thread.
+    fn apply_fault(&self, request: &ChaosRequest) -> Result<(), ChaosError> {
         match request {
             ChaosRequest::Link { link, .. } if !link.is_valid() => return Err(ChaosError::Link),
             ChaosRequest::Link {
@@ -614,7 +657,7 @@ impl Handle {
             }
             ChaosRequest::Disk { disk } => self.shared.profile.set(*disk)?,
             ChaosRequest::Pause { ms } => {
-                self.send_input(Input::Pause(Duration::from_millis(*ms)))?
+                self.send_input(Input::Pause(Duration::from_millis(*ms)))?;
             }
             ChaosRequest::Clock {
                 rate_percent,
@@ -631,16 +674,7 @@ impl Handle {
             }
             ChaosRequest::Timeout => self.send_input(Input::ElectionTimeout)?,
             ChaosRequest::Message { peer, place, drop } => {
-                let (to, port) = (
-                    server_name(peer)?,
-                    self.port.upgrade().ok_or(ChaosError::Stopped)?,
-                );
-                if !place
-                    .checked_sub(1)
-                    .is_some_and(|place| port.release(to, place, *drop))
-                {
-                    return Err(ChaosError::NoMessage(self.shared.server, to));
-                }
+                self.release_message(server_name(peer)?, *place, *drop)?;
             }
             ChaosRequest::Power => self.shared.profile.cut_power()?,
             ChaosRequest::Heal => {
@@ -655,18 +689,38 @@ impl Handle {
         Ok(())
     }
 
+    /// Sends or drops a message that a link fault holds back. `place` is 1 for the oldest one to this receiver.
+    fn release_message(
+        &self,
+        to: NodeId,
+        place: usize,
+        is_dropped: bool,
+    ) -> Result<(), ChaosError> {
+        let port = self.port.upgrade().ok_or(ChaosError::Stopped)?;
+        if place > 0 && port.release(to, place - 1, is_dropped) {
+            Ok(())
+        } else {
+            Err(ChaosError::NoMessage(self.shared.server, to))
+        }
+    }
+
     fn send_input(&self, input: Input) -> Result<(), ChaosError> {
         self.inputs.send(input).map_err(|_| ChaosError::Stopped)
     }
 
-    fn select_peers(&self, peer: Option<&str>) -> Result<Vec<NodeId>, ChaosError> {
+    /// Returns the peer with this name, or all peers if there is no name.
+    fn select_peers(&self, name: Option<&str>) -> Result<Vec<NodeId>, ChaosError> {
         let known = self.known.read();
-        let own = self.shared.server;
-        let Some(name) = peer else {
-            return Ok(known.names().filter(|name| *name != own).collect());
+        let this_server = self.shared.server;
+        let Some(name) = name else {
+            return Ok(known
+                .names()
+                .filter(|server| *server != this_server)
+                .collect());
         };
+
         let server = server_name(name)?;
-        let is_peer = server != own && known.get(server).is_some();
+        let is_peer = server != this_server && known.get(server).is_some();
         if is_peer {
             Ok(vec![server])
         } else {
@@ -695,10 +749,11 @@ impl Handle {
 
 /// Converts a clock rate from percent to parts per million.
 fn rate_ppm(percent: f64) -> Result<u64, ChaosError> {
-    let is_rate = (0.0..=10_000.0).contains(&percent);
-    let ppm = Duration::try_from_secs_f64(percent / 100.0)
-        .ok()
-        .filter(|_| is_rate);
-    ppm.map(raftlab_units::micros)
-        .ok_or(ChaosError::Rate(percent))
+    if !(0.0..=10_000.0).contains(&percent) {
+        return Err(ChaosError::Rate(percent));
+    }
+
+    // Parts per million are the microseconds that the clock advances in one second.
+    let per_second = Duration::from_secs_f64(percent / 100.0);
+    Ok(raftlab_units::micros(per_second))
 }

@@ -52,31 +52,27 @@ const MESSAGE_TIMEOUT: Duration = Duration::from_millis(100);
 pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let flags = Flags::parse_from(&arguments);
-    log(&flags);
-    match run(&flags, &arguments) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => {
-            eprintln!(
-                "error: {}",
-                raftlab_units::untrusted::printable(&failure.message)
-            );
-            if flags.until_stdin_closes {
-                // The program that supervises this one reads events.
-                let error = failure
-                    .message
-                    .lines()
-                    .next()
-                    .unwrap_or_default()
-                    .to_string();
-                log_event(flags.name, Term(0), EventKind::Ended { error });
-            }
-            ExitCode::from(failure.exit)
-        }
+    start_logging(&flags);
+
+    let Err(failure) = run(&flags, &arguments) else {
+        return ExitCode::SUCCESS;
+    };
+
+    eprintln!(
+        "error: {}",
+        raftlab_units::untrusted::printable(&failure.message)
+    );
+    if flags.until_stdin_closes {
+        // The program that supervises this one reads events.
+        let first_line = failure.message.lines().next().unwrap_or_default();
+        let error = first_line.to_string();
+        log_event(flags.name, Term(0), EventKind::Ended { error });
     }
+    ExitCode::from(failure.exit)
 }
 
 /// Starts logging to stderr, as text or JSON. `RUST_LOG` overrides `--log-level`.
-fn log(flags: &Flags) {
+fn start_logging(flags: &Flags) {
     let variable = std::env::var("RUST_LOG")
         .ok()
         .and_then(|filter| filter.parse::<Targets>().ok());
@@ -85,6 +81,7 @@ fn log(flags: &Flags) {
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(io::stderr)
         .with_ansi(io::stderr().is_terminal());
+
     // This fails only if a program that embeds this one has already set up logging. Its setup then stays in use.
     let _ = match flags.log_format {
         LogFormat::Text => subscriber.with(lines.with_target(false)).try_init(),
@@ -92,22 +89,24 @@ fn log(flags: &Flags) {
     };
 }
 
+/// Starts the server, serves its clients, and returns when it has ended.
 fn run(flags: &Flags, arguments: &[OsString]) -> Result<(), Failure> {
+    // Bind the client port first, so that a server whose port is taken does not start.
     let http_address = flags.listen_http;
     let access = Arc::new(flags.access()?);
-    let io = |action: &str| {
-        let action = action.to_string();
-        move |error: io::Error| Failure::io(format!("{action}: {error}"))
-    };
-    let listener = TcpListener::bind(http_address)
-        .map_err(io(&format!("cannot listen for clients on {http_address}")))?;
+    let listener = TcpListener::bind(http_address).map_err(io_failure(&format!(
+        "cannot listen for clients on {http_address}"
+    )))?;
+
     let mut options = flags.options()?;
     let cluster = cluster_id(&options.token);
     let server = options.config.id();
     let remedies = Remedies::new(arguments, &options);
     options.peers = remedies.listed_at_latest_addresses();
-    let server_cell =
-        stop_when_asked(server, flags.until_stdin_closes).map_err(io("cannot handle signals"))?;
+
+    // The start may hang on its disk, so signals are handled before it.
+    let server_cell = stop_when_asked(server, flags.until_stdin_closes)
+        .map_err(io_failure("cannot handle signals"))?;
     log_panics(server);
     let process = match Process::start(options) {
         Ok(process) => process,
@@ -121,9 +120,11 @@ fn run(flags: &Flags, arguments: &[OsString]) -> Result<(), Failure> {
         "{server} listens for servers on {} and for clients on {http_address}; recovered {recovery}",
         flags.listen_peer
     );
-    let _ = server_cell.set(process.handle().clone());
+
     let handle = process.handle().clone();
+    let _ = server_cell.set(handle.clone());
     watch::spawn(handle.clone(), remedies.clone(), flags.log_format);
+
     let app = App {
         handle: handle.clone(),
         cluster,
@@ -133,11 +134,17 @@ fn run(flags: &Flags, arguments: &[OsString]) -> Result<(), Failure> {
         .worker_threads(flags.http_threads)
         .enable_all()
         .build()
-        .map_err(io("cannot start the HTTP threads"))?;
+        .map_err(io_failure("cannot start the HTTP threads"))?;
     let (http_stop, http_stopped) = oneshot::channel::<()>();
-    let clients = runtime.spawn(http::serve(listener, app, flags.max_connections, async {
-        drop(http_stopped.await)
-    }));
+    let until_stopped = async { drop(http_stopped.await) };
+    let clients = runtime.spawn(http::serve(
+        listener,
+        app,
+        flags.max_connections,
+        until_stopped,
+    ));
+
+    // When the server has ended, give its clients a moment to read their responses.
     let end = process.join();
     drop(http_stop);
     runtime.block_on(async { drop(tokio::time::timeout(RESPONSE_TIMEOUT, clients).await) });
@@ -151,18 +158,18 @@ fn run(flags: &Flags, arguments: &[OsString]) -> Result<(), Failure> {
     }
 }
 
+/// Returns a function that turns an I/O error into a failure whose message begins with `problem`.
+fn io_failure(problem: &str) -> impl FnOnce(io::Error) -> Failure {
+    move |error| Failure::io(format!("{problem}: {error}"))
+}
+
 /// Logs each panic as an event, after its usual message. The event has term 0: a panicking thread must take no lock.
 fn log_panics(server: NodeId) {
     let print = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         print(panic);
-        log_event(
-            server,
-            Term(0),
-            EventKind::Panicked {
-                message: panic.to_string().replace('\n', " "),
-            },
-        );
+        let message = panic.to_string().replace('\n', " ");
+        log_event(server, Term(0), EventKind::Panicked { message });
     }));
 }
 
@@ -176,13 +183,13 @@ fn stop_when_asked(name: NodeId, until_stdin_closes: bool) -> io::Result<Arc<Onc
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
+
     // From here on, the signals no longer kill the process by themselves.
     let context = runtime.enter();
-    let (mut terminate, mut interrupt) = (
-        signal(SignalKind::terminate())?,
-        signal(SignalKind::interrupt())?,
-    );
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
     drop(context);
+
     let (stdin_open, stdin_closed) = oneshot::channel::<()>();
     if until_stdin_closes {
         thread::spawn(move || {
@@ -191,6 +198,7 @@ fn stop_when_asked(name: NodeId, until_stdin_closes: bool) -> io::Result<Arc<Onc
             drop(stdin_open);
         });
     }
+
     let server = Arc::new(OnceLock::<Handle>::new());
     let started = Arc::clone(&server);
     thread::spawn(move || {
@@ -201,28 +209,29 @@ fn stop_when_asked(name: NodeId, until_stdin_closes: bool) -> io::Result<Arc<Onc
                 _ = stdin_closed, if until_stdin_closes => "stdin closed",
             }
         });
-        // Even logging can block, if nothing reads stderr.
-        thread::spawn(move || {
-            let term = started.get().map_or(Term(0), |server| server.status().term);
-            log_event(
-                name,
-                term,
-                EventKind::Stopping {
-                    signal: reason.into(),
-                },
-            );
-            started.wait().stop();
-        });
-        thread::sleep(STOP_TIMEOUT);
-        thread::spawn(|| {
-            eprintln!(
-                "error: the server did not stop within {} s: its disk stalls, or a fault pauses it. The process \
-                 exits without waiting any longer. Everything that was acknowledged is on disk",
-                STOP_TIMEOUT.as_secs()
-            );
-        });
-        thread::sleep(MESSAGE_TIMEOUT);
-        std::process::exit(exit::IO.into());
+        stop_or_exit(name, started, reason)
     });
     Ok(server)
+}
+
+/// Stops the server as soon as it is in the cell, and ends the process if that takes longer than [`STOP_TIMEOUT`].
+fn stop_or_exit(name: NodeId, server: Arc<OnceLock<Handle>>, reason: &'static str) {
+    // Even logging can block, if nothing reads stderr. So this thread leaves all messages to others.
+    thread::spawn(move || {
+        let term = server.get().map_or(Term(0), |server| server.status().term);
+        let signal = reason.into();
+        log_event(name, term, EventKind::Stopping { signal });
+        server.wait().stop();
+    });
+    thread::sleep(STOP_TIMEOUT);
+
+    thread::spawn(|| {
+        eprintln!(
+            "error: the server did not stop within {} s: its disk stalls, or a fault pauses it. The process \
+                 exits without waiting any longer. Everything that was acknowledged is on disk",
+            STOP_TIMEOUT.as_secs()
+        );
+    });
+    thread::sleep(MESSAGE_TIMEOUT);
+    std::process::exit(exit::IO.into());
 }

@@ -21,15 +21,13 @@ pub const DURATION_MAX: Duration = Duration::from_secs(24 * 3600);
 ///
 /// Returns an error if the text has another form, or if the duration is longer than [`DURATION_MAX`].
 pub fn duration(text: &str) -> Result<Duration, String> {
-    let time = Duration::try_from_secs_f64(seconds(text)?)
-        .ok()
-        .filter(|time| *time <= DURATION_MAX);
-    time.ok_or_else(|| {
-        format!(
+    match Duration::try_from_secs_f64(seconds(text)?) {
+        Ok(time) if time <= DURATION_MAX => Ok(time),
+        _ => Err(format!(
             "{text} is out of range: a duration is 0 to {} minutes",
             DURATION_MAX.as_secs() / 60
-        )
-    })
+        )),
+    }
 }
 
 /// Parses a [`duration`] of any length, or a plain number of seconds.
@@ -46,11 +44,12 @@ pub fn duration_or_seconds(text: &str) -> Result<Duration, String> {
 /// Converts a number with a unit to seconds.
 fn seconds(text: &str) -> Result<f64, String> {
     const FORM: &str = "write a duration as 100ms, 1.5s or 2m";
-    let split = text
-        .find(|c: char| c.is_ascii_alphabetic())
+
+    let unit_start = text
+        .find(|character: char| character.is_ascii_alphabetic())
         .unwrap_or(text.len());
-    let (number, unit) = text.split_at(split);
-    let unit = match unit {
+    let (number, unit) = text.split_at(unit_start);
+    let unit_seconds = match unit {
         "us" => 1e-6,
         "ms" => 1e-3,
         "s" => 1.0,
@@ -58,11 +57,9 @@ fn seconds(text: &str) -> Result<f64, String> {
         "h" => 3600.0,
         _ => return Err(FORM.into()),
     };
-    number
-        .trim()
-        .parse()
-        .map(|number: f64| number * unit)
-        .map_err(|_| FORM.into())
+
+    let number: f64 = number.trim().parse().map_err(|_| FORM)?;
+    Ok(number * unit_seconds)
 }
 
 /// Parses a size such as `512MiB`, `16KB` or `1500`, and returns it in bytes. `KB` is 1,000 bytes, and `KiB` is 1,024.
@@ -86,6 +83,7 @@ pub fn size(text: &str) -> Result<u64, String> {
             ));
         }
     };
+
     let count: u64 = digits
         .parse()
         .map_err(|_| format!("`{text}` is not a size such as 512MiB or 8GiB"))?;

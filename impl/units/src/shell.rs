@@ -33,7 +33,8 @@ impl ShellCommand {
     pub fn words(mut self, words: &[String]) -> ShellCommand {
         let mut words = words.iter().peekable();
         while let Some(word) = words.next() {
-            self = match words.next_if(|next| word.starts_with("--") && !next.starts_with("--")) {
+            let value = words.next_if(|next| word.starts_with("--") && !next.starts_with("--"));
+            self = match value {
                 Some(value) => self.flag(word, value),
                 None => self.word(word),
             };

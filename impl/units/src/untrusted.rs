@@ -35,26 +35,43 @@ pub enum Foreign {
 pub fn foreign<'a>(header: impl Fn(&str) -> Option<&'a str>, hosts: &[String]) -> Option<Foreign> {
     let host = header("host");
     if let Some(host) = host {
-        let without_port = host
-            .rsplit_once(':')
-            .filter(|(_, port)| port.parse::<u16>().is_ok());
-        let name = without_port.map_or(host, |(name, _)| name);
-        let address = name.trim_start_matches('[').trim_end_matches(']');
-        let mut allowed = hosts.iter().map(String::as_str).chain(["localhost"]);
-        if address.parse::<IpAddr>().is_err()
-            && !allowed.any(|allowed| allowed.eq_ignore_ascii_case(name))
-        {
+        let name = without_port(host);
+        if !is_own_name(name, hosts) {
             return Some(Foreign::Host(name.to_string()));
         }
     }
-    let is_foreign = |origin: &str| {
-        let origin = origin.split_once("://").map(|(_, origin)| origin);
-        origin
-            .zip(host)
-            .is_none_or(|(origin, host)| !host.eq_ignore_ascii_case(origin))
-    };
-    let is_cross_site = |site: &str| !["same-origin", "none"].contains(&site);
-    (header("origin").is_some_and(is_foreign)
-        || header("sec-fetch-site").is_some_and(is_cross_site))
-    .then_some(Foreign::Site)
+
+    // Browsers add these two headers to the requests of a page. Other programs send neither.
+    if let Some(origin) = header("origin")
+        && !is_same_origin(origin, host)
+    {
+        return Some(Foreign::Site);
+    }
+    match header("sec-fetch-site") {
+        None | Some("same-origin" | "none") => None,
+        Some(_) => Some(Foreign::Site),
+    }
+}
+
+fn without_port(host: &str) -> &str {
+    match host.rsplit_once(':') {
+        Some((name, port)) if port.parse::<u16>().is_ok() => name,
+        _ => host,
+    }
+}
+
+/// Returns whether `name` is an IP address, `localhost`, or one of `hosts`.
+fn is_own_name(name: &str, hosts: &[String]) -> bool {
+    let address = name.trim_start_matches('[').trim_end_matches(']');
+    address.parse::<IpAddr>().is_ok()
+        || name.eq_ignore_ascii_case("localhost")
+        || hosts.iter().any(|host| host.eq_ignore_ascii_case(name))
+}
+
+/// Returns whether the header `Origin` names the same host and port as the header `Host`.
+fn is_same_origin(origin: &str, host: Option<&str>) -> bool {
+    match (origin.split_once("://"), host) {
+        (Some((_, authority)), Some(host)) => authority.eq_ignore_ascii_case(host),
+        _ => false,
+    }
 }

@@ -155,8 +155,11 @@ impl Connection {
     ) -> Result<(u16, Bytes), Reason> {
         let began = Instant::now();
         let (status, stream) = self.start(request, deadline).await?;
-        let read = timeout_at(deadline, stream.read_to_end()).await;
-        let (body, open) = read.map_err(|_| self.no_response(began))??;
+        let Ok(read) = timeout_at(deadline, stream.read_to_end()).await else {
+            return Err(self.no_response(began));
+        };
+        let (body, open) = read?;
+
         // The connection is kept only after a complete response. If this future is dropped earlier, it closes.
         self.open = Some(open);
         Ok((status, body))
@@ -176,11 +179,13 @@ impl Connection {
         if status == 200 {
             return Ok(stream);
         }
-        let body = timeout_at(deadline, stream.read_to_end())
-            .await
-            .ok()
-            .and_then(Result::ok);
-        Err(self.error_reason(status, &body.map(|(body, _)| body).unwrap_or_default()))
+
+        // The body only explains the error, so go on without it if it cannot be read.
+        let body = match timeout_at(deadline, stream.read_to_end()).await {
+            Ok(Ok((body, _))) => body,
+            Ok(Err(_)) | Err(_) => Bytes::new(),
+        };
+        Err(self.error_reason(status, &body))
     }
 
     /// Sends a request, and returns the status of the response with its unread body.
@@ -189,39 +194,38 @@ impl Connection {
         request: &HttpRequest,
         deadline: Instant,
     ) -> Result<(u16, Stream), Reason> {
-        let (server, began) = (self.server, Instant::now());
+        let server = self.server;
+        let began = Instant::now();
         let unreachable = |error: String| Reason::Unreachable { server, error };
-        let open = timeout_at(deadline, self.idle_or_new()).await;
-        let open = open.map_err(|_| {
-            unreachable(format!(
-                "no connection within {} ms",
-                began.elapsed().as_millis()
-            ))
-        })?;
-        let mut open = open.map_err(|error| unreachable(error.to_string()))?;
-        let sent = open.sender.try_send_request(self.hyper_request(request));
-        let response = timeout_at(deadline, drive(&mut open.driver, sent)).await;
-        let response = response
-            .map_err(|_| self.no_response(began))?
-            .map_err(|mut error| {
+
+        let Ok(connected) = timeout_at(deadline, self.idle_or_new()).await else {
+            let waited_ms = began.elapsed().as_millis();
+            return Err(unreachable(format!("no connection within {waited_ms} ms")));
+        };
+        let mut open = connected.map_err(|error| unreachable(error.to_string()))?;
+
+        let sending = open.sender.try_send_request(self.hyper_request(request));
+        let Ok(result) = timeout_at(deadline, drive(&mut open.driver, sending)).await else {
+            return Err(self.no_response(began));
+        };
+
+        match result {
+            Ok(response) => {
+                let status = response.status().as_u16();
+                let body = response.into_body();
+                Ok((status, Stream { open, body }))
+            }
+            Err(mut failure) => {
                 // The error contains the request only if it was not sent.
-                let (is_sent, error) = (
-                    error.take_message().is_none(),
-                    error.into_error().to_string(),
-                );
-                if is_sent {
-                    Reason::ConnectionLost { server, error }
+                let was_sent = failure.take_message().is_none();
+                let error = failure.into_error().to_string();
+                if was_sent {
+                    Err(Reason::ConnectionLost { server, error })
                 } else {
-                    unreachable(error)
+                    Err(unreachable(error))
                 }
-            })?;
-        Ok((
-            response.status().as_u16(),
-            Stream {
-                open,
-                body: response.into_body(),
-            },
-        ))
+            }
+        }
     }
 
     /// Returns the open connection, or a new one if there is none or the server has closed it.
@@ -231,6 +235,7 @@ impl Connection {
         {
             return Ok(open);
         }
+
         let stream = TcpStream::connect(self.server).await?;
         // Disable Nagle's algorithm: a request is a single write, so there is nothing to wait for.
         stream.set_nodelay(true)?;
@@ -251,13 +256,14 @@ impl Connection {
             body,
             token,
         } = request.clone();
+
         let mut request = hyper::Request::new(Full::new(body));
         *request.method_mut() = method;
         *request.uri_mut() = Uri::from_static(path);
         *request.headers_mut() = self.headers.clone();
-        request
-            .headers_mut()
-            .extend(token.map(|token| (AUTHORIZATION, token)));
+        if let Some(token) = token {
+            request.headers_mut().insert(AUTHORIZATION, token);
+        }
         request
     }
 
@@ -297,7 +303,11 @@ async fn drive<F: Future>(driver: &mut Driver, future: F) -> F::Output {
     let mut future = pin!(future);
     poll_fn(|context| {
         // Poll the connection first, so that `future` sees the bytes that have just arrived.
-        driver.take_if(|connection| Pin::new(connection).poll(context).is_ready());
+        if let Some(connection) = driver.as_mut()
+            && Pin::new(connection).poll(context).is_ready()
+        {
+            *driver = None;
+        }
         future.as_mut().poll(context)
     })
     .await
@@ -310,22 +320,21 @@ impl Stream {
     ///
     /// Returns an error if the connection breaks.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Reason> {
-        let frame = drive(&mut self.open.driver, self.body.frame())
-            .await
-            .transpose();
-        let frame = frame.map_err(|error| self.open.lost(&error))?;
-        Ok(frame.map(|frame| frame.into_data().unwrap_or_default()))
+        match drive(&mut self.open.driver, self.body.frame()).await {
+            Some(Ok(frame)) => Ok(Some(frame.into_data().unwrap_or_default())),
+            Some(Err(error)) => Err(self.open.lost(&error)),
+            None => Ok(None),
+        }
     }
 
     /// Reads the whole body, and returns it with the connection.
     async fn read_to_end(self) -> Result<(Bytes, Box<OpenConnection>), Reason> {
         let Stream { mut open, body } = self;
-        let body = drive(
-            &mut open.driver,
-            Limited::new(body, BODY_BYTES_MAX).collect(),
-        )
-        .await;
-        Ok((body.map_err(|error| open.lost(&error))?.to_bytes(), open))
+        let collecting = Limited::new(body, BODY_BYTES_MAX).collect();
+        match drive(&mut open.driver, collecting).await {
+            Ok(body) => Ok((body.to_bytes(), open)),
+            Err(error) => Err(open.lost(&error)),
+        }
     }
 }
 

@@ -31,36 +31,38 @@ pub enum EndpointError {
 /// Returns an error if the list is empty, or an endpoint is not an address.
 pub fn endpoints(text: &str) -> Result<Vec<SocketAddr>, EndpointError> {
     let mut found = Vec::new();
-    for endpoint in text
-        .split(',')
-        .map(str::trim)
-        .filter(|endpoint| !endpoint.is_empty())
-    {
-        let malformed = |error: String| EndpointError::Malformed {
+    for endpoint in text.split(',').map(str::trim) {
+        if endpoint.is_empty() {
+            continue;
+        }
+        let address = parse(endpoint).map_err(|error| EndpointError::Malformed {
             endpoint: endpoint.to_string(),
             error,
-        };
-        if endpoint.starts_with("https://") {
-            return Err(malformed("servers do not support TLS".to_string()));
-        }
-        let address = endpoint
-            .strip_prefix("http://")
-            .unwrap_or(endpoint)
-            .trim_end_matches('/');
-        let all: Vec<_> = address
-            .to_socket_addrs()
-            .map_err(|error| malformed(error.to_string()))?
-            .collect();
-        let chosen = choose(&all).filter(|address| address.port() != 0);
-        let chosen = chosen.ok_or_else(|| malformed("the port must not be 0".to_string()))?;
-        if !found.contains(&chosen) {
-            found.push(chosen);
+        })?;
+        if !found.contains(&address) {
+            found.push(address);
         }
     }
+
     if found.is_empty() {
         Err(EndpointError::Empty)
     } else {
         Ok(found)
+    }
+}
+
+/// Parses and resolves one endpoint, or describes its mistake.
+fn parse(endpoint: &str) -> Result<SocketAddr, String> {
+    if endpoint.starts_with("https://") {
+        return Err("servers do not support TLS".to_string());
+    }
+
+    let without_scheme = endpoint.strip_prefix("http://").unwrap_or(endpoint);
+    let resolved = without_scheme.trim_end_matches('/').to_socket_addrs();
+    let addresses: Vec<_> = resolved.map_err(|error| error.to_string())?.collect();
+    match choose(&addresses) {
+        Some(address) if address.port() != 0 => Ok(address),
+        _ => Err("the port must not be 0".to_string()),
     }
 }
 
@@ -69,8 +71,12 @@ pub async fn resolve(address: &HostPort, timeout: Duration) -> Option<SocketAddr
     if let Some(address) = address.socket_addr() {
         return Some(address);
     }
-    let found = tokio::time::timeout(timeout, tokio::net::lookup_host(address.to_string())).await;
-    choose(&found.ok()?.ok()?.collect::<Vec<_>>())
+
+    let lookup = tokio::net::lookup_host(address.to_string());
+    let Ok(Ok(found)) = tokio::time::timeout(timeout, lookup).await else {
+        return None;
+    };
+    choose(&found.collect::<Vec<_>>())
 }
 
 /// Prefers IPv4: `localhost` can be IPv4 or IPv6, and servers usually listen on 127.0.0.1.

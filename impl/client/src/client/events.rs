@@ -36,10 +36,13 @@ impl Events {
         loop {
             while let Some(end) = self.bytes.iter().position(|byte| *byte == b'\n') {
                 let line: Vec<u8> = self.bytes.drain(..=end).collect();
-                if let Some(Ok(event)) = line.strip_prefix(b"data:").map(serde_json::from_slice) {
+                if let Some(json) = line.strip_prefix(b"data:")
+                    && let Ok(event) = serde_json::from_slice(json)
+                {
                     return Ok(Some(event));
                 }
             }
+
             // No event is that long. Drop the line, and continue with what follows.
             if self.bytes.len() > LINE_BYTES_MAX {
                 self.bytes.clear();

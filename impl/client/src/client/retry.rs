@@ -17,15 +17,15 @@ use super::{Client, SERVERS_MAX, resolve};
 /// Extra time that the client waits beyond the server's timeout, so that the server's timeout error can still arrive.
 const GRACE: Duration = Duration::from_millis(100);
 
-/// Request with its rules for retries.
+/// Request, and the way in which it is retried.
 pub struct Request {
     /// HTTP request to send.
     pub http: HttpRequest,
     /// Time for one server to respond. If `None`, the client's `attempt_timeout` applies.
-    pub attempt: Option<Duration>,
-    /// Tells whether the request can change anything.
+    pub attempt_timeout: Option<Duration>,
+    /// True if the request can change anything.
     pub is_change: bool,
-    /// Tells whether the request can be retried even if an attempt may have taken effect.
+    /// True if the request can be retried even if an attempt may have taken effect.
     pub can_retry: bool,
 }
 
@@ -40,13 +40,17 @@ impl Client {
         request: &Request,
         deadline: Instant,
     ) -> Result<Bytes, RequestError> {
+        // `Retry` has no clock, so it gets times since the start of this request.
         let began = Instant::now();
-        let since = |at: Instant| Time(micros(at.saturating_duration_since(began)));
-        self.retry.begin(since(deadline));
-        let mut reported = None::<Reason>;
+        let elapsed_at = |instant: Instant| Time(micros(instant.saturating_duration_since(began)));
+        self.retry.begin(elapsed_at(deadline));
+
+        let mut most_relevant = None::<Reason>;
         loop {
-            let attempt = request.attempt.unwrap_or(self.options.attempt_timeout);
-            let until = deadline.min(Instant::now() + attempt + GRACE);
+            let timeout = request
+                .attempt_timeout
+                .unwrap_or(self.options.attempt_timeout);
+            let until = deadline.min(Instant::now() + timeout + GRACE);
             let server = &mut self.servers[self.retry.server()];
             let reason = match server.send_ok(&request.http, until).await {
                 Ok(answer) => return Ok(answer),
@@ -57,29 +61,30 @@ impl Client {
             // This attempt had no effect if its session had expired, but earlier attempts may have had one.
             let may_be_done =
                 request.is_change && reason.may_be_done() && reason.code() != Some(Code::Expired);
-            let is_final = reason.is_final() || may_be_done && !request.can_retry;
+            let is_final = reason.is_final() || (may_be_done && !request.can_retry);
             let next = self.next_server(&reason, deadline).await;
             let failed = FailedAttempt {
                 may_be_done,
                 is_final,
                 next,
             };
-            let mut step = self.retry.fail(
-                failed,
-                self.servers.len(),
-                since(Instant::now()),
-                &mut self.rng,
-            );
-            let reason = match reported.take() {
-                Some(reported) if !is_final && reason.rank() < reported.rank() => reported,
-                _ => reason,
-            };
+
+            let now = elapsed_at(Instant::now());
+            let mut step = self
+                .retry
+                .fail(failed, self.servers.len(), now, &mut self.rng);
             if let Step::Backoff(until) = step {
                 sleep_until(began + Duration::from_micros(until.0)).await;
-                step = self.retry.resume(since(Instant::now()));
+                step = self.retry.resume(elapsed_at(Instant::now()));
             }
+
+            // The caller hears of the most relevant failure, which is not always the last one.
+            let reason = match most_relevant.take() {
+                Some(earlier) if !is_final && earlier.rank() > reason.rank() => earlier,
+                _ => reason,
+            };
             match step {
-                Step::Send | Step::Backoff(_) => reported = Some(reason),
+                Step::Send | Step::Backoff(_) => most_relevant = Some(reason),
                 Step::NotDone => return Err(RequestError::NotDone(reason)),
                 Step::Unknown => return Err(RequestError::Unknown(reason)),
             }
@@ -104,9 +109,10 @@ impl Client {
             } if self.options.follows_redirects => {
                 // A slow lookup must leave time to try the known servers.
                 let timeout = deadline.saturating_duration_since(Instant::now()) / 2;
-                resolve(leader, timeout)
-                    .await
-                    .map_or(NextServer::Following, |leader| self.leader(leader))
+                match resolve(leader, timeout).await {
+                    Some(leader) => self.leader(leader),
+                    None => NextServer::Following,
+                }
             }
             _ => NextServer::Following,
         }
@@ -115,16 +121,17 @@ impl Client {
     /// Returns the leader as the next server, and adds it to the known servers if it is new. If there is no room for
     /// it, returns the next known server instead.
     fn leader(&mut self, leader: SocketAddr) -> NextServer {
-        if let Some(at) = self
+        let known = self
             .servers
             .iter()
-            .position(|known| known.server() == leader)
-        {
-            return NextServer::Leader(at);
+            .position(|connection| connection.server() == leader);
+        if let Some(index) = known {
+            return NextServer::Leader(index);
         }
         if self.servers.len() >= SERVERS_MAX {
             return NextServer::Following;
         }
+
         self.servers
             .push(Connection::new(leader, self.options.read_error));
         NextServer::Leader(self.servers.len() - 1)
@@ -136,18 +143,9 @@ impl Request {
     pub fn read(http: HttpRequest) -> Request {
         Request {
             http,
-            attempt: None,
+            attempt_timeout: None,
             is_change: false,
             can_retry: true,
-        }
-    }
-
-    /// Returns a request that changes something.
-    pub fn change(http: HttpRequest, can_retry: bool) -> Request {
-        Request {
-            is_change: true,
-            can_retry,
-            ..Request::read(http)
         }
     }
 }

@@ -73,12 +73,9 @@ impl Server {
         request: &ChaosRequest,
         token: &str,
     ) -> Result<ChaosDocument, Reason> {
-        let token = HeaderValue::try_from(format!("Bearer {token}")).ok();
-        self.read(&HttpRequest {
-            token,
-            ..HttpRequest::post("/v1/chaos", request)
-        })
-        .await
+        let mut http = HttpRequest::post("/v1/chaos", request);
+        http.token = HeaderValue::try_from(format!("Bearer {token}")).ok();
+        self.read(&http).await
     }
 
     /// Returns `Ok(Ok(()))` if the server can serve clients or redirect them to the leader. Otherwise the inner error
@@ -93,12 +90,12 @@ impl Server {
             .connection
             .send(&HttpRequest::get("/readyz"), deadline)
             .await?;
-        let message = || String::from_utf8_lossy(&body).trim().to_string();
-        Ok(if status == 200 {
-            Ok(())
-        } else {
-            Err(message())
-        })
+        if status == 200 {
+            return Ok(Ok(()));
+        }
+
+        let reason = String::from_utf8_lossy(&body).trim().to_string();
+        Ok(Err(reason))
     }
 
     /// Returns the metrics in the text format of Prometheus.
@@ -130,7 +127,7 @@ impl Server {
 
     async fn read<T: DeserializeOwned>(&mut self, request: &HttpRequest) -> Result<T, Reason> {
         let answer = self.request(request).await?;
-        super::read(&answer, self.address())
+        super::parse_json(&answer, self.address())
     }
 
     /// Sends a request, and returns the body of the response. The server can belong to another system.

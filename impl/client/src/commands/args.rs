@@ -29,7 +29,7 @@ const EXITS: &str = "Exit codes: 0 success · 2 invalid flags · 65 invalid data
 #[derive(Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
 pub struct Common {
-    /// Client addresses of servers; one is enough to find the leader [default: the running cluster, else 127.0.0.1:9001]
+    /// Client addresses of the servers. One is enough to find the leader [default: the running cluster, else 127.0.0.1:9001]
     #[arg(
         long,
         global = true,
@@ -40,10 +40,11 @@ pub struct Common {
     /// For `endpoint` and `watch`: use all members of the cluster, not only the endpoints
     #[arg(long, global = true)]
     pub cluster: bool,
-    /// For writes: use no session, so that a write is not retried if it may have taken effect
+    /// For writes: do not open a session. A write is then not retried if it may have taken effect
     #[arg(long, global = true)]
     pub no_session: bool,
-    /// Look for the leader only among the endpoints, not at the address that it advertises, such as that of a proxy
+    /// Look for the leader only among the endpoints. Use this if the leader advertises an address that the client cannot
+    /// use, such as that of a proxy
     #[arg(long, global = true)]
     pub no_redirect: bool,
     /// For `member`: do nothing if an endpoint belongs to a cluster with another --initial-cluster-token
@@ -90,12 +91,12 @@ pub enum Command {
         #[arg(allow_hyphen_values = true)]
         value: String,
     },
-    /// Get a value; prints nothing on stdout if the key does not exist
+    /// Print the value of a key, or nothing if the key does not exist
     Get {
         /// Key to read
         key: String,
-        /// `linearizable`: always the latest value; `lease`: the same, but relies on bounded clock drift; `stale`:
-        /// possibly an old value, from whichever server responds
+        /// How recent the value must be. `linearizable` always returns the latest value. So does `lease`, as long as
+        /// clock drift stays within its bound. `stale` may return an old value, from any server
         #[arg(long, default_value = "linearizable", value_name = "HOW")]
         consistency: Consistency,
     },
@@ -133,7 +134,7 @@ pub enum Command {
     /// List or change the members of the cluster
     #[command(subcommand)]
     Member(MemberCommand),
-    /// Transfer leadership to another server, in place of any transfer in progress
+    /// Transfer leadership to another server. This replaces any transfer that is in progress
     MoveLeader {
         /// Name of the new leader, such as n2; the name of the current leader cancels a transfer
         #[arg(value_parser = name)]
@@ -153,10 +154,21 @@ pub enum Command {
     },
 }
 
+impl Command {
+    /// Returns whether the command talks to running servers. The others work on files alone.
+    pub fn needs_servers(&self) -> bool {
+        match self {
+            Command::Wal(_) | Command::Snapshot(SnapshotCommand::Restore(_)) => false,
+            Command::Snapshot(SnapshotCommand::Save { data_dir, .. }) => data_dir.is_none(),
+            _ => true,
+        }
+    }
+}
+
 /// Command of `endpoint`.
 #[derive(Debug, Subcommand)]
 pub enum EndpointCommand {
-    /// Print role, term, log position and disk latency of each server
+    /// Print the role, term, log position and disk latency of each server
     Status,
     /// Check whether each server can serve clients, and how fast it responds
     Health,
@@ -212,11 +224,11 @@ pub struct AddArgs {
 /// Command of `snapshot`.
 #[derive(Debug, Subcommand)]
 pub enum SnapshotCommand {
-    /// Save a snapshot of the store to a file: the leader's, or that of a stopped server
+    /// Save a snapshot of the store to a file, from the leader or from the log of a stopped server
     Save {
         /// File to write; an existing file is replaced once the snapshot is complete
         file: PathBuf,
-        /// Read the log of a stopped server instead of asking the leader: its data directory, or its --wal-dir if it has one
+        /// Read the log of a stopped server instead of asking the leader. Give its data directory, or its --wal-dir if it has one
         #[arg(long, visible_alias = "wal-dir", value_name = "DIR")]
         data_dir: Option<PathBuf>,
     },
@@ -227,7 +239,7 @@ pub enum SnapshotCommand {
 /// Arguments of `snapshot restore`.
 #[derive(Debug, Args)]
 pub struct RestoreArgs {
-    /// File that `snapshot save` wrote; the same for all servers
+    /// File that `snapshot save` wrote. Use the same file for every server
     pub file: PathBuf,
     /// Name of this server in the new cluster, such as n1
     #[arg(long, value_name = "NAME", value_parser = server_name)]
@@ -235,7 +247,7 @@ pub struct RestoreArgs {
     /// Data directory to create; it must be empty if it exists
     #[arg(long, value_name = "DIR")]
     pub data_dir: PathBuf,
-    /// Members of the new cluster with their peer addresses; the same for all servers
+    /// Members of the new cluster, each with its peer address. Use the same list for every server
     #[arg(long, value_name = "n1=ADDRESS,…")]
     pub initial_cluster: Peers,
     /// Directory to create for the write-ahead log, if the server is to run with --wal-dir

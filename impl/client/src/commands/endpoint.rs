@@ -32,9 +32,10 @@ impl Context<'_> {
         let columns = "endpoint, server, role, term, leader, commit, applied, last, base, keys, waiting, \
                        fsync p50, fsync p99, reads, version";
         self.print_responses(&responses, columns, |Response { result, .. }| {
-            let cells = result
-                .as_ref()
-                .map_or_else(|error| vec![error.clone()], status_cells);
+            let cells = match result {
+                Ok(status) => status_cells(status),
+                Err(error) => vec![error.clone()],
+            };
             (json!({ "status": result.as_ref().ok() }), cells)
         })
     }
@@ -44,29 +45,18 @@ impl Context<'_> {
         let responses = self
             .query_all(async |mut server| server.ready().await)
             .await?;
-        self.print_responses(
-            &responses,
-            "endpoint, health, took, error",
-            |Response { took, result, .. }| {
-                let (health, took_ms) = (
-                    if result.is_ok() {
-                        "healthy"
-                    } else {
-                        "unhealthy"
-                    },
-                    took.as_secs_f64() * 1e3,
-                );
-                let cells = vec![
-                    health.into(),
-                    latency(took_ms * 1e3),
-                    result.clone().err().unwrap_or_default(),
-                ];
-                (
-                    json!({ "healthy": result.is_ok(), "took_ms": took_ms }),
-                    cells,
-                )
-            },
-        )
+        let columns = "endpoint, health, took, error";
+        self.print_responses(&responses, columns, |Response { took, result, .. }| {
+            let took_ms = took.as_secs_f64() * 1e3;
+            let (health, error) = match result {
+                Ok(()) => ("healthy", String::new()),
+                Err(error) => ("unhealthy", error.clone()),
+            };
+
+            let fields = json!({ "healthy": result.is_ok(), "took_ms": took_ms });
+            let cells = vec![health.into(), latency(took_ms * 1e3), error];
+            (fields, cells)
+        })
     }
 
     /// Sends a request to all selected servers at once, and returns the responses in the order of the servers.
@@ -87,7 +77,9 @@ impl Context<'_> {
                 result,
             }
         };
-        Ok(join_all(self.selected_servers().await?.into_iter().map(query)).await)
+
+        let servers = self.selected_servers().await?;
+        Ok(join_all(servers.into_iter().map(query)).await)
     }
 
     /// Prints a row for each response, and fails if one is an error. `describe` returns the JSON fields and the cells
@@ -98,14 +90,18 @@ impl Context<'_> {
         columns: &str,
         describe: impl Fn(&Response<T>) -> (Value, Vec<String>),
     ) -> Result<(), Failure> {
-        let row = |response: &Response<T>| {
-            let (mut fields, cells) = describe(response);
+        let mut servers = Vec::new();
+        let mut rows = Vec::new();
+        for response in responses {
+            let (mut fields, mut cells) = describe(response);
             fields["endpoint"] = json!(response.endpoint);
             fields["error"] = json!(response.result.as_ref().err());
-            (fields, [vec![response.endpoint.clone()], cells].concat())
-        };
-        let (servers, rows): (Vec<_>, Vec<_>) = responses.iter().map(row).unzip();
+            cells.insert(0, response.endpoint.clone());
+            servers.push(fields);
+            rows.push(cells);
+        }
         self.print_rows(json!({ "servers": servers }), columns, &rows)?;
+
         if responses.iter().any(|response| response.result.is_err()) {
             let message = "at least one server cannot be reached, or is not healthy".into();
             return Err(Failure {
@@ -123,21 +119,20 @@ impl Context<'_> {
             return Ok(self.endpoints.iter().copied().map(Ok).collect());
         }
         let members = self.members().await?.members;
-        let name = async |address: &SocketAddr| {
-            Some((self.server(*address).status().await.ok()?.server, *address))
+
+        let identify = async |endpoint: &SocketAddr| {
+            let status = self.server(*endpoint).status().await.ok()?;
+            Some((status.server, *endpoint))
         };
-        let known: BTreeMap<_, _> = join_all(self.endpoints.iter().map(name))
-            .await
-            .into_iter()
-            .flatten()
-            .collect();
-        let address = async |member: Member| {
-            self.client_address(&member)
-                .await
-                .or(known.get(&member.server).copied())
-                .ok_or(member.server)
+        let identified = join_all(self.endpoints.iter().map(identify)).await;
+        let endpoints_by_name: BTreeMap<_, _> = identified.into_iter().flatten().collect();
+
+        let locate = async |member: Member| {
+            let advertised = self.client_address(&member).await;
+            let endpoint = endpoints_by_name.get(&member.server).copied();
+            advertised.or(endpoint).ok_or(member.server)
         };
-        Ok(join_all(members.into_iter().map(address)).await)
+        Ok(join_all(members.into_iter().map(locate)).await)
     }
 
     /// Returns the client address of a member, if it is known and resolves.

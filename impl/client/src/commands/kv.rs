@@ -50,6 +50,7 @@ impl Context<'_> {
     /// Deletes a key, and prints the number of deleted keys, as `etcdctl` does.
     pub async fn delete(&mut self, key: &str) -> Result<(), Failure> {
         let written = self.client()?.delete(key).await?;
-        self.print(&written, &u8::from(written.existed).to_string())
+        let deleted_keys = u8::from(written.existed);
+        self.print(&written, &deleted_keys.to_string())
     }
 }

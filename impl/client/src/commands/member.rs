@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::args::{AddArgs, MemberCommand};
 use super::{Context, try_again};
-use crate::client::{Client, RequestError};
+use crate::client::{Client, RequestError, Server};
 
 /// Time between two checks whether a learner has caught up, or leadership has moved.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -21,6 +21,7 @@ impl Context<'_> {
     pub async fn member(&mut self, command: MemberCommand) -> Result<(), Failure> {
         self.check_token().await?;
         let mut client = self.client()?;
+
         let members = match command {
             MemberCommand::List => self.members().await?,
             MemberCommand::Add(args) => self.add(&mut client, &args).await?,
@@ -34,25 +35,8 @@ impl Context<'_> {
                 client.change(&MemberRequest::Remove { server }).await?
             }
         };
-        let address = |address: &Option<HostPort>| {
-            address
-                .as_ref()
-                .map_or("unknown".into(), HostPort::to_string)
-        };
-        let row = |Member {
-                       server,
-                       standing,
-                       peer,
-                       http,
-                   }: &Member| {
-            vec![
-                server.clone(),
-                standing.to_string(),
-                address(peer),
-                address(http),
-            ]
-        };
-        let rows: Vec<_> = members.members.iter().map(row).collect();
+
+        let rows: Vec<_> = members.members.iter().map(member_cells).collect();
         self.print_rows(
             &members,
             "server, standing, peer address, client address",
@@ -86,44 +70,42 @@ impl Context<'_> {
 
     /// Adds a server as a learner, and promotes it when it has caught up.
     async fn add(&mut self, client: &mut Client, args: &AddArgs) -> Result<Members, Failure> {
-        let AddArgs {
-            ref server,
-            ref peer,
-            ref http,
-            learner,
-            wait,
-        } = *args;
+        let server = &args.server;
         let request = MemberRequest::AddLearner {
             server: server.clone(),
-            peer: peer.clone(),
-            http: http.clone(),
+            peer: args.peer.clone(),
+            http: args.http.clone(),
         };
+
         let members = match client.change(&request).await {
             Ok(members) => members,
             // The request had no effect, and no promotion follows.
-            Err(failure @ RequestError::NotDone(_)) if learner => return Err(failure.into()),
+            Err(failure @ RequestError::NotDone(_)) if args.learner => return Err(failure.into()),
             // The server may be a learner despite the error: this request may have taken effect, or an earlier
             // `member add` ended before the promotion. Then continue with the promotion.
             Err(failure) => {
                 let is_added = |member: &Member| {
-                    (&member.server, member.standing, member.peer.as_ref())
-                        == (server, Standing::Learner, Some(peer))
+                    member.server == *server
+                        && member.standing == Standing::Learner
+                        && member.peer.as_ref() == Some(&args.peer)
                 };
-                let members = self.server(client.server()).members().await.ok();
-                let members = members
-                    .filter(|members| members.members.iter().any(is_added))
-                    .ok_or(failure)?;
-                self.note(&format!("{server} is already a learner"));
-                members
+                match self.server(client.server()).members().await {
+                    Ok(members) if members.members.iter().any(is_added) => {
+                        self.note(&format!("{server} is already a learner"));
+                        members
+                    }
+                    _ => return Err(failure.into()),
+                }
             }
         };
-        if learner {
+        if args.learner {
             return Ok(members);
         }
+
         self.note(&format!(
             "{server} is a learner; promoting it to a voter once it has caught up"
         ));
-        self.promote(client, server, wait).await
+        self.promote(client, server, args.wait).await
     }
 
     /// Promotes a learner, and retries until `wait` has passed. The leader may refuse for now, because the learner lacks
@@ -134,33 +116,38 @@ impl Context<'_> {
         server: &str,
         wait: Duration,
     ) -> Result<Members, Failure> {
+        let request = MemberRequest::Promote {
+            server: server.into(),
+        };
         let deadline = Instant::now() + wait;
+
         let problem = loop {
-            let reason = match client
-                .change(&MemberRequest::Promote {
-                    server: server.into(),
-                })
-                .await
-            {
+            let reason = match client.change(&request).await {
                 Ok(members) => return Ok(members),
                 Err(failure) => failure.into_reason(),
             };
+
+            // The promotion may have taken effect despite the error. The list of members tells.
             let members = self.server(client.server()).members().await.ok();
-            match members.and_then(|members| Some((members.standing(server)?, members))) {
-                Some((Standing::Voter, members)) => return Ok(members),
-                Some(_) if Instant::now() < deadline => tokio::time::sleep(POLL_INTERVAL).await,
-                Some(_) => {
-                    break format!(
-                        "is still a learner after {} s ({reason})",
-                        wait.as_secs_f64()
-                    );
+            let standing = members
+                .as_ref()
+                .and_then(|members| members.standing(server));
+            match (standing, members) {
+                (Some(Standing::Voter), Some(members)) => return Ok(members),
+                (Some(_), _) if Instant::now() < deadline => {
+                    tokio::time::sleep(POLL_INTERVAL).await;
+                }
+                (Some(_), _) => {
+                    let seconds = wait.as_secs_f64();
+                    break format!("is still a learner after {seconds} s ({reason})");
                 }
                 // The promotion may have had no effect, but the command as a whole has had one.
-                None => {
+                (None, _) => {
                     break format!("was added as a learner, but its promotion failed ({reason})");
                 }
             }
         };
+
         let endpoints: Vec<String> = self.endpoints.iter().map(ToString::to_string).collect();
         let mut retry = ShellCommand::new("raftlab client member promote")
             .word(server)
@@ -176,42 +163,45 @@ impl Context<'_> {
     /// Transfers leadership, and waits until it has moved. This replaces a transfer in progress, or cancels it if `to`
     /// is the leader.
     pub async fn move_leader(&mut self, to: String) -> Result<(), Failure> {
-        let (mut client, timeout) = (self.client()?, self.flags.timeout);
-        let members = client
-            .change(&MemberRequest::MoveLeader { to: to.clone() })
-            .await?
-            .members;
-        let asked = self.server(client.server()).status().await;
-        if asked.is_ok_and(|status| status.server == to) {
+        let mut client = self.client()?;
+        let request = MemberRequest::MoveLeader { to: to.clone() };
+        let members = client.change(&request).await?.members;
+
+        let old_leader = self.server(client.server()).status().await;
+        if old_leader.is_ok_and(|status| status.server == to) {
             self.note(&format!(
                 "{to} is the leader already; if it was transferring leadership, that is cancelled"
             ));
         }
+
         // The new leader is the first to know that it leads.
         let new_leader = match members.iter().find(|member| member.server == to) {
             Some(member) => self.client_address(member).await,
             None => None,
         };
-        let (mut server, deadline) = (
-            self.server(new_leader.unwrap_or(client.server())),
-            Instant::now() + timeout,
-        );
+        let server = self.server(new_leader.unwrap_or(client.server()));
+        let term = self.await_leader(server, &to).await?;
+        self.print(
+            json!({ "leader": to, "term": term }),
+            &format!("{to} leads in term {term}"),
+        )
+    }
+
+    /// Asks `server` until it names `to` as its leader, and returns the term.
+    async fn await_leader(&self, mut server: Server, to: &str) -> Result<u64, Failure> {
+        let timeout = self.flags.timeout;
+        let deadline = Instant::now() + timeout;
         loop {
             match server.status().await {
-                Ok(status) if status.leader.as_ref() == Some(&to) => {
-                    let term = status.term;
-                    return self.print(
-                        json!({ "leader": to, "term": term }),
-                        &format!("{to} leads in term {term}"),
-                    );
-                }
+                Ok(status) if status.leader.as_deref() == Some(to) => return Ok(status.term),
                 _ if Instant::now() < deadline => {
-                    tokio::time::sleep(POLL_INTERVAL.min(timeout)).await
+                    tokio::time::sleep(POLL_INTERVAL.min(timeout)).await;
                 }
                 Ok(_) => break,
                 Err(reason) => return Err(reason.into()),
             }
         }
+
         let problem = format!(
             "leadership did not move to {to} within {} s",
             timeout.as_secs_f64()
@@ -221,4 +211,17 @@ impl Context<'_> {
              then try again"
         )))
     }
+}
+
+fn member_cells(member: &Member) -> Vec<String> {
+    let address = |address: &Option<HostPort>| match address {
+        Some(address) => address.to_string(),
+        None => "unknown".into(),
+    };
+    vec![
+        member.server.clone(),
+        member.standing.to_string(),
+        address(&member.peer),
+        address(&member.http),
+    ]
 }

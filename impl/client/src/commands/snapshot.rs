@@ -22,21 +22,26 @@ use super::args::RestoreArgs;
 use super::{Context, wal};
 use crate::client::Reason;
 
+/// Summary of a snapshot that was saved.
+struct Saved {
+    keys: usize,
+    /// Index of the last entry that it covers.
+    index: u64,
+    bytes: usize,
+}
+
 impl Context<'_> {
     /// Saves a snapshot. The file gets its name only when it is complete and valid.
     pub async fn save_snapshot(&mut self, file: &Path) -> Result<(), Failure> {
         check_outside_log(file)?;
+
         let temporary = temporary_name(file);
-        let saved = self.download(&temporary).await.and_then(|bytes| {
-            let (store, _) = read(
-                &temporary,
-                "the server sent an invalid snapshot, which was not saved",
-            )?;
-            let renamed = fs::rename(&temporary, file).and_then(|()| sync_parent(file));
-            renamed.map_err(|error| Failure::at(file, &error))?;
-            Ok((store.len(), store.applied().index.0, bytes))
-        });
-        let (keys, index, bytes) = saved.inspect_err(|_| _ = fs::remove_file(&temporary))?;
+        let saved = self.download_and_check(&temporary, file).await;
+        if saved.is_err() {
+            let _ = fs::remove_file(&temporary);
+        }
+
+        let Saved { keys, index, bytes } = saved?;
         let text = format!(
             "saved {keys} keys up to index {index} ({bytes} bytes) to {}",
             file.display()
@@ -47,22 +52,48 @@ impl Context<'_> {
         )
     }
 
+    /// Downloads a snapshot to `temporary`, checks it, and renames it to `file`.
+    async fn download_and_check(&self, temporary: &Path, file: &Path) -> Result<Saved, Failure> {
+        let bytes = self.download(temporary).await?;
+        let consequence = "the server sent an invalid snapshot, which was not saved";
+        let (store, _) = read(temporary, consequence)?;
+
+        let failed = |error| Failure::at(file, &error);
+        fs::rename(temporary, file).map_err(failed)?;
+        sync_parent(file).map_err(failed)?;
+        Ok(Saved {
+            keys: store.len(),
+            index: store.applied().index.0,
+            bytes,
+        })
+    }
+
     /// Writes the leader's snapshot to a file as it arrives, and returns its length. The timeout applies to each piece,
     /// so that a store of any size can be saved.
     async fn download(&self, path: &Path) -> Result<usize, Failure> {
         let failed = |error| Failure::at(path, &error);
-        let (mut file, mut client) = (File::create(path).map_err(failed)?, self.client()?);
-        let (mut stream, mut bytes) = (client.snapshot().await?, 0);
-        let (server, waited) = (client.server(), self.flags.timeout);
-        let silent = |_| Reason::NoResponse { server, waited };
-        while let Some(piece) = tokio::time::timeout(waited, stream.next())
-            .await
-            .map_err(silent)??
-        {
+        let mut file = File::create(path).map_err(failed)?;
+        let mut client = self.client()?;
+        let mut stream = client.snapshot().await?;
+
+        let mut bytes = 0;
+        loop {
+            let Ok(next) = tokio::time::timeout(self.flags.timeout, stream.next()).await else {
+                let silence = Reason::NoResponse {
+                    server: client.server(),
+                    waited: self.flags.timeout,
+                };
+                return Err(silence.into());
+            };
+            let Some(piece) = next? else {
+                break;
+            };
             file.write_all(&piece).map_err(failed)?;
             bytes += piece.len();
         }
-        file.sync_all().map(|()| bytes).map_err(failed)
+
+        file.sync_all().map_err(failed)?;
+        Ok(bytes)
     }
 
     /// Saves a snapshot from the log of a stopped server, which is in `dir`.
@@ -83,6 +114,7 @@ impl Context<'_> {
         let keys = store.len();
         let LogId { term, index } = store.applied();
         let bytes = write(file, store).map_err(|error| Failure::at(file, &error))?;
+
         self.note(
             "The snapshot has everything in this server's log, also writes that were never\n\
              acknowledged. It lacks those that only other servers received. If several\n\
@@ -108,6 +140,8 @@ impl Context<'_> {
             wal_dir,
             ..
         } = args;
+
+        // Check everything before the first write.
         let address = initial_cluster.get(*name).ok_or_else(|| {
             Failure::usage(format!(
                 "--name {name} is not in --initial-cluster {initial_cluster}: add it"
@@ -123,26 +157,24 @@ impl Context<'_> {
                 ));
             }
         }
+
         let (store, checksum) = read(file, &format!("{} was not restored", file.display()))?;
         let keys = store.len();
         let last = store.applied();
 
         // The token comes first. With it, a server refuses a restore that was interrupted.
         let token = backup::token(last, checksum, initial_cluster);
-        create_durably(data_dir)
-            .and_then(|()| replace_file(&data_dir.join(backup::TOKEN_FILE), format!("{token}\n")))
-            .map_err(|error| Failure::at(data_dir, &error))?;
+        let failed = |error| Failure::at(data_dir, &error);
+        create_durably(data_dir).map_err(failed)?;
+        replace_file(&data_dir.join(backup::TOKEN_FILE), format!("{token}\n")).map_err(failed)?;
+
         let log_dir = wal_dir.clone().unwrap_or_else(|| data_dir.join("log"));
         let disk = Directory::open(&log_dir).map_err(|error| Failure::at(&log_dir, &error))?;
-        backup::restore(
-            disk,
-            Identity {
-                cluster: cluster_id(&token),
-                server: *name,
-            },
-            store,
-            initial_cluster,
-        )?;
+        let identity = Identity {
+            cluster: cluster_id(&token),
+            server: *name,
+        };
+        backup::restore(disk, identity, store, initial_cluster)?;
 
         self.note(&format!(
             "restored {keys} keys up to index {} to {}\n\
@@ -228,30 +260,34 @@ fn check_server_flags(words: &[String]) -> Result<(), Failure> {
 
 /// Refuses a directory that has any content, apart from what a new file system has.
 fn check_empty(flag: &str, dir: &Path) -> Result<(), Failure> {
-    let is_content = |entry: &io::Result<DirEntry>| {
-        !entry
-            .as_ref()
-            .is_ok_and(|entry| entry.file_name() == LOST_AND_FOUND)
+    let mut entries = match fs::read_dir(dir) {
+        Ok(entries) => entries,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+        Err(error) => return Err(Failure::at(dir, &error)),
     };
-    match fs::read_dir(dir).map(|mut entries| entries.find(is_content)) {
-        Ok(Some(_)) => Err(Failure::usage(format!(
-            "{flag} {} is not empty: choose a new directory, or move this one away",
-            dir.display()
-        ))),
-        Err(error) if error.kind() != ErrorKind::NotFound => Err(Failure::at(dir, &error)),
-        _ => Ok(()),
+
+    let is_lost_and_found =
+        |entry: io::Result<DirEntry>| entry.is_ok_and(|entry| entry.file_name() == LOST_AND_FOUND);
+    if entries.all(is_lost_and_found) {
+        return Ok(());
     }
+    Err(Failure::usage(format!(
+        "{flag} {} is not empty: choose a new directory, or move this one away",
+        dir.display()
+    )))
 }
 
 /// Returns the command that starts the restored server. Unless the user's flags say otherwise, it listens for clients on
 /// loopback.
-fn start_command(args: &RestoreArgs, Address { peer, http }: &Address, token: &str) -> String {
+fn start_command(args: &RestoreArgs, address: &Address, token: &str) -> String {
+    let Address { peer, http } = address;
     let listen_peer = peer
         .socket_addr()
         .unwrap_or(SocketAddr::from((Ipv4Addr::UNSPECIFIED, peer.port())));
-    let http_port = http
-        .as_ref()
-        .map_or(9000 + args.name.0 % 1000, |http| http.port().into());
+    let http_port = match http {
+        Some(http) => http.port().into(),
+        None => 9000 + args.name.0 % 1000,
+    };
     let defaults = [
         ("--listen-peer", listen_peer.to_string()),
         ("--listen-http", format!("127.0.0.1:{http_port}")),
@@ -264,11 +300,8 @@ fn start_command(args: &RestoreArgs, Address { peer, http }: &Address, token: &s
         command = command.path("--wal-dir", wal_dir);
     }
     for (flag, value) in defaults {
-        if !args
-            .server_flags
-            .iter()
-            .any(|given| given.starts_with(flag))
-        {
+        let is_given = args.server_flags.iter().any(|word| word.starts_with(flag));
+        if !is_given {
             command = command.flag(flag, value);
         }
     }

@@ -29,6 +29,7 @@ impl Context<'_> {
                 "",
             )?;
         }
+
         let Inspected {
             identity,
             durable,
@@ -45,7 +46,9 @@ impl Context<'_> {
         }
 
         let Identity { server, cluster } = identity;
-        let (cluster, term, last) = (format!("{cluster:032x}"), durable.term, durable.log.last());
+        let cluster = format!("{cluster:032x}");
+        let term = durable.term;
+        let last = durable.log.last();
         let text = format!(
             "good: {server} of cluster {cluster}; {recovery}; term {term}, last entry {last}"
         );
@@ -58,20 +61,17 @@ impl Context<'_> {
 
     /// Prints the records of a log, up to its end or the first damage.
     pub fn dump(&mut self, dir: &Path) -> Result<(), Failure> {
+        // The inspection cannot be stopped, so after an error in printing the remaining records are skipped.
         let mut printed = Ok(());
-        let inspected =
-            inspect(&open(dir)?, &mut |found @ Record {
-                                           file,
-                                           offset,
-                                           record,
-                                           writes,
-                                       }| {
-                let writes: Vec<_> = writes.iter().map(describe).collect();
-                let line = format!("{file}\t{offset}\t#{record}\t{}", writes.join(" · "));
-                printed = printed.clone().and_then(|()| self.print(found, &line));
-            });
+        let inspected = inspect(&open(dir)?, &mut |record| {
+            if printed.is_ok() {
+                printed = self.print(record, &line(record));
+            }
+        });
         printed?;
-        if let Some(torn) = inspected?.ok_or_else(|| no_log(dir))?.recovery.torn {
+
+        let inspected = inspected?.ok_or_else(|| no_log(dir))?;
+        if let Some(torn) = inspected.recovery.torn {
             let problem = format!(
                 "{} ends in a partial record at byte {}",
                 torn.file, torn.offset
@@ -99,20 +99,31 @@ fn no_log(dir: &Path) -> Failure {
     Failure::data(format!("{} contains no log: {advice}", dir.display()))
 }
 
+/// Formats a record: its file, its offset, its number and its writes, separated by tabs.
+fn line(record: &Record<'_>) -> String {
+    let writes: Vec<_> = record.writes.iter().map(describe).collect();
+    format!(
+        "{}\t{}\t#{}\t{}",
+        record.file,
+        record.offset,
+        record.record,
+        writes.join(" · ")
+    )
+}
+
 /// Describes a write: `term 3 vote n1`, or `after 7: 8@3 put "a" = "1", 9@3 no-op`.
 fn describe(write: &Write) -> String {
     let Write::Log { after, entries } = write else {
         return write.to_string();
     };
-    let entry = |Entry { id, payload }: &Entry| match payload {
+
+    let describe_entry = |Entry { id, payload }: &Entry| match payload {
         Payload::Command(bytes) => match kv::Command::decode(bytes) {
             Ok(command) => format!(" {id} {command}"),
             Err(kv::Malformed) => format!(" {id} {} bytes that are not a command", bytes.0.len()),
         },
         _ => format!(" {id} {payload}"),
     };
-    format!(
-        "after {after}:{}",
-        entries.iter().map(entry).collect::<Vec<_>>().join(",")
-    )
+    let entries: Vec<_> = entries.iter().map(describe_entry).collect();
+    format!("after {after}:{}", entries.join(","))
 }

@@ -22,21 +22,23 @@ impl Context<'_> {
         let (sender, mut receiver) = mpsc::channel(QUEUE_MAX);
         for server in self.selected_servers().await? {
             match server {
-                Ok(address) => drop(tokio::spawn(follow(
-                    address,
-                    self.flags.timeout,
-                    sender.clone(),
-                ))),
+                Ok(address) => {
+                    tokio::spawn(follow(address, self.flags.timeout, sender.clone()));
+                }
                 Err(name) => {
-                    self.note(&format!("{name} is skipped: its client address is unknown"))
+                    self.note(&format!("{name} is skipped: its client address is unknown"));
                 }
             }
         }
         drop(sender);
+
         let mut printed = 0;
         while count != Some(printed) {
             match receiver.recv().await {
-                Some(Ok(event)) => self.print(&event, &line(&event)).map(|()| printed += 1)?,
+                Some(Ok(event)) => {
+                    self.print(&event, &line(&event))?;
+                    printed += 1;
+                }
                 Some(Err(lost)) => self.note(&format!("{lost}; trying again")),
                 None => break,
             }
@@ -60,12 +62,15 @@ async fn follow(
                 is_reported = false;
                 let _ = sender.send(Ok(event)).await;
             }
-            Ok(format!("{server} closed the connection"))
+            Ok::<(), Reason>(())
         };
-        let lost = forward
-            .await
-            .unwrap_or_else(|reason: Reason| reason.to_string());
-        if !std::mem::replace(&mut is_reported, true) {
+        let lost = match forward.await {
+            Ok(()) => format!("{server} closed the connection"),
+            Err(reason) => reason.to_string(),
+        };
+
+        if !is_reported {
+            is_reported = true;
             let _ = sender.send(Err(lost)).await;
         }
         tokio::time::sleep(RECONNECT_DELAY).await;
@@ -74,11 +79,15 @@ async fn follow(
 
 /// Formats an event as `14:03:07.120406  n2  term 4  leader  n2 leads`, in UTC.
 fn line(event: &Event) -> String {
-    let (seconds, us) = (
-        event.unix_us / 1_000_000 % 86_400,
-        event.unix_us % 1_000_000,
-    );
-    let (hours, minutes, seconds) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
-    let (server, term, kind) = (&event.server, event.term, event.kind.name());
-    format!("{hours:02}:{minutes:02}:{seconds:02}.{us:06}\t{server}\tterm {term}\t{kind}\t{event}")
+    let seconds_of_day = event.unix_us / 1_000_000 % 86_400;
+    let hours = seconds_of_day / 3600;
+    let minutes = seconds_of_day / 60 % 60;
+    let seconds = seconds_of_day % 60;
+    let micros = event.unix_us % 1_000_000;
+    let time = format!("{hours:02}:{minutes:02}:{seconds:02}.{micros:06}");
+
+    let Event {
+        server, term, kind, ..
+    } = event;
+    format!("{time}\t{server}\tterm {term}\t{}\t{event}", kind.name())
 }

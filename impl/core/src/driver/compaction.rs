@@ -56,10 +56,13 @@ impl Growth {
     /// Counts what the state machine is given.
     pub(super) fn add(&mut self, restored: Option<&Snapshot>, committed: &[Entry]) {
         if let Some(snapshot) = restored {
-            (self.applied, self.entries, self.bytes) = (snapshot.last.index, 0, 0);
+            self.applied = snapshot.last.index;
+            self.entries = 0;
+            self.bytes = 0;
         }
         for entry in committed {
-            (self.applied, self.entries) = (entry.id.index, self.entries + 1);
+            self.applied = entry.id.index;
+            self.entries += 1;
             self.bytes += entry.size();
         }
     }
@@ -81,7 +84,9 @@ impl Driver {
     /// Records that the host could not take the snapshot that it was asked for. It is asked again when the log has
     /// grown as much once more.
     pub fn snapshot_failed(&mut self) {
-        self.growth.iter_mut().for_each(Growth::end_snapshot);
+        if let Some(growth) = &mut self.growth {
+            growth.end_snapshot();
+        }
     }
 
     /// Asks for a snapshot in the next output, however little the log has grown, and whatever followers need. A host calls
@@ -116,6 +121,7 @@ impl Driver {
         if !growth.is_enough(length) {
             return;
         }
+
         let may_wait = growth.bytes < length.saturating_mul(2).max(WAIT_BYTES_MIN);
         if !rule!(
             raft,

@@ -115,15 +115,18 @@ fn join(earlier: &mut Message, later: &Message, limits: &Limits) -> bool {
     else {
         return false;
     };
+
     let end = entries.last().map_or(*prev, |last| last.id);
     let size: u64 = entries.iter().chain(more).map(Entry::size).sum();
     let fits = entries.len() + more.len() <= limits.message_entries && size <= limits.message_bytes;
     let joins = earlier.term == later.term
         && end == *start
         && (fits || entries.is_empty() || more.is_empty());
+
     if joins {
         entries.extend_from_slice(more);
-        (*commit, *round) = (*later_commit, *later_round);
+        *commit = *later_commit;
+        *round = *later_round;
     }
     joins
 }

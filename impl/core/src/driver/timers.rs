@@ -171,10 +171,9 @@ impl Timers {
     pub(super) fn is_stalled(&self, peer: NodeId) -> bool {
         let patience = Span(self.timing.election.0.saturating_mul(STALLED_AFTER));
         self.links.get(&peer).is_none_or(|link| {
-            link.heard
-                .after(self.timing.election)
-                .min(link.advanced.after(patience))
-                <= self.now
+            let silent_at = link.heard.after(self.timing.election);
+            let stuck_at = link.advanced.after(patience);
+            silent_at.min(stuck_at) <= self.now
         })
     }
 
@@ -183,10 +182,10 @@ impl Timers {
         match *input {
             Input::Timeout(timer) => {
                 self.deadlines.retain(|(_, running)| *running != timer);
-                if let Timer::Retry(peer) = timer {
-                    self.links
-                        .entry(peer)
-                        .and_modify(|link| link.retries = link.retries.saturating_add(1));
+                if let Timer::Retry(peer) = timer
+                    && let Some(link) = self.links.get_mut(&peer)
+                {
+                    link.retries = link.retries.saturating_add(1);
                 }
             }
             Input::Receive { from, .. } => {
@@ -194,14 +193,17 @@ impl Timers {
                     return;
                 };
                 let had_backed_off = link.retries > 0;
-                (link.retries, link.heard) = (0, now);
+                link.retries = 0;
+                link.heard = now;
+
+                // The follower answers again, so its retry need not wait for the longer timeout.
                 if had_backed_off {
                     let soon = now.after(self.retry_timeout(from));
-                    let retry = self
-                        .deadlines
-                        .iter_mut()
-                        .filter(|(_, timer)| *timer == Timer::Retry(from));
-                    retry.for_each(|(due, _)| *due = soon.min(*due));
+                    for (due, timer) in &mut self.deadlines {
+                        if *timer == Timer::Retry(from) {
+                            *due = soon.min(*due);
+                        }
+                    }
                 }
             }
             _ => {}
@@ -212,23 +214,27 @@ impl Timers {
     pub(super) fn after_step(&mut self, now: Time, raft: &Raft, effects: &Effects) {
         self.now = now;
         self.links.retain(|peer, _| raft.progress(*peer).is_some());
+
         for (peer, progress) in raft.all_progress() {
             let link = self.links.entry(peer).or_insert(Link {
                 heard: now,
                 advanced: now,
                 ..Link::default()
             });
-            let reached = (
-                progress.match_index,
-                if let Flow::Snapshot { held, .. } = progress.flow {
-                    held
-                } else {
-                    0
-                },
-            );
-            if reached > core::mem::replace(&mut link.reached, reached) {
+
+            // Note whether the follower has got any further, in the log or in a snapshot.
+            let snapshot_bytes = if let Flow::Snapshot { held, .. } = progress.flow {
+                held
+            } else {
+                0
+            };
+            let reached = (progress.match_index, snapshot_bytes);
+            if reached > link.reached {
                 link.advanced = now;
             }
+            link.reached = reached;
+
+            // Only one entry is timed at a time: end its measurement when it is acknowledged, and begin the next.
             match link.measured {
                 // A reply to entries that were sent twice does not say which copy it answers (Karn's rule).
                 _ if !matches!(progress.flow, Flow::Replicate { .. }) => link.measured = None,
@@ -241,6 +247,7 @@ impl Timers {
             }
             link.next_index = progress.next_index;
         }
+
         self.deadlines
             .retain(|(_, timer)| raft.runs(*timer) && !effects.restart.contains(timer));
         for timer in effects.restart.iter().filter(|timer| raft.runs(**timer)) {

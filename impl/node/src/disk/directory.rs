@@ -59,9 +59,12 @@ impl Directory {
     pub fn sync_takes_time(&self) -> bool {
         /// File system types of `tmpfs` and `ramfs` on Linux (statfs(2)).
         const MAGICS: [u64; 2] = [0x0102_1994, 0x8584_58f6];
+
         // The width of this field depends on the operating system.
         let kind = rustix::fs::fstatfs(&*self.handle).map(|fs| u64::try_from(fs.f_type));
-        self.profile.path.is_some() || !matches!(kind, Ok(Ok(kind)) if MAGICS.contains(&kind))
+        let is_in_memory = matches!(kind, Ok(Ok(kind)) if MAGICS.contains(&kind));
+        let accepts_faults = self.profile.path.is_some();
+        accepts_faults || !is_in_memory
     }
 
     /// Locks the directory, and creates it if it does not exist.
@@ -72,6 +75,7 @@ impl Directory {
     pub fn open(path: impl Into<PathBuf>) -> io::Result<Directory> {
         let path = path.into();
         create_durably(&path)?;
+
         let lock = OpenOptions::new()
             .create(true)
             .truncate(false)
@@ -79,6 +83,7 @@ impl Directory {
             .write(true)
             .open(path.join(LOCK))?;
         let lock = Lock::take(lock, &path)?;
+
         let handle = fs::File::open(&path)?.into();
         Ok(Directory {
             path,
@@ -209,13 +214,13 @@ impl Disk for Directory {
     type File = ProfiledFile;
 
     fn names(&self) -> io::Result<Vec<String>> {
-        let entries = fs::read_dir(&self.path)?.collect::<io::Result<Vec<_>>>()?;
-        let names = entries
-            .iter()
-            .map(|entry| entry.file_name().to_string_lossy().into_owned());
-        let mut names: Vec<String> = names
-            .filter(|name| ![LOCK, PROFILE, LOST_AND_FOUND].contains(&name.as_str()))
-            .collect();
+        let mut names = Vec::new();
+        for entry in fs::read_dir(&self.path)? {
+            let name = entry?.file_name().to_string_lossy().into_owned();
+            if ![LOCK, PROFILE, LOST_AND_FOUND].contains(&name.as_str()) {
+                names.push(name);
+            }
+        }
         names.sort_unstable();
         Ok(names)
     }
@@ -224,7 +229,8 @@ impl Disk for Directory {
         let file = fs::File::open(self.path.join(name))?;
         let len = file.metadata()?.len().saturating_sub(offset).min(len_max);
         let mut bytes = vec![0; usize::try_from(len).map_err(io::Error::other)?];
-        file.read_exact_at(&mut bytes, offset).map(|()| bytes)
+        file.read_exact_at(&mut bytes, offset)?;
+        Ok(bytes)
     }
 
     fn free_bytes(&self) -> io::Result<u64> {

@@ -46,6 +46,7 @@ struct State {
     synced_names: BTreeMap<String, usize>,
     changes: Vec<(NameChange, CacheState)>,
     operations: u64,
+    /// Injected fault, and the number of the operation that it hits.
     fault: Option<(u64, Fault)>,
     /// True if an injected fault has made an operation of this process fail.
     has_failed: bool,
@@ -78,7 +79,9 @@ enum NameChange {
 
 #[derive(Clone, Debug, Default)]
 struct Contents {
-    now: Vec<u8>,
+    /// Bytes in the page cache, which a read returns.
+    cached: Vec<u8>,
+    /// Bytes on the disk, which survive a crash.
     synced: Vec<u8>,
     /// Sectors that the next sync writes.
     dirty: BTreeSet<usize>,
@@ -97,16 +100,19 @@ impl MemoryDisk {
             changes,
             ..
         } = self.0.lock().clone();
+
         let files = files
             .into_iter()
             .map(|file| file.crash(&mut survives))
             .collect();
+
         let mut names = synced_names;
         for (change, cached) in changes {
             if cached == CacheState::Synced || survives() {
                 change.apply(&mut names);
             }
         }
+
         let synced_names = names.clone();
         MemoryDisk::of(State {
             files,
@@ -166,9 +172,13 @@ impl MemoryDisk {
     ) -> (T, Option<MemoryDisk>) {
         let before = self.operations() + operation;
         self.0.lock().copies_before = before;
-        let (result, mut state) = (work(), self.0.lock());
+
+        let result = work();
+
+        let mut state = self.0.lock();
         state.copies_before = 0;
-        (result, state.copy.take().map(|copy| MemoryDisk::of(*copy)))
+        let copy = state.copy.take().map(|copy| MemoryDisk::of(*copy));
+        (result, copy)
     }
 
     /// Returns the number of writes, syncs and name changes so far.
@@ -184,8 +194,8 @@ impl MemoryDisk {
             let mut state = copy.0.lock();
             let file = state.names.get(name).copied();
             if let Some(file) = file.and_then(|file| state.files.get_mut(file)) {
-                change(&mut file.now);
-                file.synced = file.now.clone();
+                change(&mut file.cached);
+                file.synced = file.cached.clone();
             }
         }
         copy
@@ -195,17 +205,19 @@ impl MemoryDisk {
     fn operation(&self) -> (MutexGuard<'_, State>, Option<Fault>) {
         let mut state = self.0.lock();
         state.operations += 1;
-        let now = state.operations;
-        if now == state.copies_before {
+        let number = state.operations;
+
+        if number == state.copies_before {
             state.copy = Some(Box::new(State {
                 copies_before: 0,
                 ..state.clone()
             }));
         }
-        let fault = state
-            .fault
-            .filter(|(at, _)| *at == now)
-            .map(|(_, fault)| fault);
+
+        let fault = match state.fault {
+            Some((due, fault)) if due == number => Some(fault),
+            Some(_) | None => None,
+        };
         state.has_failed |= fault.is_some();
         (state, fault)
     }
@@ -213,7 +225,7 @@ impl MemoryDisk {
     /// Creates, renames or removes a file, unless an injected fault makes this operation fail.
     fn change(&self, change: NameChange) -> io::Result<()> {
         let (mut state, fault) = self.operation();
-        fault.map_or(Ok(()), |fault| Err(fault.error()))?;
+        fail_on(fault)?;
         change.apply(&mut state.names);
         state.changes.push((change, CacheState::Dirty));
         Ok(())
@@ -242,8 +254,9 @@ impl State {
             NameChange::Rename(..) | NameChange::Remove(_) => None,
         });
         let used: BTreeSet<usize> = named.chain(created).collect();
-        for (at, file) in self.files.iter_mut().enumerate() {
-            if !file.now.is_empty() && !used.contains(&at) {
+
+        for (index, file) in self.files.iter_mut().enumerate() {
+            if !file.cached.is_empty() && !used.contains(&index) {
                 *file = Contents::default();
             }
         }
@@ -257,6 +270,14 @@ impl Fault {
             Fault::Error => io::Error::other("injected error"),
             Fault::Full => io::Error::from(ErrorKind::StorageFull),
         }
+    }
+}
+
+/// Returns the error of an operation that had a fault, or `Ok` if it had none.
+fn fail_on(fault: Option<Fault>) -> io::Result<()> {
+    match fault {
+        Some(fault) => Err(fault.error()),
+        None => Ok(()),
     }
 }
 
@@ -278,8 +299,8 @@ impl NameChange {
 impl Contents {
     fn write(&mut self, offset: usize, bytes: &[u8]) {
         let end = offset + bytes.len();
-        self.now.resize(self.now.len().max(end), 0);
-        self.now[offset..end].copy_from_slice(bytes);
+        self.cached.resize(self.cached.len().max(end), 0);
+        self.cached[offset..end].copy_from_slice(bytes);
         for sector in offset / SECTOR_BYTES..end.div_ceil(SECTOR_BYTES) {
             self.dirty.insert(sector);
             self.lost.remove(&sector);
@@ -298,21 +319,22 @@ impl Contents {
 
     fn sync_sector(&mut self, sector: usize) {
         let start = sector * SECTOR_BYTES;
-        let end = self.now.len().min(start + SECTOR_BYTES);
+        let end = self.cached.len().min(start + SECTOR_BYTES);
         self.synced.resize(self.synced.len().max(end), 0);
-        self.synced[start..end].copy_from_slice(&self.now[start..end]);
+        self.synced[start..end].copy_from_slice(&self.cached[start..end]);
     }
 
     fn crash(mut self, survives: &mut impl FnMut() -> bool) -> Contents {
+        // Every unsynced sector may or may not have reached the disk, whether or not a sync has failed for it.
         self.fail_to_sync();
-        for sector in std::mem::take(&mut self.lost)
-            .into_iter()
-            .filter(|_| survives())
-        {
-            self.sync_sector(sector);
+        for sector in std::mem::take(&mut self.lost) {
+            if survives() {
+                self.sync_sector(sector);
+            }
         }
+
         Contents {
-            now: self.synced.clone(),
+            cached: self.synced.clone(),
             synced: self.synced,
             ..Contents::default()
         }
@@ -329,9 +351,16 @@ impl Disk for MemoryDisk {
     fn read_at(&self, name: &str, offset: u64, len_max: u64) -> io::Result<Vec<u8>> {
         let file = self.file(name)?;
         let state = self.0.lock();
-        let bytes = &state.files[file].now;
-        let within = |at: u64| usize::try_from(at).unwrap_or(usize::MAX).min(bytes.len());
-        Ok(bytes[within(offset)..within(offset.saturating_add(len_max))].to_vec())
+        let bytes = &state.files[file].cached;
+
+        let clamp = |position: u64| {
+            usize::try_from(position)
+                .unwrap_or(usize::MAX)
+                .min(bytes.len())
+        };
+        let start = clamp(offset);
+        let end = clamp(offset.saturating_add(len_max));
+        Ok(bytes[start..end].to_vec())
     }
 
     fn free_bytes(&self) -> io::Result<u64> {
@@ -379,13 +408,12 @@ impl Disk for MemoryDisk {
             None if state.skips_syncs => return Ok(()),
             None => CacheState::Synced,
         };
-        for (_, cached) in state
-            .changes
-            .iter_mut()
-            .filter(|(_, cached)| *cached == CacheState::Dirty)
-        {
-            *cached = new_state;
+        for (_, cached) in &mut state.changes {
+            if *cached == CacheState::Dirty {
+                *cached = new_state;
+            }
         }
+
         let State {
             changes,
             synced_names,
@@ -398,8 +426,9 @@ impl Disk for MemoryDisk {
         for (change, _) in changes.drain(..first_lost.unwrap_or(changes.len())) {
             change.apply(synced_names);
         }
+
         state.free_unnamed();
-        fault.map_or(Ok(()), |fault| Err(fault.error()))
+        fail_on(fault)
     }
 }
 
@@ -408,6 +437,7 @@ impl File for MemoryFile {
         let (mut state, fault) = self.disk.operation();
         let fault = fault.or(state.is_full.then_some(Fault::Full));
         let offset = usize::try_from(offset).map_err(io::Error::other)?;
+
         let written = match fault {
             None => bytes,
             Some(Fault::Killed | Fault::Error) => &[],
@@ -417,7 +447,7 @@ impl File for MemoryFile {
             }
         };
         state.files[self.file].write(offset, written);
-        fault.map_or(Ok(()), |fault| Err(fault.error()))
+        fail_on(fault)
     }
 
     fn sync(&mut self) -> io::Result<()> {
@@ -430,6 +460,6 @@ impl File for MemoryFile {
             None if skips => {}
             None => file.sync(),
         }
-        fault.map_or(Ok(()), |fault| Err(fault.error()))
+        fail_on(fault)
     }
 }

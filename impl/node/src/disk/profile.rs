@@ -68,7 +68,10 @@ impl SharedDiskFault {
         is_stopping: Arc<AtomicBool>,
     ) -> io::Result<SharedDiskFault> {
         let path = is_enabled.then(|| directory.join(PROFILE));
-        let fault = path.as_deref().map(load).transpose()?.unwrap_or_default();
+        let fault = match &path {
+            Some(path) => load(path)?,
+            None => DiskFault::default(),
+        };
         Ok(SharedDiskFault {
             path,
             fault: Mutex::new(fault),
@@ -94,21 +97,9 @@ impl SharedDiskFault {
     /// Returns the operating system's error.
     pub fn set(&self, fault: DiskFault) -> io::Result<()> {
         if let Some(path) = &self.path {
-            if fault == DiskFault::default() {
-                match fs::remove_file(path) {
-                    Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-                    _ => {}
-                }
-            } else {
-                // Write a temporary file and rename it, so that a reader finds the old or the new fault.
-                let temporary = path.with_extension("tmp");
-                fs::write(
-                    &temporary,
-                    serde_json::to_vec(&fault).map_err(io::Error::other)?,
-                )?;
-                fs::rename(&temporary, path)?;
-            }
+            store(path, fault)?;
         }
+
         *self.fault.lock() = fault;
         self.changed.notify_all();
         Ok(())
@@ -127,14 +118,12 @@ impl SharedDiskFault {
     pub fn cut_power(&self) -> io::Result<()> {
         let mut unsynced = self.unsynced.lock();
         self.is_cut.store(true, Ordering::Relaxed);
-        let mut newest_first = unsynced.drain(..).rev();
-        newest_first.try_for_each(
-            |Overwritten {
-                 file,
-                 offset,
-                 bytes,
-             }| file.write_all_at(&bytes, offset),
-        )
+
+        // Newest first, because writes may overlap.
+        for old in unsynced.drain(..).rev() {
+            old.file.write_all_at(&old.bytes, old.offset)?;
+        }
+        Ok(())
     }
 
     /// Calls `operation` with the unsynced writes. After a power cut, waits for the end of the process instead.
@@ -146,6 +135,7 @@ impl SharedDiskFault {
         if !self.is_cut.load(Ordering::Relaxed) {
             return operation(&mut unsynced);
         }
+
         drop(unsynced);
         while !self.is_stopping.load(Ordering::Relaxed) {
             thread::sleep(STALL_POLL_INTERVAL);
@@ -159,6 +149,7 @@ impl SharedDiskFault {
         if fault.stall {
             self.fired.increment(Fault::DiskStall);
         }
+
         while fault.stall {
             if self.is_stopping.load(Ordering::Relaxed) {
                 return Err(io::Error::other(
@@ -171,6 +162,7 @@ impl SharedDiskFault {
                 *fault = stored;
             }
         }
+
         let delay = fault.delay(random_fraction());
         drop(fault);
         if !delay.is_zero() {
@@ -187,6 +179,22 @@ fn random_fraction() -> f64 {
     f64::from(u32::try_from(bits >> 32).unwrap_or(0)) / f64::from(u32::MAX)
 }
 
+/// Stores a fault in its file. A disk without a fault has no file.
+fn store(path: &Path, fault: DiskFault) -> io::Result<()> {
+    if fault == DiskFault::default() {
+        return match fs::remove_file(path) {
+            Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
+            _ => Ok(()),
+        };
+    }
+
+    // Write a temporary file and rename it, so that a reader finds the old or the new fault.
+    let temporary = path.with_extension("tmp");
+    let json = serde_json::to_vec(&fault).map_err(io::Error::other)?;
+    fs::write(&temporary, json)?;
+    fs::rename(&temporary, path)
+}
+
 /// Loads the stored fault. Returns the default, no fault, if there is no file.
 fn load(path: &Path) -> io::Result<DiskFault> {
     match fs::read(path) {
@@ -200,6 +208,7 @@ impl File for ProfiledFile {
     fn write_at(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let is_slow = self.profile.fault() != DiskFault::default();
         self.profile.with_power(|unsynced| {
+            // Keep the old bytes, so that a power cut can take this write back.
             if is_slow {
                 let mut old = vec![0; bytes.len()];
                 let len = self.file.read_at(&mut old, offset)?;

@@ -71,7 +71,8 @@ pub struct Reader {
     /// Length of the journal, before compression.
     len: u64,
     /// Offset of the next record.
-    at: u64,
+    offset: u64,
+    /// Number of the next record, from 0.
     record: u64,
     has_ended: bool,
     payload: Vec<u8>,
@@ -91,21 +92,24 @@ impl<T: Read + Debug + Send> Contents for T {}
 /// Opens a file. Returns its contents, and their length.
 fn open_contents(path: &Path) -> io::Result<(Box<dyn Contents>, u64)> {
     let mut file = File::open(path)?;
-    let (len, mut first, mut original_len) = (file.metadata()?.len(), [0; 2], [0; 4]);
+    let len = file.metadata()?.len();
+
+    let mut magic = [0; 2];
+    let mut original_len = [0; 4];
     if len >= GZIP_BYTES_MIN {
-        file.read_exact(&mut first)?;
+        file.read_exact(&mut magic)?;
         // The last four bytes of a compressed file are the original length.
         file.seek(SeekFrom::Start(len - 4))?;
         file.read_exact(&mut original_len)?;
         file.rewind()?;
     }
-    if first != GZIP {
-        return Ok((Box::new(file), len));
+
+    if magic == GZIP {
+        let original_len = u32::from_le_bytes(original_len);
+        Ok((Box::new(GzDecoder::new(file)), original_len.into()))
+    } else {
+        Ok((Box::new(file), len))
     }
-    Ok((
-        Box::new(GzDecoder::new(file)),
-        u32::from_le_bytes(original_len).into(),
-    ))
 }
 
 impl Reader {
@@ -120,34 +124,34 @@ impl Reader {
             .unwrap_or(path.as_os_str())
             .to_string_lossy()
             .into_owned();
-        let of = |error| ReadError::Io {
+        let io_error = |error| ReadError::Io {
             file: file.clone(),
             error,
         };
-        let (contents, len) = open_contents(path).map_err(of)?;
+
+        let (contents, len) = open_contents(path).map_err(io_error)?;
+        if len == 0 {
+            return Err(ReadError::Empty(file));
+        }
+        if len < FILE_HEAD_BYTES as u64 {
+            return Err(ReadError::Cut {
+                file,
+                offset: 0,
+                record: 0,
+            });
+        }
+
         let mut bytes = BufReader::with_capacity(64 << 10, contents);
-        let head = match len {
-            0 => return Err(ReadError::Empty(file)),
-            _ if len < FILE_HEAD_BYTES as u64 => {
-                return Err(ReadError::Cut {
-                    file,
-                    offset: 0,
-                    record: 0,
-                });
-            }
-            _ => {
-                let mut head = [0; FILE_HEAD_BYTES];
-                bytes.read_exact(&mut head).map_err(of)?;
-                decode_head(&file, &head)?
-            }
-        };
-        let at = FILE_HEAD_BYTES as u64;
+        let mut head = [0; FILE_HEAD_BYTES];
+        bytes.read_exact(&mut head).map_err(io_error)?;
+        let head = decode_head(&file, &head)?;
+
         Ok(Reader {
             file,
             bytes,
             head,
             len,
-            at,
+            offset: FILE_HEAD_BYTES as u64,
             record: 0,
             has_ended: false,
             payload: Vec::new(),
@@ -175,16 +179,17 @@ impl Reader {
     ///
     /// Returns an error if the next record is damaged or incomplete.
     pub fn next_record(&mut self) -> Result<Option<Record>, ReadError> {
-        let Some(len) = self.next_len()? else {
+        let Some(len) = self.read_payload()? else {
             return Ok(None);
         };
         if self.has_ended {
             return Err(self.damaged("it follows the end record"));
         }
+
         let record = self.payload.get(..len).and_then(record::decode);
         let record =
             record.ok_or_else(|| self.damaged("this version of the program cannot decode it"))?;
-        self.pass(len);
+        self.advance(len);
         self.has_ended = matches!(record, Record::End { .. });
         Ok(Some(record))
     }
@@ -196,51 +201,54 @@ impl Reader {
     ///
     /// Returns an error if the next record is damaged or incomplete.
     pub fn skip_record(&mut self) -> Result<Option<Kind>, ReadError> {
-        let Some(len) = self.next_len()? else {
+        let Some(len) = self.read_payload()? else {
             return Ok(None);
         };
         let kind = self.payload.first().and_then(|kind| Kind::from_repr(*kind));
         let kind = kind.ok_or_else(|| self.damaged("its kind is unknown"))?;
-        self.pass(len);
+        self.advance(len);
         Ok(Some(kind))
     }
 
     /// Reads the next record into `payload`, checks it, and returns its length.
-    fn next_len(&mut self) -> Result<Option<usize>, ReadError> {
-        let rest = self.len - self.at;
-        if rest == 0 {
+    fn read_payload(&mut self) -> Result<Option<usize>, ReadError> {
+        let remaining = self.len - self.offset;
+        if remaining == 0 {
             return Ok(None);
         }
-        if rest < HEAD_BYTES as u64 {
+
+        // Check the header first: a damaged length must not look like a truncated file.
+        if remaining < HEAD_BYTES as u64 {
             return Err(self.cut());
         }
         let mut head = [0; HEAD_BYTES];
         self.bytes
             .read_exact(&mut head)
             .map_err(|error| self.io(error))?;
-        let word =
-            |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]);
-        let (len, check) = (word(0), word(4));
-        if head != record::head(self.head.seed(), self.record, len, check) {
+        let len = u32::from_le_bytes(head[..4].try_into().unwrap_or_default());
+        let checksum = u32::from_le_bytes(head[4..8].try_into().unwrap_or_default());
+        if head != record::head(self.head.seed(), self.record, len, checksum) {
             return Err(
                 self.damaged("its header does not match its checksum, its position or its file")
             );
         }
-        if rest - (HEAD_BYTES as u64) < u64::from(len) {
+
+        if remaining - (HEAD_BYTES as u64) < u64::from(len) {
             return Err(self.cut());
         }
         self.payload.resize(len as usize, 0);
         self.bytes
             .read_exact(&mut self.payload)
             .map_err(|error| self.io(error))?;
-        if crc32c::crc32c(&self.payload) != check {
+        if crc32c::crc32c(&self.payload) != checksum {
             return Err(self.damaged("it does not match its checksum"));
         }
         Ok(Some(len as usize))
     }
 
-    fn pass(&mut self, len: usize) {
-        self.at += (HEAD_BYTES + len) as u64;
+    /// Moves on to the next record, after one whose payload has `len` bytes.
+    fn advance(&mut self, len: usize) {
+        self.offset += (HEAD_BYTES + len) as u64;
         self.record += 1;
     }
 
@@ -254,7 +262,7 @@ impl Reader {
     fn cut(&self) -> ReadError {
         ReadError::Cut {
             file: self.file.clone(),
-            offset: self.at,
+            offset: self.offset,
             record: self.record,
         }
     }
@@ -262,7 +270,7 @@ impl Reader {
     fn damaged(&self, what: &'static str) -> ReadError {
         ReadError::Damaged {
             file: self.file.clone(),
-            offset: self.at,
+            offset: self.offset,
             record: self.record,
             what,
         }
@@ -276,6 +284,7 @@ fn decode_head(file: &str, bytes: &[u8; FILE_HEAD_BYTES]) -> Result<Head, ReadEr
         record: 0,
         what,
     };
+
     if &bytes[..8] != MAGIC {
         return Err(damaged("it is not a journal"));
     }
@@ -287,7 +296,10 @@ fn decode_head(file: &str, bytes: &[u8; FILE_HEAD_BYTES]) -> Result<Head, ReadEr
             known: FORMAT,
         });
     }
-    let word = |at: usize| u64::from_le_bytes(bytes[at..at + 8].try_into().unwrap_or_default());
+
+    let word = |offset: usize| {
+        u64::from_le_bytes(bytes[offset..offset + 8].try_into().unwrap_or_default())
+    };
     let cluster = u128::from(word(16)) | u128::from(word(24)) << 64;
     let head = Head {
         identity: Identity {
@@ -296,6 +308,7 @@ fn decode_head(file: &str, bytes: &[u8; FILE_HEAD_BYTES]) -> Result<Head, ReadEr
         },
         incarnation: word(40),
     };
+
     // Encoding the decoded header must give the same bytes. This also checks the checksum and the zeros.
     if head.encode() == *bytes {
         Ok(head)

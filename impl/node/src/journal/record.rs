@@ -181,8 +181,8 @@ impl Head {
 
 /// Appends the encoding of a value to a record.
 pub fn put(bytes: &mut Vec<u8>, value: &impl Serialize) {
-    let made = postcard::to_extend(value, std::mem::take(bytes));
-    *bytes = made.expect("inputs and effects of the core can be encoded");
+    let extended = postcard::to_extend(value, std::mem::take(bytes));
+    *bytes = extended.expect("inputs and effects of the core can be encoded");
 }
 
 /// Fills in the header of a complete record. `record` includes the space for the header.
@@ -192,16 +192,15 @@ pub fn seal(record: &mut [u8], seed: u32, number: u64) {
     head.copy_from_slice(&self::head(seed, number, len, crc32c::crc32c(payload)));
 }
 
-/// Encodes the header of a record. `len` and `payload` are the length and the crc32c of its payload.
-pub fn head(seed: u32, number: u64, len: u32, payload: u32) -> [u8; HEAD_BYTES] {
+/// Encodes the header of a record. `len` and `payload_checksum` describe its payload.
+pub fn head(seed: u32, number: u64, len: u32, payload_checksum: u32) -> [u8; HEAD_BYTES] {
     let mut head = [0; HEAD_BYTES];
     head[..4].copy_from_slice(&len.to_le_bytes());
-    head[4..8].copy_from_slice(&payload.to_le_bytes());
-    let check = crc32c::crc32c_append(
-        crc32c::crc32c_append(seed, &number.to_le_bytes()),
-        &head[..8],
-    );
-    head[8..].copy_from_slice(&check.to_le_bytes());
+    head[4..8].copy_from_slice(&payload_checksum.to_le_bytes());
+
+    let position_checksum = crc32c::crc32c_append(seed, &number.to_le_bytes());
+    let checksum = crc32c::crc32c_append(position_checksum, &head[..8]);
+    head[8..].copy_from_slice(&checksum.to_le_bytes());
     head
 }
 
@@ -210,10 +209,10 @@ pub fn decode(payload: &[u8]) -> Option<Record> {
     let (kind, body) = payload.split_first()?;
     match Kind::from_repr(*kind)? {
         Kind::Begin => {
-            let ((real, config, durable), rest) = postcard::take_from_bytes(body).ok()?;
+            let ((real_time, config, durable), rest) = postcard::take_from_bytes(body).ok()?;
             let outcome = Some(decode_all(rest)?);
             Some(Record::CoreStart(Box::new(CoreStart {
-                real_time: real,
+                real_time,
                 config,
                 durable,
                 outcome,

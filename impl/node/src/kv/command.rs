@@ -131,43 +131,21 @@ impl Command {
 
     /// Returns an upper limit for the encoded length, without encoding the command.
     pub fn bytes_max(&self) -> usize {
-        const AROUND_BYTES_MAX: usize = 64;
+        /// Upper limit for everything but keys, values and host names.
+        const OVERHEAD_BYTES_MAX: usize = 64;
+
         let bytes = match self {
-            Command::Execute {
-                operation: Operation::Put { key, value },
-                ..
-            } => key.0.len() + value.0.len(),
-            Command::Execute {
-                operation: Operation::Delete { key },
-                ..
-            } => key.0.len(),
-            Command::Execute {
-                operation:
-                    Operation::CompareAndSwap {
-                        key,
-                        expected,
-                        value,
-                    },
-                ..
-            } => {
-                let len = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, |bytes| bytes.0.len());
-                key.0.len() + len(expected) + len(value)
-            }
+            Command::Execute { operation, .. } => operation.data_bytes(),
             Command::Note { address, .. } | Command::Prepare(MemberChange::Add(_, address)) => {
-                address
-                    .http
-                    .iter()
-                    .chain([&address.peer])
-                    .filter_map(HostPort::name)
-                    .map(str::len)
-                    .sum()
+                let hosts = address.http.iter().chain([&address.peer]);
+                hosts.filter_map(HostPort::name).map(str::len).sum()
             }
             Command::Open
             | Command::Found(_)
             | Command::Probe(_)
             | Command::Prepare(MemberChange::Remove(_)) => 0,
         };
-        AROUND_BYTES_MAX + bytes
+        OVERHEAD_BYTES_MAX + bytes
     }
 
     /// Decodes a command from the log.
@@ -205,20 +183,36 @@ impl Operation {
         Some(pair_bytes(self.key().0.len(), value.0.len()))
     }
 
-    /// Executes the operation of the entry at index `at`, whose command is `encoded`.
-    pub(super) fn execute(self, at: Index, encoded: &Arc<[u8]>, shard: &mut Shard) -> Response {
+    /// Returns the total length of the key and the values.
+    fn data_bytes(&self) -> usize {
+        let len = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, |bytes| bytes.0.len());
+        match self {
+            Operation::Put { key, value } => key.0.len() + value.0.len(),
+            Operation::Delete { key } => key.0.len(),
+            Operation::CompareAndSwap {
+                key,
+                expected,
+                value,
+            } => key.0.len() + len(expected) + len(value),
+        }
+    }
+
+    /// Executes the operation of the entry at index `revision`, whose command is `encoded`.
+    pub(super) fn execute(
+        self,
+        revision: Index,
+        encoded: &Arc<[u8]>,
+        shard: &mut Shard,
+    ) -> Response {
         let (key, value) = match self {
             Operation::Put { key, value } => {
-                // The value is the last field of the command.
-                let start = encoded.len() - value.0.len();
-                (
-                    key,
-                    Some(Stored {
-                        bytes: Arc::clone(encoded),
-                        start,
-                        revision: at,
-                    }),
-                )
+                // The value is the last field of the command, so the store can share these bytes with the log.
+                let stored = Stored {
+                    bytes: Arc::clone(encoded),
+                    start: encoded.len() - value.0.len(),
+                    revision,
+                };
+                (key, Some(stored))
             }
             Operation::Delete { key } => (key, None),
             Operation::CompareAndSwap {
@@ -232,15 +226,16 @@ impl Operation {
                         value: present.map(Bytes::from),
                     };
                 }
-                (key, value.map(|value| Stored::new(value.0, at)))
+                (key, value.map(|value| Stored::new(value.0, revision)))
             }
         };
+
         let before = match value {
             Some(value) => shard.insert(key, value),
             None => shard.remove(&key),
         };
         Response::Done {
-            revision: at,
+            revision,
             existed: before.is_some(),
         }
     }
@@ -293,43 +288,49 @@ impl fmt::Display for FoundingId {
     }
 }
 
+impl fmt::Display for Operation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let shown = |bytes: &Option<Bytes>| match bytes {
+            Some(bytes) => format!("{bytes:?}"),
+            None => "nothing".into(),
+        };
+
+        match self {
+            Operation::Put { key, value } => write!(f, "put {key:?} = {value:?}"),
+            Operation::Delete { key } => write!(f, "delete {key:?}"),
+            Operation::CompareAndSwap {
+                key,
+                expected,
+                value,
+            } => {
+                write!(
+                    f,
+                    "cas {key:?} from {} to {}",
+                    shown(expected),
+                    shown(value)
+                )
+            }
+        }
+    }
+}
+
 impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let shown = |bytes: &Option<Bytes>| {
-            bytes
-                .as_ref()
-                .map_or("nothing".into(), |bytes| format!("{bytes:?}"))
-        };
         match self {
             Command::Open => f.write_str("open"),
             Command::Probe(learner) => write!(f, "probe {learner}"),
             Command::Found(founding_id) => write!(f, "found cluster {founding_id}"),
-            Command::Prepare(MemberChange::Add(server, at)) => {
-                write!(f, "prepare to add {server} at {}", at.peer)
+            Command::Prepare(MemberChange::Add(server, address)) => {
+                write!(f, "prepare to add {server} at {}", address.peer)
             }
             Command::Prepare(MemberChange::Remove(server)) => {
                 write!(f, "prepare to remove {server}")
             }
             Command::Note { server, address } => write!(f, "note {server} at {}", address.peer),
-            Command::Execute { request, operation } => {
-                match operation {
-                    Operation::Put { key, value } => write!(f, "put {key:?} = {value:?}")?,
-                    Operation::Delete { key } => write!(f, "delete {key:?}")?,
-                    Operation::CompareAndSwap {
-                        key,
-                        expected,
-                        value,
-                    } => {
-                        write!(
-                            f,
-                            "cas {key:?} from {} to {}",
-                            shown(expected),
-                            shown(value)
-                        )?;
-                    }
-                }
-                request.map_or(Ok(()), |request| write!(f, " ({request})"))
-            }
+            Command::Execute { request, operation } => match request {
+                Some(request) => write!(f, "{operation} ({request})"),
+                None => write!(f, "{operation}"),
+            },
         }
     }
 }

@@ -87,7 +87,7 @@ impl Store {
     /// Returns the stream in pieces of about 256 KiB. Each is encoded on demand, and each shard is dropped when it is
     /// done.
     pub fn into_pieces(self) -> impl Iterator<Item = Vec<u8>> {
-        let pairs = self.len() as u64;
+        let pair_count = self.len() as u64;
         let Store {
             applied,
             shards,
@@ -97,53 +97,28 @@ impl Store {
             prepared,
             founding_id,
         } = self;
-        let head = frame(
-            vec![FORMAT],
-            &Head {
-                applied,
-                sessions,
-                peers,
-                removed,
-                prepared,
-                founding_id,
-                pairs,
-            },
-        );
+        let head = Head {
+            applied,
+            sessions,
+            peers,
+            removed,
+            prepared,
+            founding_id,
+            pairs: pair_count,
+        };
+        let first_piece = append_frame(vec![FORMAT], &head);
+
         let mut pairs = shards.into_iter().flat_map(Arc::unwrap_or_clone);
-        let body = std::iter::from_fn(move || {
-            let mut piece = Vec::new();
-            while piece.len() < PIECE_BYTES
-                && let Some((key, stored)) = pairs.next()
-            {
-                piece = frame(
-                    piece,
-                    &Frame {
-                        key: &key.0,
-                        value: stored.value(),
-                        revision: stored.revision,
-                    },
-                );
-            }
-            (!piece.is_empty()).then_some(piece)
-        });
-        let mut checksum = 0;
-        once(head)
-            .chain(body)
-            .map(Some)
-            .chain([None])
-            .map(move |piece| {
-                let piece = piece.unwrap_or_else(|| u32::to_le_bytes(checksum).to_vec());
-                checksum = crc32c::crc32c_append(checksum, &piece);
-                piece
-            })
+        let body = std::iter::from_fn(move || next_piece(&mut pairs));
+        with_checksum(once(first_piece).chain(body))
     }
 
     /// Returns the length and the checksum of the stream.
     pub fn summary(&self) -> Summary {
         let mut summary = Summary::default();
-        self.clone()
-            .into_pieces()
-            .for_each(|piece| summary.add(&piece));
+        for piece in self.clone().into_pieces() {
+            summary.add(&piece);
+        }
         summary
     }
 
@@ -159,59 +134,31 @@ impl Store {
     ///
     /// Returns an error if the bytes are not exactly one store in the current format.
     pub fn restore(stream: impl Read, similar: &Store) -> Result<(Store, [u8; 4]), RestoreError> {
-        let (mut stream, mut buffer) = (Crc32cReader::new(stream), Vec::new());
+        let mut stream = Crc32cReader::new(stream);
         let [format] = read_array(&mut stream)?;
         if format != FORMAT {
             return Err(RestoreError::Format(format));
         }
-        let Head {
-            applied,
-            sessions,
-            peers,
-            removed,
-            prepared,
-            founding_id,
-            pairs,
-        } = read_frame(&mut stream, &mut buffer)?;
-        let (mut shards, mut last) = (vec![Shard::new(); SHARDS], None);
-        for _ in 0..pairs {
-            let Frame {
-                key,
-                value,
-                revision,
-            } = read_frame(&mut stream, &mut buffer)?;
-            let (shard, key) = (shard_of(key), Bytes::from(key));
-            // Each store has exactly one encoding, so the pairs must be in order.
-            if last.replace((shard, key.clone())) >= Some((shard, key.clone())) {
-                return Err(RestoreError::Malformed);
-            }
-            let known = similar.shards[shard]
-                .get(&key)
-                .filter(|old| old.revision == revision && old.value() == value);
-            shards[shard].insert(
-                key,
-                known
-                    .cloned()
-                    .unwrap_or_else(|| Stored::new(value.into(), revision)),
-            );
-        }
+
+        let head: Head = read_frame(&mut stream, &mut Vec::new())?;
+        let shards = read_shards(&mut stream, head.pairs, similar)?;
+
+        // The checksum must match, and nothing may follow it.
         let checksum = stream.crc32c().to_le_bytes();
         if read_array(&mut stream)? != checksum || stream.read(&mut [0])? > 0 {
             return Err(RestoreError::Malformed);
         }
-        let shards = shards.into_iter().map(Arc::new).collect();
-        Ok((
-            Store {
-                applied,
-                shards,
-                sessions,
-                peers,
-                removed,
-                prepared,
-                founding_id,
-            },
-            checksum,
-        ))
+
+        let store = Store {
+            applied: head.applied,
+            shards: shards.into_iter().map(Arc::new).collect(),
+            sessions: head.sessions,
+            peers: head.peers,
+            removed: head.removed,
+            prepared: head.prepared,
+            founding_id: head.founding_id,
+        };
+        Ok((store, checksum))
     }
 }
 
@@ -225,8 +172,75 @@ impl From<io::Error> for RestoreError {
     }
 }
 
+/// Encodes the next pairs as one piece. Returns `None` if there are no more.
+fn next_piece(pairs: &mut impl Iterator<Item = (Bytes, Stored)>) -> Option<Vec<u8>> {
+    let mut piece = Vec::new();
+    while piece.len() < PIECE_BYTES
+        && let Some((key, stored)) = pairs.next()
+    {
+        let frame = Frame {
+            key: &key.0,
+            value: stored.value(),
+            revision: stored.revision,
+        };
+        piece = append_frame(piece, &frame);
+    }
+    (!piece.is_empty()).then_some(piece)
+}
+
+/// Returns the same pieces, followed by one with the checksum of them all.
+fn with_checksum(mut pieces: impl Iterator<Item = Vec<u8>>) -> impl Iterator<Item = Vec<u8>> {
+    let mut checksum = 0;
+    let mut has_ended = false;
+    std::iter::from_fn(move || {
+        if has_ended {
+            return None;
+        }
+        if let Some(piece) = pieces.next() {
+            checksum = crc32c::crc32c_append(checksum, &piece);
+            return Some(piece);
+        }
+        has_ended = true;
+        Some(checksum.to_le_bytes().to_vec())
+    })
+}
+
+/// Reads the frames of `count` pairs. Values that are the same in `similar` share their memory with it.
+fn read_shards(
+    stream: &mut impl Read,
+    count: u64,
+    similar: &Store,
+) -> Result<Vec<Shard>, RestoreError> {
+    let mut shards = vec![Shard::new(); SHARDS];
+    let mut buffer = Vec::new();
+    let mut previous_position = None;
+
+    for _ in 0..count {
+        let frame: Frame<'_> = read_frame(stream, &mut buffer)?;
+        let shard = shard_of(frame.key);
+        let key = Bytes::from(frame.key);
+
+        // Each store has exactly one encoding, so the pairs must be in order.
+        let position = Some((shard, key.clone()));
+        if position <= previous_position {
+            return Err(RestoreError::Malformed);
+        }
+        previous_position = position;
+
+        let stored = match similar.shards[shard].get(&key) {
+            Some(old) if old.revision == frame.revision && old.value() == frame.value => {
+                old.clone()
+            }
+            _ => Stored::new(frame.value.into(), frame.revision),
+        };
+        shards[shard].insert(key, stored);
+    }
+    Ok(shards)
+}
+
 /// Appends a frame to `bytes`.
-fn frame(mut bytes: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
+fn append_frame(mut bytes: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
+    // Leave room for the length, which is known only afterwards.
     let start = bytes.len() + 4;
     bytes.resize(start, 0);
     let mut bytes = postcard::to_extend(value, bytes).expect("a store can be encoded");
@@ -251,7 +265,8 @@ fn read_frame<'a, T: Deserialize<'a>>(
 
 fn read_array<const N: usize>(stream: &mut impl Read) -> io::Result<[u8; N]> {
     let mut bytes = [0; N];
-    stream.read_exact(&mut bytes).map(|()| bytes)
+    stream.read_exact(&mut bytes)?;
+    Ok(bytes)
 }
 
 fn as_bytes<S: serde::Serializer>(bytes: &&[u8], serializer: S) -> Result<S::Ok, S::Error> {

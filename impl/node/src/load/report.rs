@@ -36,12 +36,11 @@ pub struct Latencies(Histogram<u64>);
 impl Report {
     /// Returns an empty report, for operations that end at `from_us` or later.
     pub fn new(from_us: u64) -> Report {
-        let (reads, writes) = (Latencies::new(), Latencies::new());
         Report {
             from_us,
             elapsed: Duration::ZERO,
-            reads,
-            writes,
+            reads: Latencies::new(),
+            writes: Latencies::new(),
             errors: BTreeMap::new(),
         }
     }
@@ -53,23 +52,22 @@ impl Report {
             .or(operation.gave_up_us)
             .unwrap_or(operation.start_us);
         let Some(elapsed_us) = end_us.checked_sub(self.from_us) else {
+            // The operation ended during the warm-up.
             return;
         };
         self.elapsed = self.elapsed.max(Duration::from_micros(elapsed_us));
+
         if operation.is_done() {
             let latencies = if operation.action == Action::Get {
                 &mut self.reads
             } else {
                 &mut self.writes
             };
-            latencies
-                .0
-                .saturating_record(end_us.saturating_sub(operation.start_us).max(1));
+            let latency_us = end_us.saturating_sub(operation.start_us).max(1);
+            latencies.0.saturating_record(latency_us);
         } else {
-            *self
-                .errors
-                .entry(error.unwrap_or("other").to_string())
-                .or_default() += 1;
+            let name = error.unwrap_or("other").to_string();
+            *self.errors.entry(name).or_default() += 1;
         }
     }
 

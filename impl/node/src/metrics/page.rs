@@ -9,14 +9,13 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::{MetricType, TypedMetric};
 use prometheus_client::registry::Registry;
-use raftlab_core::NodeId;
 use raftlab_units::format::float;
 use strum::VariantArray;
 
 use super::Metrics;
 use crate::role::Role;
 use crate::syncs::{SYNC_BUCKETS_US, SyncCounts};
-use crate::traffic::{Kind, Peer};
+use crate::traffic::{Kind, Peer, Traffic};
 use crate::wire::Dropped;
 
 /// Encodes all metrics in the Prometheus text format.
@@ -42,61 +41,50 @@ impl Page<'_> {
         reason = "each metric is made for one call"
     )]
     fn add(&mut self, name: &str, help: &str, metric: impl EncodeMetric) -> fmt::Result {
-        metric.encode(
-            self.0
-                .encode_descriptor(name, help, None, metric.metric_type())?,
-        )
+        let encoder = self
+            .0
+            .encode_descriptor(name, help, None, metric.metric_type())?;
+        metric.encode(encoder)
     }
 
     /// Encodes a family of metrics. Each one comes with its values of the `labels`.
     fn family<M: EncodeMetric + TypedMetric, const N: usize>(
         &mut self,
-        (name, labels): (&str, [&str; N]),
+        name: &str,
+        labels: [&str; N],
         help: &str,
         metrics: impl IntoIterator<Item = ([String; N], M)>,
     ) -> fmt::Result {
         let mut family = self.0.encode_descriptor(name, help, None, M::TYPE)?;
-        metrics.into_iter().try_for_each(|(values, metric)| {
-            metric
-                .encode(family.encode_family(&labels.into_iter().zip(values).collect::<Vec<_>>())?)
-        })
+        for (values, metric) in metrics {
+            let labelled: Vec<_> = labels.into_iter().zip(values).collect();
+            metric.encode(family.encode_family(&labelled)?)?;
+        }
+        Ok(())
     }
 }
 
 impl Collector for Metrics {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let mut page = Page(encoder);
-        [leadership, log, timing, disk, network, peers]
-            .iter()
-            .try_for_each(|part| part(&mut page, self))?;
-        let fired = self
-            .fired
-            .counts()
-            .into_iter()
-            .map(|count| ([count.fault], counter(count.fired)));
-        page.family(
-            ("faults_fired", ["fault"]),
-            "Injected faults, by kind",
-            fired,
-        )?;
-        let Some((cpu_seconds, resident_bytes)) = self.pid.and_then(|_| resource_usage()) else {
-            return Ok(());
-        };
-        page.add(
-            "process_cpu_seconds",
-            "CPU time used by this process",
-            ConstGauge::new(cpu_seconds),
-        )?;
-        page.add(
-            "process_resident_memory_bytes",
-            "Resident memory of this process",
-            gauge(resident_bytes),
-        )
+        leadership(&mut page, self)?;
+        membership(&mut page, self)?;
+        requests(&mut page, self)?;
+        storage(&mut page, self)?;
+        snapshots(&mut page, self)?;
+        timing(&mut page, self)?;
+        disk(&mut page, self)?;
+        messages(&mut page, &self.traffic)?;
+        datagrams(&mut page, &self.traffic)?;
+        peer_times(&mut page, self)?;
+        peer_counts(&mut page, self)?;
+        faults(&mut page, self)?;
+        process(&mut page, self)
     }
 }
 
 fn leadership(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
-    let (status, members) = (&metrics.status, &metrics.status.membership);
+    let status = &metrics.status;
     let is_leader = status.role == Role::Leader;
     page.add(
         "has_leader",
@@ -114,65 +102,74 @@ fn leadership(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
         counter(metrics.leader_changes),
     )?;
     page.add("term", "Current term", gauge(status.term.0))?;
+
     let roles = Role::VARIANTS
         .iter()
         .map(|role| ([role.to_string()], real(status.role == *role)));
     page.family(
-        ("role", ["role"]),
+        "role",
+        ["role"],
         "1 for the current role of the server, 0 for the others",
         roles,
     )?;
-    let age = is_leader
-        .then(|| quorum_age_us(metrics))
-        .flatten()
-        .map_or(-1.0, seconds);
+
+    let age_us = if is_leader {
+        quorum_age_us(metrics)
+    } else {
+        None
+    };
     let help = "Time since the leader last had contact with a majority; -1 if it had none, or on other servers";
-    page.add("quorum_ack_age_seconds", help, real(age))?;
-    let help = "Index of the configuration in force; 0 for the initial one";
-    page.add("config_index", help, gauge(status.membership_at.0))?;
-    let all = super::members(status, &metrics.addresses)
-        .members
-        .into_iter();
-    let all = all.map(|member| ([member.server, member.standing.to_string()], real(1)));
-    page.family(
-        ("member", ["server", "standing"]),
-        "1 for each server in the configuration",
-        all,
-    )?;
     page.add(
-        "quorum",
-        "Number of acknowledgements that commit an entry",
-        gauge(members.voters().majority()),
+        "quorum_ack_age_seconds",
+        help,
+        real(age_us.map_or(-1.0, seconds)),
     )
 }
 
 /// Returns the age of the leader's latest contact with a majority, in microseconds. The leader itself has age 0.
-fn quorum_age_us(
-    Metrics {
-        status,
-        now_us,
-        traffic,
-        ..
-    }: &Metrics,
-) -> Option<u64> {
-    let known = traffic.by_peer();
+fn quorum_age_us(metrics: &Metrics) -> Option<u64> {
+    let status = &metrics.status;
+    let peers = metrics.traffic.by_peer();
     let heard_at = |voter| {
         if voter == status.server {
-            Some(*now_us)
+            Some(metrics.now_us)
         } else {
-            known.get(&voter)?.round_trip.heard_at()
+            peers.get(&voter)?.round_trip.heard_at()
         }
     };
-    Some(now_us.saturating_sub(status.membership.voters().quorum_value(heard_at)?))
+
+    let majority_heard_at = status.membership.voters().quorum_value(heard_at)?;
+    Some(metrics.now_us.saturating_sub(majority_heard_at))
 }
 
-fn log(
-    page: &mut Page<'_>,
-    Metrics {
-        status, refused, ..
-    }: &Metrics,
-) -> fmt::Result {
+fn membership(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
+    let status = &metrics.status;
+    let help = "Index of the configuration in force; 0 for the initial one";
+    page.add("config_index", help, gauge(status.membership_at.0))?;
+
+    let members = super::members(status, &metrics.addresses).members;
+    let members = members
+        .into_iter()
+        .map(|member| ([member.server, member.standing.to_string()], real(1)));
+    page.family(
+        "member",
+        ["server", "standing"],
+        "1 for each server in the configuration",
+        members,
+    )?;
+
+    page.add(
+        "quorum",
+        "Number of acknowledgements that commit an entry",
+        gauge(status.membership.voters().majority()),
+    )
+}
+
+/// Encodes the counts of writes and reads.
+fn requests(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
+    let status = &metrics.status;
     let count = status.counters;
+
     page.add(
         "proposals_committed",
         "Last index known as committed (commitIndex)",
@@ -201,8 +198,9 @@ fn log(
     page.add(
         "requests_refused",
         "Requests refused because too many were waiting",
-        counter(*refused),
+        counter(metrics.refused),
     )?;
+
     page.add("reads", "Reads answered", counter(count.reads))?;
     page.add(
         "reads_refused",
@@ -213,7 +211,12 @@ fn log(
         "reads_pending",
         "Reads that clients wait for",
         gauge(status.reads),
-    )?;
+    )
+}
+
+/// Encodes the sizes of the log and the store.
+fn storage(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
+    let status = &metrics.status;
     page.add(
         "log_last_index",
         "Index of the last entry in the log",
@@ -224,6 +227,7 @@ fn log(
         "Index of the last entry covered by a snapshot",
         gauge(status.base.0),
     )?;
+
     page.add("keys", "Number of keys", gauge(status.keys))?;
     page.add(
         "db_total_size_in_bytes",
@@ -238,8 +242,12 @@ fn log(
     page.add(
         "requests_over_quota",
         "Requests refused because of the quota",
-        counter(count.over_quota),
-    )?;
+        counter(status.counters.over_quota),
+    )
+}
+
+fn snapshots(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
+    let count = metrics.status.counters;
     page.add(
         "snapshot_taken",
         "Snapshots taken by this server",
@@ -264,8 +272,8 @@ fn log(
 
 /// Encodes timeouts, settings and clocks, which help to interpret the other metrics.
 fn timing(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
-    let (timing, features) = (metrics.status.timing, metrics.status.features);
-    let time = |us| real(seconds(us));
+    let timing = metrics.status.timing;
+    let time = |micros| real(seconds(micros));
     page.add(
         "heartbeat_interval_seconds",
         "Interval between heartbeats",
@@ -273,6 +281,8 @@ fn timing(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
     )?;
     let help = "Minimum election timeout; the actual one is random, up to twice as long";
     page.add("election_timeout_seconds", help, time(timing.election().0))?;
+
+    let features = metrics.status.features;
     page.add(
         "pre_vote",
         "1 if pre-vote is enabled, else 0",
@@ -283,6 +293,7 @@ fn timing(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
         "1 if check-quorum is enabled, else 0",
         gauge(features.check_quorum),
     )?;
+
     let uptime = metrics.now_us.saturating_sub(metrics.started_us);
     page.add(
         "uptime_seconds",
@@ -293,40 +304,34 @@ fn timing(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
     page.add("timers_clock_seconds", help, time(metrics.timers_us))
 }
 
-fn disk(page: &mut Page<'_>, Metrics { syncs, .. }: &Metrics) -> fmt::Result {
-    let SyncCounts { buckets, sum_us } = syncs.counts();
-    let (bounds, total) = (
-        SYNC_BUCKETS_US.map(seconds).into_iter().chain([f64::MAX]),
-        buckets.iter().sum(),
-    );
-    let buckets: Vec<(f64, u64)> = bounds.zip(buckets).collect();
-    let (name, help) = (
-        "wal_fsync_duration_seconds",
-        "Duration of writes to the log, including fsync",
-    );
+fn disk(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
+    let SyncCounts { buckets, sum_us } = metrics.syncs.counts();
+    let total = buckets.iter().sum();
+    let upper_bounds = SYNC_BUCKETS_US.map(seconds).into_iter().chain([f64::MAX]);
+    let buckets: Vec<(f64, u64)> = upper_bounds.zip(buckets).collect();
+
+    let name = "wal_fsync_duration_seconds";
+    let help = "Duration of writes to the log, including fsync";
     let mut metric = page
         .0
         .encode_descriptor(name, help, None, MetricType::Histogram)?;
     metric.encode_histogram::<NoLabelSet>(seconds(sum_us), total, &buckets, None)
 }
 
-fn network(page: &mut Page<'_>, Metrics { traffic, .. }: &Metrics) -> fmt::Result {
-    let count = |count: &AtomicU64| counter(count.load(Ordering::Relaxed));
+/// Encodes the counts of Raft's messages, by type.
+fn messages(page: &mut Page<'_>, traffic: &Traffic) -> fmt::Result {
     let kinds = || Kind::ALL.iter().map(|kind| [kind.name().to_string()]);
-    let (sent, received) = (
-        traffic.sent.iter().map(count),
-        traffic.received.iter().map(count),
-    );
+    let sent = kinds().zip(traffic.sent.iter().map(atomic_counter));
+    page.family("messages_sent", ["type"], "Messages sent, by type", sent)?;
+
+    let received = kinds().zip(traffic.received.iter().map(atomic_counter));
     page.family(
-        ("messages_sent", ["type"]),
-        "Messages sent, by type",
-        kinds().zip(sent),
-    )?;
-    page.family(
-        ("messages_received", ["type"]),
+        "messages_received",
+        ["type"],
         "Messages received, by type",
-        kinds().zip(received),
+        received,
     )?;
+
     let votes = [
         (["vote", "granted"], Kind::VoteGranted),
         (["vote", "refused"], Kind::VoteRefused),
@@ -334,123 +339,154 @@ fn network(page: &mut Page<'_>, Metrics { traffic, .. }: &Metrics) -> fmt::Resul
         (["pre_vote", "refused"], Kind::PreVoteRefused),
     ];
     let votes = votes.map(|(labels, kind)| {
-        (
-            labels.map(String::from),
-            count(&traffic.received[kind as usize]),
-        )
+        let count = atomic_counter(&traffic.received[kind as usize]);
+        (labels.map(String::from), count)
     });
     page.family(
-        ("votes", ["kind", "result"]),
+        "votes",
+        ["kind", "result"],
         "Votes and pre-votes received, by result",
         votes,
-    )?;
+    )
+}
+
+/// Encodes the counts of dropped datagrams, and of bytes on the network.
+fn datagrams(page: &mut Page<'_>, traffic: &Traffic) -> fmt::Result {
+    let mut dropped = Vec::new();
+    for (reason, count) in Dropped::VARIANTS.iter().zip(&traffic.dropped) {
+        dropped.push(([reason.to_string()], atomic_counter(count)));
+    }
     // `overflow` means that too many datagrams were waiting for the core.
-    let reasons = Dropped::VARIANTS
-        .iter()
-        .map(|reason| [reason.to_string()])
-        .chain([["overflow".into()]]);
-    let dropped = traffic
-        .dropped
-        .iter()
-        .chain([&traffic.overflowed])
-        .map(count);
+    dropped.push((["overflow".into()], atomic_counter(&traffic.overflowed)));
     page.family(
-        ("datagrams_dropped", ["reason"]),
+        "datagrams_dropped",
+        ["reason"],
         "Datagrams dropped, by reason",
-        reasons.zip(dropped),
+        dropped,
     )?;
+
     page.add(
         "network_peer_sent_bytes",
         "Bytes sent to other servers",
-        count(&traffic.sent_bytes),
+        atomic_counter(&traffic.sent_bytes),
     )?;
     page.add(
         "network_peer_received_bytes",
         "Bytes received from them",
-        count(&traffic.received_bytes),
+        atomic_counter(&traffic.received_bytes),
     )?;
     page.add(
         "network_unsent",
         "Messages that could not be sent",
-        count(&traffic.unsent),
+        atomic_counter(&traffic.unsent),
     )
 }
 
-fn peers(
-    page: &mut Page<'_>,
-    Metrics {
-        status,
-        now_us,
-        traffic,
-        ..
-    }: &Metrics,
-) -> fmt::Result {
-    let (known, to) = (traffic.by_peer(), |server: &NodeId| [server.to_string()]);
-    let mut gauges = |name, help, value: &dyn Fn(&Peer) -> Option<f64>| {
-        let values = known
+/// Encodes the round-trip time and the silence of each peer for which they are known.
+fn peer_times(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
+    let mut round_trips = Vec::new();
+    let mut silences = Vec::new();
+    for (server, peer) in metrics.traffic.by_peer() {
+        if let Some(mean) = peer.round_trip.mean() {
+            round_trips.push(([server.to_string()], real(mean.as_secs_f64())));
+        }
+        if let Some(heard_at) = peer.round_trip.heard_at() {
+            let age_us = metrics.now_us.saturating_sub(heard_at);
+            silences.push(([server.to_string()], real(seconds(age_us))));
+        }
+    }
+
+    let help = "Round-trip time to a peer, as a moving average";
+    page.family("peer_round_trip_time_seconds", ["to"], help, round_trips)?;
+    let help = "Time since the last datagram from a peer";
+    page.family("peer_heard_age_seconds", ["to"], help, silences)
+}
+
+/// Encodes the counters of each peer, and its replication lag.
+fn peer_counts(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
+    let peers = metrics.traffic.by_peer();
+    let mut add_counters = |name, help, value: fn(&Peer) -> u64| {
+        let counters = peers
             .iter()
-            .filter_map(|(server, peer)| Some((to(server), real(value(peer)?))));
-        page.family((name, ["to"]), help, values)
+            .map(|(server, peer)| ([server.to_string()], counter(value(peer))));
+        page.family(name, ["to"], help, counters)
     };
-    let round_trip = |peer: &Peer| Some(peer.round_trip.mean()?.as_secs_f64());
-    gauges(
-        "peer_round_trip_time_seconds",
-        "Round-trip time to a peer, as a moving average",
-        &round_trip,
-    )?;
-    let heard = |peer: &Peer| Some(seconds(now_us.saturating_sub(peer.round_trip.heard_at()?)));
-    gauges(
-        "peer_heard_age_seconds",
-        "Time since the last datagram from a peer",
-        &heard,
-    )?;
-    let mut counters = |name, help, value: fn(&Peer) -> u64| {
-        page.family(
-            (name, ["to"]),
-            help,
-            known
-                .iter()
-                .map(|(server, peer)| (to(server), counter(value(peer)))),
-        )
-    };
-    counters(
+    add_counters(
         "peer_datagrams_missing",
         "Datagrams of a peer that did not arrive",
         |peer| peer.missing,
     )?;
-    counters(
+    add_counters(
         "peer_datagrams_duplicate",
         "Duplicate datagrams from a peer",
         |peer| peer.duplicates,
     )?;
-    counters(
+    add_counters(
         "peer_restarts_seen",
         "Restarts of a peer that this server has seen",
         |peer| peer.restarts,
     )?;
-    let lag = |matched: u64| real(float(status.last.0.saturating_sub(matched)));
-    let lags = status
-        .progress
-        .iter()
-        .map(|(server, progress)| (to(server), lag(progress.match_index.0)));
-    page.family(
-        ("peer_match_lag", ["to"]),
-        "Entries that a peer may lack; only on the leader",
-        lags,
+
+    let status = &metrics.status;
+    let lags = status.progress.iter().map(|(server, progress)| {
+        let lag = status.last.0.saturating_sub(progress.match_index.0);
+        ([server.to_string()], real(float(lag)))
+    });
+    let help = "Entries that a peer may lack; only on the leader";
+    page.family("peer_match_lag", ["to"], help, lags)
+}
+
+fn faults(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
+    let counts = metrics.fired.counts().into_iter();
+    let fired = counts.map(|count| ([count.fault], counter(count.fired)));
+    page.family("faults_fired", ["fault"], "Injected faults, by kind", fired)
+}
+
+/// Encodes the resources that the process uses. A simulated server has no process.
+fn process(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
+    if metrics.pid.is_none() {
+        return Ok(());
+    }
+    let Some(usage) = resource_usage() else {
+        return Ok(());
+    };
+
+    page.add(
+        "process_cpu_seconds",
+        "CPU time used by this process",
+        ConstGauge::new(usage.cpu_seconds),
+    )?;
+    page.add(
+        "process_resident_memory_bytes",
+        "Resident memory of this process",
+        gauge(usage.resident_bytes),
     )
 }
 
-/// Returns CPU time in seconds and resident memory in bytes. `None` if the system has no Linux-style `/proc`.
-fn resource_usage() -> Option<(f64, u64)> {
+/// CPU time and memory that this process uses.
+struct ResourceUsage {
+    cpu_seconds: f64,
+    resident_bytes: u64,
+}
+
+/// Returns what this process uses, or `None` if the system has no Linux-style `/proc`.
+fn resource_usage() -> Option<ResourceUsage> {
     /// Clock ticks per second and page size that `/proc` uses, on the platforms we support.
     const TICKS: f64 = 100.0;
     const PAGE_BYTES: u64 = 4096;
+
     let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
     // The program name is in parentheses, and may itself contain spaces and parentheses.
-    let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
-    let ticks: u64 = fields.get(11)?.parse::<u64>().ok()? + fields.get(12)?.parse::<u64>().ok()?;
-    let pages: u64 = fields.get(21)?.parse().ok()?;
-    Some((float(ticks) / TICKS, pages * PAGE_BYTES))
+    let (_, after_name) = stat.rsplit_once(')')?;
+    let fields: Vec<&str> = after_name.split_whitespace().collect();
+
+    let user_ticks: u64 = fields.get(11)?.parse().ok()?;
+    let system_ticks: u64 = fields.get(12)?.parse().ok()?;
+    let resident_pages: u64 = fields.get(21)?.parse().ok()?;
+    Some(ResourceUsage {
+        cpu_seconds: float(user_ticks + system_ticks) / TICKS,
+        resident_bytes: resident_pages * PAGE_BYTES,
+    })
 }
 
 fn seconds(micros: u64) -> f64 {
@@ -459,6 +495,10 @@ fn seconds(micros: u64) -> f64 {
 
 fn counter(value: u64) -> ConstCounter {
     ConstCounter::new(value)
+}
+
+fn atomic_counter(value: &AtomicU64) -> ConstCounter {
+    counter(value.load(Ordering::Relaxed))
 }
 
 fn gauge(value: impl TryInto<i64>) -> ConstGauge {

@@ -43,11 +43,7 @@ impl Node {
     /// Handles a request for a promotion: refuses it, or begins a round.
     pub(super) fn promote(&mut self, now: Time, request_id: RequestId, learner: NodeId) {
         if !self.may_promote_after_round(learner) {
-            return self.ask(
-                now,
-                request_id,
-                Input::Reconfigure(Change::Promote(learner)),
-            );
+            return self.ask_to_promote(now, request_id, learner);
         }
         if self.is_silent(learner, now) {
             return self.refuse_unfit(now, request_id, learner);
@@ -85,22 +81,16 @@ impl Node {
 
             if !self.may_promote_after_round(learner) {
                 // The core says why not: this server no longer leads, or another change came first.
-                self.ask(
-                    now,
-                    request_id,
-                    Input::Reconfigure(Change::Promote(learner)),
-                );
+                self.ask_to_promote(now, request_id, learner);
             } else if began.after(self.timing.election()) <= now {
                 self.refuse_unfit(now, request_id, learner);
-            } else if let Some(through) =
-                probe.filter(|probe| self.has_acknowledged(learner, *probe))
+            } else if let Some(through) = probe
+                && self.has_acknowledged(learner, through)
             {
-                self.ask(
-                    now,
-                    request_id,
-                    Input::Reconfigure(Change::PromoteAfterRound { learner, through }),
-                );
+                let change = Change::PromoteAfterRound { learner, through };
+                self.ask(now, request_id, Input::Reconfigure(change));
             } else {
+                // The round goes on. If it has no probe yet, the learner may have answered by now.
                 let probe = probe.or_else(|| self.append_probe(now, learner));
                 self.rounds.push(Round { probe, ..round });
             }
@@ -114,26 +104,25 @@ impl Node {
 
         // The core says how many entries a learner lacks. But it would promote one that has all committed entries.
         if has_fallen_silent || self.has_acknowledged(learner, self.raft().commit()) {
-            self.output
-                .replies
-                .push((request_id, Reply::Silent(learner)));
+            self.reply(request_id, Reply::Silent(learner));
         } else {
-            self.ask(
-                now,
-                request_id,
-                Input::Reconfigure(Change::Promote(learner)),
-            );
+            self.ask_to_promote(now, request_id, learner);
         }
+    }
+
+    /// Asks the core for a promotion without a round, so that the client gets the core's own reason for a refusal.
+    fn ask_to_promote(&mut self, now: Time, request_id: RequestId, learner: NodeId) {
+        let change = Change::Promote(learner);
+        self.ask(now, request_id, Input::Reconfigure(change));
     }
 
     /// Returns whether nothing but the learner's progress stands in the way of its promotion.
     fn may_promote_after_round(&self, learner: NodeId) -> bool {
-        self.raft()
-            .check_change(&Change::PromoteAfterRound {
-                learner,
-                through: Index(0),
-            })
-            .is_ok()
+        let change = Change::PromoteAfterRound {
+            learner,
+            through: Index(0),
+        };
+        self.raft().check_change(&change).is_ok()
     }
 
     fn has_acknowledged(&self, learner: NodeId, index: Index) -> bool {

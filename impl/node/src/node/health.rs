@@ -16,12 +16,19 @@ pub enum Blockage {
     NoCommits,
 }
 
-/// What a server has last found out about its writes.
+/// Latest findings of a server about its writes.
 #[derive(Debug, Default)]
 pub(super) struct Health {
     blockage: Option<Blockage>,
-    /// commitIndex of a leader that has uncommitted entries, and the time since which they have waited behind it.
-    waiting: Option<(Index, Time)>,
+    /// Set while this server leads and has uncommitted entries.
+    waiting: Option<Waiting>,
+}
+
+/// A leader's commitIndex, and the time since which entries have waited behind it.
+#[derive(Clone, Copy, Debug)]
+struct Waiting {
+    commit: Index,
+    since: Time,
 }
 
 impl Node {
@@ -34,14 +41,17 @@ impl Node {
     pub(super) fn check_health(&mut self, now: Time) {
         let commit = self.raft().commit();
         let has_uncommitted = self.raft().is_leader() && commit < self.raft().log().last().index;
-        let unchanged = self.health.waiting.filter(|(then, _)| *then == commit);
-        self.health.waiting = has_uncommitted.then_some(unchanged.unwrap_or((commit, now)));
+        self.health.waiting = match self.health.waiting {
+            _ if !has_uncommitted => None,
+            Some(waiting) if waiting.commit == commit => Some(waiting),
+            _ => Some(Waiting { commit, since: now }),
+        };
 
         let patience = Span(self.timing.election().0 * STALL_TIMEOUTS);
         let is_stalled = self
             .health
             .waiting
-            .is_some_and(|(_, since)| since.after(patience) <= now);
+            .is_some_and(|waiting| waiting.since.after(patience) <= now);
 
         self.health.blockage = if self.is_stuck_without_snapshot(now) {
             Some(Blockage::DiskFull)

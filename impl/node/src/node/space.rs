@@ -20,8 +20,16 @@ pub(super) struct Space {
     /// True if the last attempt to take or receive a snapshot has found the disk full.
     pub has_snapshot_failed: bool,
     log: LogBytes,
-    /// Start of the log when its length last caused a snapshot, and the time of that.
-    forced: Option<(Index, Time)>,
+    /// Last snapshot that the length of the log has caused.
+    forced: Option<ForcedSnapshot>,
+}
+
+/// Attempt to take a snapshot because the log is too long.
+#[derive(Clone, Copy, Debug)]
+struct ForcedSnapshot {
+    /// Start of the log at that time.
+    base: Index,
+    began: Time,
 }
 
 /// Running totals of the disk space of a log's entries, so that no request has to walk through the log.
@@ -70,9 +78,10 @@ impl Node {
 
     /// Returns the quota that is in force: the smallest one of the members.
     pub fn quota(&self) -> Quota {
-        self.space
-            .strictest
-            .map_or(self.space.own_quota, |(_, quota)| quota)
+        match self.space.strictest {
+            Some((_, quota)) => quota,
+            None => self.space.own_quota,
+        }
     }
 
     /// Returns this server's own quota.
@@ -111,8 +120,7 @@ impl Node {
             }
             Request::Execute(Command::Execute { request, operation }) => {
                 let is_pipelined = request.is_some_and(|sent| sent.unanswered < sent.sequence);
-                let refusal = self.refuse_operation(operation);
-                refusal
+                self.refuse_operation(operation)
                     .or_else(|| self.refuse_response(is_pipelined))
                     .or_else(|| self.refuse_entry())
             }
@@ -130,7 +138,9 @@ impl Node {
             _ => None,
         };
 
-        self.counters.over_quota += u64::from(matches!(refusal, Some(Reply::OverQuota(_))));
+        if matches!(refusal, Some(Reply::OverQuota(_))) {
+            self.counters.over_quota += 1;
+        }
         refusal
     }
 
@@ -163,20 +173,16 @@ impl Node {
             return None;
         }
 
-        let unapplied = self
-            .raft()
-            .log()
-            .last()
-            .index
-            .0
-            .saturating_sub(self.store.applied().index.0);
+        let last = self.raft().log().last().index;
+        let unapplied = last.0.saturating_sub(self.store.applied().index.0);
         let is_full = self.store.kept_responses() + unapplied >= responses_max;
         is_full.then_some(Reply::OverQuota(Exceeded::Responses))
     }
 
     /// Refuses any new entry while the log is at its limit.
     fn refuse_entry(&self) -> Option<Reply> {
-        (self.space.log.total() >= self.log_bytes_max()).then_some(Reply::OverQuota(Exceeded::Log))
+        let is_full = self.space.log.total() >= self.log_bytes_max();
+        is_full.then_some(Reply::OverQuota(Exceeded::Log))
     }
 
     /// Returns whether an input brings entries that this follower has no room for until its snapshot is finished. The
@@ -190,7 +196,7 @@ impl Node {
         }
         self.space.log.update(self.driver.raft().log());
 
-        // The margin lets a follower keep up with a leader that is at its own limit.
+        // A follower may hold one and a half times the limit, so that it keeps up with a leader that is at its own.
         let is_too_long = self.space.log.total() / 3 >= self.log_bytes_max() / 2;
         is_too_long && self.is_snapshot_urgent()
     }
@@ -208,16 +214,17 @@ impl Node {
         let is_pausing = self
             .space
             .forced
-            .is_some_and(|(then, at)| then == base && now < at.after(pause));
+            .is_some_and(|forced| forced.base == base && now < forced.began.after(pause));
         if !is_pausing && self.driver.ask_for_snapshot() {
-            self.space.forced = Some((base, now));
+            self.space.forced = Some(ForcedSnapshot { base, began: now });
         }
     }
 
     /// Returns whether a snapshot would replace half of the longest log.
     fn is_snapshot_urgent(&self) -> bool {
-        let applied = self.space.log.total() - self.space.log.after(self.store.applied().index);
-        applied >= self.log_bytes_max() / 2
+        let unapplied_bytes = self.space.log.after(self.store.applied().index);
+        let applied_bytes = self.space.log.total() - unapplied_bytes;
+        applied_bytes >= self.log_bytes_max() / 2
     }
 
     /// Returns the length of the log at which a leader appends no more. The store can exceed the quota, if that was
@@ -263,6 +270,7 @@ impl LogBytes {
         self.end() - before.unwrap_or(self.compacted)
     }
 
+    /// Returns the running total up to the last entry, which includes compacted entries.
     fn end(&self) -> u64 {
         self.totals.back().copied().unwrap_or(self.compacted)
     }

@@ -68,10 +68,10 @@ impl HostPort {
 
     /// Returns whether others can send to this address: the port is not 0, and the host is not `0.0.0.0` or `::`.
     pub fn is_specific(&self) -> bool {
-        let is_specific = |address: SocketAddr| {
-            address.port() != 0 && !address.ip().to_canonical().is_unspecified()
-        };
-        !matches!(self.0, Form::Name(_, 0)) && self.socket_addr().is_none_or(is_specific)
+        match self.socket_addr() {
+            Some(address) => address.port() != 0 && !address.ip().to_canonical().is_unspecified(),
+            None => self.port() != 0,
+        }
     }
 
     /// Returns whether the host is `localhost` or a loopback address.
@@ -82,21 +82,24 @@ impl HostPort {
                 .is_some_and(|address| address.ip().is_loopback())
     }
 
+    /// Returns the address of a host name, if that is valid.
     fn named(name: &str, port: u16) -> Result<HostPort, HostPortError> {
         // Names of containers may have underscores.
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
         let is_label =
             |label: &str| (1..=63).contains(&label.len()) && label.bytes().all(is_allowed);
-        let mut labels = name.strip_suffix('.').unwrap_or(name).rsplit('.');
+        let labels: Vec<&str> = name.strip_suffix('.').unwrap_or(name).split('.').collect();
+        if name.len() > NAME_BYTES_MAX || !labels.iter().copied().all(is_label) {
+            return Err(HostPortError);
+        }
+
         // A name that ends in a number is a mistyped IP address.
-        let ends_in_word = labels
-            .clone()
-            .take(1)
-            .any(|last| !last.bytes().all(|byte| byte.is_ascii_digit()));
-        let is_valid = name.len() <= NAME_BYTES_MAX && ends_in_word && labels.all(is_label);
-        is_valid
-            .then(|| HostPort(Form::Name(name.to_ascii_lowercase().into(), port)))
-            .ok_or(HostPortError)
+        let is_number = |label: &str| label.bytes().all(|byte| byte.is_ascii_digit());
+        if labels.last().copied().is_some_and(is_number) {
+            return Err(HostPortError);
+        }
+
+        Ok(HostPort(Form::Name(name.to_ascii_lowercase().into(), port)))
     }
 }
 
@@ -113,10 +116,13 @@ impl FromStr for HostPort {
     type Err = HostPortError;
 
     fn from_str(text: &str) -> Result<HostPort, HostPortError> {
-        text.parse::<SocketAddr>().map(HostPort::from).or_else(|_| {
-            let (name, port) = text.split_once(':').ok_or(HostPortError)?;
-            HostPort::named(name, port.parse().map_err(|_| HostPortError)?)
-        })
+        if let Ok(address) = text.parse::<SocketAddr>() {
+            return Ok(address.into());
+        }
+
+        let (name, port) = text.split_once(':').ok_or(HostPortError)?;
+        let port = port.parse().map_err(|_| HostPortError)?;
+        HostPort::named(name, port)
     }
 }
 
@@ -147,11 +153,12 @@ impl<'de> Deserialize<'de> for HostPort {
                 .parse()
                 .map_err(de::Error::custom);
         }
-        let read = HostPort(Form::deserialize(deserializer)?);
+
         // Each address has exactly one encoding, so a name must be valid and in lower case.
-        let is_valid = read.name().is_none() || read.to_string().parse().as_ref() == Ok(&read);
-        is_valid
-            .then_some(read)
-            .ok_or_else(|| de::Error::custom(HostPortError))
+        let address = HostPort(Form::deserialize(deserializer)?);
+        if address.name().is_some() && address.to_string().parse().as_ref() != Ok(&address) {
+            return Err(de::Error::custom(HostPortError));
+        }
+        Ok(address)
     }
 }

@@ -41,34 +41,68 @@ impl Damage {
             return Ok(None);
         };
 
-        let (name, at, bytes) = match self {
+        let patch = match self {
             Damage::LastSegment => {
                 disk.remove(&last)?;
-                return disk.sync().map(|()| Some((last, 0)));
+                disk.sync()?;
+                return Ok(Some((last, 0)));
             }
-            Damage::Zeros => {
-                let bytes = disk.read(&last, u64::MAX)?;
-                let at =
-                    (random % used(&bytes).max(1) / SECTOR_BYTES * SECTOR_BYTES).max(HEADER_BYTES);
-                (last, at, vec![0; bytes.len().saturating_sub(at)])
-            }
-            Damage::Bit | Damage::Snapshot => {
-                let files = names
-                    .into_iter()
-                    .map(|name| Ok((disk.read(&name, u64::MAX)?, name)));
-                let mut files = files.collect::<io::Result<Vec<_>>>()?;
-                files.retain(|(bytes, _)| used(bytes) > 0);
-                let Some((bytes, name)) = files.get(random / 8 % files.len().max(1)) else {
-                    return Ok(None);
-                };
-                let at = random / 8 / files.len() % used(bytes);
-                (name.clone(), at, vec![bytes[at] ^ 1 << (random % 8)])
-            }
+            Damage::Zeros => Some(zeros(disk, last, random)?),
+            Damage::Bit | Damage::Snapshot => flipped_bit(disk, names, random)?,
         };
-        let mut file = disk.open(&name)?;
-        file.write_at(at as u64, &bytes)?;
-        file.sync().map(|()| Some((name, at)))
+        let Some(patch) = patch else {
+            return Ok(None);
+        };
+
+        let mut file = disk.open(&patch.name)?;
+        file.write_at(patch.offset as u64, &patch.bytes)?;
+        file.sync()?;
+        Ok(Some((patch.name, patch.offset)))
     }
+}
+
+/// Bytes that overwrite a part of a file.
+struct Patch {
+    name: String,
+    offset: usize,
+    bytes: Vec<u8>,
+}
+
+/// Returns zeros for a segment, from one of its used sectors to its end. The header stays intact.
+fn zeros(disk: &impl Disk, name: String, random: usize) -> io::Result<Patch> {
+    let contents = disk.read(&name, u64::MAX)?;
+    let sector = random % used(&contents).max(1) / SECTOR_BYTES;
+    let offset = (sector * SECTOR_BYTES).max(HEADER_BYTES);
+    let bytes = vec![0; contents.len().saturating_sub(offset)];
+    Ok(Patch {
+        name,
+        offset,
+        bytes,
+    })
+}
+
+/// Returns a used byte of one of these files, with one bit flipped. Returns `None` if no file has a used byte.
+fn flipped_bit(disk: &impl Disk, names: Vec<String>, random: usize) -> io::Result<Option<Patch>> {
+    let mut files = Vec::new();
+    for name in names {
+        let contents = disk.read(&name, u64::MAX)?;
+        if used(&contents) > 0 {
+            files.push((name, contents));
+        }
+    }
+    if files.is_empty() {
+        return Ok(None);
+    }
+
+    // One random number makes three choices: the bit, the file, and the byte.
+    let bit = random % 8;
+    let (name, contents) = &files[random / 8 % files.len()];
+    let offset = random / 8 / files.len() % used(contents);
+    Ok(Some(Patch {
+        name: name.clone(),
+        offset,
+        bytes: vec![contents[offset] ^ (1 << bit)],
+    }))
 }
 
 /// Returns the length of a file without the free space at its end.

@@ -134,28 +134,30 @@ impl fmt::Display for Recovery {
         if self.is_new {
             return f.write_str("nothing: it is new");
         }
+
         write!(
             f,
             "{} records, {} bytes, in {} segments",
             self.records, self.bytes, self.segments
         )?;
-        self.snapshot
-            .map_or(Ok(()), |last| write!(f, " after a snapshot up to {last}"))?;
-        let torn = self.torn.as_ref();
-        torn.map_or(Ok(()), |torn| {
+        if let Some(last) = self.snapshot {
+            write!(f, " after a snapshot up to {last}")?;
+        }
+        if let Some(Torn { file, offset }) = &self.torn {
             write!(
                 f,
-                "; removed an incomplete record from {} at byte {}",
-                torn.file, torn.offset
-            )
-        })
+                "; removed an incomplete record from {file} at byte {offset}"
+            )?;
+        }
+        Ok(())
     }
 }
 
 impl OpenError {
-    pub(super) fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> OpenError {
+    /// Returns a function that adds the failed operation to an error of the operating system.
+    pub(super) fn io(operation: impl Into<String>) -> impl FnOnce(io::Error) -> OpenError {
         move |error| OpenError::Io {
-            operation: doing.into(),
+            operation: operation.into(),
             error,
         }
     }
@@ -163,39 +165,33 @@ impl OpenError {
 
 impl From<OpenError> for Failure {
     fn from(error: OpenError) -> Failure {
-        let failure = if matches!(error, OpenError::Io { .. }) {
-            Failure::io
+        if matches!(error, OpenError::Io { .. }) {
+            Failure::io(error.to_string())
         } else {
-            Failure::data
-        };
-        failure(error.to_string())
+            Failure::data(error.to_string())
+        }
     }
 }
 
 impl From<WriteError> for OpenError {
-    fn from(
-        WriteError {
-            operation: doing,
-            error,
-            is_full,
-        }: WriteError,
-    ) -> OpenError {
-        let advice = if is_full {
+    fn from(failed: WriteError) -> OpenError {
+        let advice = if failed.is_full {
             ": free some disk space, and try again"
         } else {
             ""
         };
         OpenError::Io {
-            operation: doing,
-            error: io::Error::other(format!("{error}{advice}")),
+            operation: failed.operation,
+            error: io::Error::other(format!("{}{advice}", failed.error)),
         }
     }
 }
 
 impl WriteError {
-    pub(crate) fn of(doing: impl Into<String>) -> impl FnOnce(io::Error) -> WriteError {
+    /// Returns a function that adds the failed operation to an error of the operating system.
+    pub(crate) fn of(operation: impl Into<String>) -> impl FnOnce(io::Error) -> WriteError {
         move |error| WriteError {
-            operation: doing.into(),
+            operation: operation.into(),
             error: error.to_string(),
             is_full: matches!(
                 error.kind(),

@@ -14,7 +14,7 @@ pub struct Inspected {
     pub identity: Identity,
     /// State from which the server would start.
     pub durable: Durable,
-    /// What the server knows of its own writes, of its peers', and of its cluster.
+    /// Ids of the server's own writes and of its peers', and the founding id of its cluster.
     pub known: KnownWrites,
     /// Summary of the recovery.
     pub recovery: Recovery,

@@ -58,6 +58,15 @@ pub struct Last {
     pub payloads: Vec<Vec<u8>>,
 }
 
+/// Part that a segment plays in a recovery.
+#[derive(Clone, Copy)]
+struct Placement {
+    number: u64,
+    /// For a segment before the checkpoint, the last index of the snapshot. Only the entries after it count.
+    only_entries_after: Option<Index>,
+    is_last: bool,
+}
+
 /// Reads a log without changing it, and calls `show` for each valid record.
 ///
 /// # Errors
@@ -75,66 +84,77 @@ pub fn recover<D: Disk>(
         .iter()
         .filter_map(|name| segment_number(name))
         .collect();
-    let newest = names.iter().filter_map(|name| marker_number(name)).max();
-    if let Some(missing) = newest.filter(|newest| numbers.last() < Some(newest)) {
-        return Err(OpenError::Missing(segment_name(missing)));
+
+    // Without the marker, a log that has lost its last segments would look complete.
+    let marked = names.iter().filter_map(|name| marker_number(name)).max();
+    let last_number = numbers.last().copied();
+    if let Some(marked) = marked
+        && last_number.is_none_or(|last| last < marked)
+    {
+        return Err(OpenError::Missing(segment_name(marked)));
     }
+
     let Some(checkpoint) = last_checkpoint(disk, identity, &numbers)? else {
         return new_log(names);
     };
-    let (first, base) = (checkpoint.entries_from, checkpoint.snapshot);
+    let first = checkpoint.entries_from;
     if first > checkpoint.number {
         return Err(OpenError::Contradictory {
             file: segment_name(checkpoint.number),
             record: 1,
         });
     }
+
+    // The segments before the checkpoint only supply entries. From the checkpoint on, every write is replayed.
     let mut recovered = Recovered::default();
-    for number in first..=numbers.last().copied().unwrap_or(first) {
+    for number in first..=last_number.unwrap_or(first) {
         if number == checkpoint.number {
             recovered.begin(&checkpoint)?;
         }
-        let before = (number < checkpoint.number).then_some(base.index);
-        recovered.segment(
-            disk,
-            (identity, number),
-            before,
-            numbers.last() == Some(&number),
-            show,
-        )?;
+        let placement = Placement {
+            number,
+            only_entries_after: (number < checkpoint.number).then_some(checkpoint.snapshot.index),
+            is_last: last_number == Some(number),
+        };
+        recovered.replay_segment(disk, identity, placement, show)?;
     }
+    if let Some(snapshot) = &recovered.durable.snapshot {
+        verify(disk, snapshot)?;
+    }
+
+    recovered.leftovers = names;
     recovered
-        .durable
-        .snapshot
-        .as_ref()
-        .map_or(Ok(()), |snapshot| verify(disk, snapshot))?;
-    let is_leftover = |name: &String| {
-        let is_other_snapshot = snapshot_index(name).is_some() && *name != snapshot_name(base);
-        segment_number(name).is_some_and(|number| number < first)
-            || is_other_snapshot
-            || name.ends_with(UNFINISHED)
-    };
-    recovered.leftovers = names.into_iter().filter(is_leftover).collect();
+        .leftovers
+        .retain(|name| is_leftover(name, &checkpoint));
     Ok(recovered)
+}
+
+/// Returns whether a log with this checkpoint no longer needs the file `name`.
+fn is_leftover(name: &str, checkpoint: &Header) -> bool {
+    let is_old_segment =
+        segment_number(name).is_some_and(|number| number < checkpoint.entries_from);
+    let is_other_snapshot =
+        snapshot_index(name).is_some() && name != snapshot_name(checkpoint.snapshot);
+    is_old_segment || is_other_snapshot || name.ends_with(UNFINISHED)
 }
 
 /// Checks that the file of a snapshot has the length and the checksum that the log has recorded.
 pub fn verify(disk: &impl Disk, snapshot: &Snapshot) -> Result<(), OpenError> {
     const SLICE_BYTES: u64 = 1 << 20;
-    let (file, end) = (
-        snapshot_name(snapshot.last),
-        snapshot.length.saturating_sub(4),
-    );
+
+    // The last four bytes of the file are the checksum of all others.
+    let file = snapshot_name(snapshot.last);
+    let end = snapshot.length.saturating_sub(4);
     let mut checksum = 0;
-    for offset in (0..end.div_ceil(SLICE_BYTES)).map(|slice| slice * SLICE_BYTES) {
-        checksum = crc32c::crc32c_append(
-            checksum,
-            &read(disk, &file, offset, SLICE_BYTES.min(end - offset))?,
-        );
+    for slice in 0..end.div_ceil(SLICE_BYTES) {
+        let offset = slice * SLICE_BYTES;
+        let bytes = read(disk, &file, offset, SLICE_BYTES.min(end - offset))?;
+        checksum = crc32c::crc32c_append(checksum, &bytes);
     }
-    if *snapshot.reference == checksum.to_le_bytes()
-        && read(disk, &file, end, 5)? == checksum.to_le_bytes()
-    {
+
+    // Asking for five bytes also finds a file that is too long.
+    let checksum = checksum.to_le_bytes();
+    if *snapshot.reference == checksum && read(disk, &file, end, 5)? == checksum {
         return Ok(());
     }
     Err(OpenError::Damaged {
@@ -158,6 +178,7 @@ fn new_log(names: Vec<String>) -> Result<Recovered, OpenError> {
     if let Some(foreign) = names.iter().find(|name| !name.ends_with(UNFINISHED)) {
         return Err(OpenError::NoLog(foreign.clone()));
     }
+
     let report = Recovery {
         is_new: true,
         ..Recovery::default()
@@ -181,9 +202,12 @@ fn last_checkpoint<D: Disk>(
             return Ok(Some(header));
         }
     }
-    numbers.first().map_or(Ok(None), |first| {
-        Err(OpenError::Missing(segment_name(first.saturating_sub(1))))
-    })
+
+    // Every log has a checkpoint, so it must have been in an earlier segment.
+    match numbers.first() {
+        Some(first) => Err(OpenError::Missing(segment_name(first.saturating_sub(1)))),
+        None => Ok(None),
+    }
 }
 
 /// Returns the owner of a log, according to its newest segment. Returns `None` if there is no segment.
@@ -195,13 +219,10 @@ pub fn owner<D: Disk>(disk: &D) -> Result<Option<Identity>, OpenError> {
     let names = disk
         .names()
         .map_err(OpenError::io("listing the directory"))?;
-    let Some(file) = names
-        .iter()
-        .rev()
-        .find(|name| segment_number(name).is_some())
-    else {
+    let Some(file) = names.iter().rfind(|name| segment_number(name).is_some()) else {
         return Ok(None);
     };
+
     let head = read(disk, file, 0, HEADER_BYTES as u64)?;
     Header::decode(file, &head).map(|header| Some(header.identity))
 }
@@ -216,6 +237,7 @@ fn read_segment<D: Disk>(
     let file = segment_name(number);
     let bytes = read(disk, &file, 0, len_max)?;
     let header = Header::decode(&file, &bytes)?;
+
     if header.identity != identity {
         return Err(OpenError::Foreign {
             file,
@@ -223,6 +245,7 @@ fn read_segment<D: Disk>(
             expected: identity,
         });
     }
+
     let damaged = |what| OpenError::Damaged {
         file: file.clone(),
         offset: 0,
@@ -252,74 +275,56 @@ fn read<D: Disk>(disk: &D, file: &str, offset: u64, len_max: u64) -> Result<Vec<
 impl Recovered {
     /// Starts the log at a checkpoint, with the entries from earlier segments that follow its snapshot.
     fn begin(&mut self, checkpoint: &Header) -> Result<(), OpenError> {
-        let (base, entries) = (checkpoint.snapshot, std::mem::take(&mut self.earlier));
+        let base = checkpoint.snapshot;
+        let entries = std::mem::take(&mut self.earlier);
         if !is_continuation(base, &entries) {
             return Err(OpenError::Contradictory {
                 file: segment_name(checkpoint.number),
                 record: 1,
             });
         }
+
         self.durable.log = Log::starting_after(base);
         self.durable.log.replace_after(base.index, &entries);
         self.report.snapshot = Some(base).filter(|base| *base != LogId::ZERO);
         Ok(())
     }
 
-    /// Reads a segment. If it is before the checkpoint, only the entries after the index `before` count.
-    fn segment<D: Disk>(
+    /// Reads a segment, and applies its records.
+    fn replay_segment<D: Disk>(
         &mut self,
         disk: &D,
-        (identity, number): (Identity, u64),
-        before: Option<Index>,
-        is_last: bool,
+        identity: Identity,
+        placement: Placement,
         show: &mut dyn FnMut(&Record<'_>),
     ) -> Result<(), OpenError> {
-        let file = segment_name(number);
-        let (header, bytes) = read_segment(disk, identity, number, u64::MAX)?;
-        let (seed, initial_end) = (
-            header.seed(),
-            usize::try_from(header.initial_end).unwrap_or(usize::MAX),
-        );
-        let (mut at, mut record, mut payloads) = (HEADER_BYTES, 0, Vec::new());
-        loop {
-            record += 1;
+        let file = segment_name(placement.number);
+        let (header, bytes) = read_segment(disk, identity, placement.number, u64::MAX)?;
+        let seed = header.seed();
+        let initial_end = usize::try_from(header.initial_end).unwrap_or(usize::MAX);
+
+        let mut payloads = Vec::new();
+        let mut offset = HEADER_BYTES;
+        for record in 1_u64.. {
             let damaged = |what| OpenError::Damaged {
                 file: file.clone(),
-                offset: at as u64,
+                offset: offset as u64,
                 record,
                 what,
             };
-            match frame::read(&bytes, seed, at) {
-                Found::Record { payload, next } => {
-                    let writes =
-                        self.apply(&payload, before)
-                            .ok_or_else(|| OpenError::Contradictory {
-                                file: file.clone(),
-                                record,
-                            })?;
-                    self.starts.note(number, &writes);
-                    show(&Record {
-                        file: &file,
-                        offset: at as u64,
-                        record,
-                        writes: &writes,
-                    });
-                    self.report.records += 1;
-                    self.report.bytes += (next - at) as u64;
-                    at = next;
-                    if is_last {
-                        payloads.push(payload);
-                    }
-                }
+
+            // The records may end only in free space, or in one that a crash has torn before it was synced.
+            let (payload, next) = match frame::read(&bytes, seed, offset) {
+                Found::Record { payload, next } => (payload, next),
                 Found::Damaged(what) => return Err(damaged(what)),
-                _ if at < initial_end => {
+                Found::End | Found::Torn if offset < initial_end => {
                     return Err(damaged("it had been synced when the segment was created"));
                 }
                 Found::End => break,
-                Found::Torn if is_last => {
+                Found::Torn if placement.is_last => {
                     self.report.torn = Some(Torn {
-                        file: file.clone(),
-                        offset: at as u64,
+                        file,
+                        offset: offset as u64,
                     });
                     break;
                 }
@@ -328,38 +333,52 @@ impl Recovered {
                         "it had been synced, because a later segment exists",
                     ));
                 }
+            };
+
+            let Some(writes) = self.apply(&payload, placement.only_entries_after) else {
+                return Err(OpenError::Contradictory { file, record });
+            };
+            self.starts.note(placement.number, &writes);
+            show(&Record {
+                file: &file,
+                offset: offset as u64,
+                record,
+                writes: &writes,
+            });
+
+            self.report.records += 1;
+            self.report.bytes += (next - offset) as u64;
+            if placement.is_last {
+                payloads.push(payload);
             }
+            offset = next;
         }
+
         self.report.segments += 1;
         self.last = Some(Last { header, payloads });
         Ok(())
     }
 
     /// Applies a record, and returns its writes. Returns `None` if the record is invalid or contradicts earlier ones.
-    fn apply(&mut self, payload: &[u8], before: Option<Index>) -> Option<Vec<Write>> {
-        let ((writes, known), []) =
-            postcard::take_from_bytes::<(Vec<Write>, KnownWrites)>(payload).ok()?
-        else {
+    fn apply(&mut self, payload: &[u8], only_entries_after: Option<Index>) -> Option<Vec<Write>> {
+        let ((writes, known), rest) =
+            postcard::take_from_bytes::<(Vec<Write>, KnownWrites)>(payload).ok()?;
+        if !rest.is_empty() {
             return None;
-        };
-        if let Some(base) = before {
+        }
+
+        if let Some(base) = only_entries_after {
             for write in &writes {
                 self.collect(write, base);
             }
             return Some(writes);
         }
+
         self.known.extend(&known);
         for write in &writes {
-            let log = &self.durable.log;
-            let follows = match write {
-                Write::Vote { .. } | Write::Promise(_) => true,
-                Write::Log { after, entries } => {
-                    let prev = log.term_at(*after).map(|term| LogId::new(term, *after));
-                    prev.is_some_and(|prev| is_continuation(prev, entries))
-                }
-                Write::Snapshot(snapshot) => snapshot.last == log.base(),
-            };
-            follows.then_some(())?;
+            if !can_follow(&self.durable.log, write) {
+                return None;
+            }
             self.durable.apply(write);
         }
         Some(writes)
@@ -370,18 +389,28 @@ impl Recovered {
     /// Until the first write that reaches back to `base`, these may have gaps, or conflict with the snapshot. That write
     /// replaces them all.
     fn collect(&mut self, write: &Write, base: Index) {
-        if let Write::Log { after, entries } = write {
-            self.earlier.truncate(
-                self.earlier
-                    .partition_point(|entry| entry.id.index <= *after),
-            );
-            self.earlier.extend(
-                entries
-                    .iter()
-                    .filter(|entry| entry.id.index > base)
-                    .cloned(),
-            );
-        }
+        let Write::Log { after, entries } = write else {
+            return;
+        };
+
+        let kept = self
+            .earlier
+            .partition_point(|entry| entry.id.index <= *after);
+        self.earlier.truncate(kept);
+        let after_base = entries.iter().filter(|entry| entry.id.index > base);
+        self.earlier.extend(after_base.cloned());
+    }
+}
+
+/// Returns whether a write is consistent with the log that the writes before it have produced.
+fn can_follow(log: &Log, write: &Write) -> bool {
+    match write {
+        Write::Vote { .. } | Write::Promise(_) => true,
+        Write::Log { after, entries } => match log.term_at(*after) {
+            Some(term) => is_continuation(LogId::new(term, *after), entries),
+            None => false,
+        },
+        Write::Snapshot(snapshot) => snapshot.last == log.base(),
     }
 }
 
@@ -390,10 +419,8 @@ impl Starts {
     pub fn note(&mut self, number: u64, writes: &[Write]) {
         for write in writes {
             if let Write::Log { after, .. } = *write {
-                self.0
-                    .entry(number)
-                    .and_modify(|lowest| *lowest = after.min(*lowest))
-                    .or_insert(after);
+                let lowest = self.0.entry(number).or_insert(after);
+                *lowest = after.min(*lowest);
             }
         }
     }
@@ -419,18 +446,19 @@ pub fn checkpoint(durable: &Durable, has_entries: bool) -> Vec<Write> {
         term: durable.term,
         voted_for: durable.voted_for,
     });
+
     let after = if has_entries {
-        durable.log.base()
+        durable.log.base().index
     } else {
-        durable.log.last()
-    }
-    .index;
+        durable.log.last().index
+    };
     if !durable.log.entries().is_empty() {
         writes.push(Write::Log {
             after,
             entries: durable.log.after(after, usize::MAX).to_vec(),
         });
     }
+
     if durable.promise != Span(0) {
         writes.push(Write::Promise(durable.promise));
     }

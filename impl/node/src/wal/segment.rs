@@ -67,7 +67,8 @@ pub fn snapshot_name(last: LogId) -> String {
 
 /// Parses the file name of a snapshot into the index of its last entry.
 pub fn snapshot_index(name: &str) -> Option<Index> {
-    number_after("snapshot-", name.rsplit_once('-')?.0).map(Index)
+    let (without_term, _) = name.rsplit_once('-')?;
+    number_after("snapshot-", without_term).map(Index)
 }
 
 /// Returns the name of the empty file that shows that this segment has existed.
@@ -98,6 +99,7 @@ impl Header {
         let mut bytes = [0; HEADER_BYTES];
         bytes[..8].copy_from_slice(MAGIC);
         bytes[8..12].copy_from_slice(&FORMAT.to_le_bytes());
+
         bytes[16..32].copy_from_slice(&self.identity.cluster.to_le_bytes());
         let words = [
             self.identity.server.0,
@@ -107,11 +109,13 @@ impl Header {
             self.snapshot.index.0,
             self.snapshot.term.0,
         ];
-        for (at, word) in words.into_iter().enumerate() {
-            bytes[32 + 8 * at..40 + 8 * at].copy_from_slice(&word.to_le_bytes());
+        for (index, word) in words.into_iter().enumerate() {
+            let offset = 32 + 8 * index;
+            bytes[offset..offset + 8].copy_from_slice(&word.to_le_bytes());
         }
         bytes[80] = u8::from(self.is_checkpoint);
         bytes[88..96].copy_from_slice(&self.entries_from.to_le_bytes());
+
         let check = crc32c::crc32c(&bytes[16..]);
         bytes[12..16].copy_from_slice(&check.to_le_bytes());
         bytes
@@ -129,13 +133,17 @@ impl Header {
             record: 0,
             what,
         };
+
         let head = bytes
             .get(..HEADER_BYTES)
             .ok_or_else(|| damaged("its header is incomplete"))?;
         if &head[..8] != MAGIC {
             return Err(damaged("it is not a segment"));
         }
-        let (found, check) = (u32_at(head, 8), u32_at(head, 12));
+
+        // No version has written format 0, so that is damage.
+        let found = u32_at(head, 8);
+        let checksum = u32_at(head, 12);
         if found != FORMAT && found != 0 {
             return Err(OpenError::Format {
                 file: file.to_string(),
@@ -143,9 +151,10 @@ impl Header {
                 known: FORMAT,
             });
         }
-        if found == 0 || crc32c::crc32c(&head[16..]) != check {
+        if found == 0 || crc32c::crc32c(&head[16..]) != checksum {
             return Err(damaged("its header does not match its checksum"));
         }
+
         Ok(Header {
             identity: identity_at(head, 16),
             number: u64_at(head, 40),
@@ -163,16 +172,20 @@ impl Header {
     }
 }
 
-/// Returns the 8-byte integer at offset `at`. All of it must be within `bytes`.
-fn u64_at(bytes: &[u8], at: usize) -> u64 {
-    u64::from_le_bytes(bytes[at..at + 8].try_into().expect("eight bytes"))
+/// Returns the 8-byte integer at `offset`. All of it must be within `bytes`.
+fn u64_at(bytes: &[u8], offset: usize) -> u64 {
+    u64::from_le_bytes(bytes[offset..offset + 8].try_into().expect("eight bytes"))
 }
 
-/// Returns the cluster and the server at offset `at`.
-fn identity_at(bytes: &[u8], at: usize) -> Identity {
-    let cluster = u128::from_le_bytes(bytes[at..at + 16].try_into().expect("sixteen bytes"));
+/// Returns the cluster and the server at `offset`.
+fn identity_at(bytes: &[u8], offset: usize) -> Identity {
+    let cluster = u128::from_le_bytes(
+        bytes[offset..offset + 16]
+            .try_into()
+            .expect("sixteen bytes"),
+    );
     Identity {
         cluster,
-        server: NodeId(u64_at(bytes, at + 16)),
+        server: NodeId(u64_at(bytes, offset + 16)),
     }
 }

@@ -69,6 +69,8 @@ impl Arrivals {
         if incarnation < self.incarnation {
             return Arrival::Outdated;
         }
+
+        // A new incarnation numbers its datagrams anew.
         if incarnation > self.incarnation {
             let is_known = self.incarnation > 0;
             *self = Arrivals {
@@ -83,6 +85,7 @@ impl Arrivals {
                 Arrival::New { skipped: 0 }
             };
         }
+
         if sequence > self.highest {
             let skipped = sequence - self.highest - 1;
             self.clear(self.highest / WORD_BITS, sequence / WORD_BITS);
@@ -90,10 +93,12 @@ impl Arrivals {
             self.mark(sequence);
             return Arrival::New { skipped };
         }
+
         if self.highest - sequence >= WINDOW {
             return Arrival::Old;
         }
-        if self.mark(sequence) {
+        let was_seen = self.mark(sequence);
+        if was_seen {
             Arrival::Duplicate
         } else {
             Arrival::Late
@@ -102,10 +107,8 @@ impl Arrivals {
 
     /// Marks a number as seen. Returns whether it was marked before.
     fn mark(&mut self, sequence: u64) -> bool {
-        let (word, bit) = (
-            &mut self.seen[slot(sequence / WORD_BITS)],
-            1 << (sequence % WORD_BITS),
-        );
+        let word = &mut self.seen[slot(sequence / WORD_BITS)];
+        let bit = 1 << (sequence % WORD_BITS);
         let was_seen = *word & bit != 0;
         *word |= bit;
         was_seen

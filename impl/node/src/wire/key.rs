@@ -62,10 +62,10 @@ impl Key {
 
     /// Returns the default path of the key file for a cluster, or `None` if the user has no home directory.
     pub fn default_file(cluster: u128) -> Option<PathBuf> {
-        let state = std::env::var_os("XDG_STATE_HOME")
-            .map(PathBuf::from)
-            .filter(|dir| dir.is_absolute());
-        let state = state.or_else(|| Some(std::env::home_dir()?.join(".local/state")))?;
+        let state = match std::env::var_os("XDG_STATE_HOME").map(PathBuf::from) {
+            Some(dir) if dir.is_absolute() => dir,
+            _ => std::env::home_dir()?.join(".local/state"),
+        };
         Some(state.join(format!("raftlab/{cluster:032x}.key")))
     }
 
@@ -83,6 +83,7 @@ impl Key {
                 error,
             },
         };
+
         let mut file = File::open(path).map_err(io)?;
         let mode = file.metadata().map_err(io)?.permissions().mode() & 0o777;
         if mode & 0o077 != 0 {
@@ -91,6 +92,7 @@ impl Key {
                 mode,
             });
         }
+
         let mut text = Vec::new();
         file.read_to_end(&mut text).map_err(io)?;
         let text = std::str::from_utf8(&text)
@@ -136,18 +138,18 @@ impl Key {
     /// Returns the authentication tag for `bytes`: 128 bits of a keyed hash.
     pub(super) fn tag(&self, bytes: &[u8]) -> [u8; TAG_BYTES] {
         let hash = *blake3::keyed_hash(&self.0, bytes).as_bytes();
-        std::array::from_fn(|at| hash[at])
+        std::array::from_fn(|index| hash[index])
     }
 
     /// Returns whether `tag` is the authentication tag for `bytes`. Takes constant time, so that the time reveals
     /// nothing about the correct tag.
     pub(super) fn is_tag(&self, bytes: &[u8], tag: &[u8]) -> bool {
-        let differs = self
-            .tag(bytes)
-            .iter()
-            .zip(tag)
-            .fold(0, |differs, (own, other)| differs | (own ^ other));
-        differs == 0 && tag.len() == TAG_BYTES
+        // Look at every byte, also after the first difference.
+        let mut differing_bits = 0;
+        for (expected, found) in self.tag(bytes).iter().zip(tag) {
+            differing_bits |= expected ^ found;
+        }
+        differing_bits == 0 && tag.len() == TAG_BYTES
     }
 }
 
@@ -163,6 +165,7 @@ impl fmt::Debug for Key {
 fn create(path: &Path) -> io::Result<()> {
     let mut key = [0; blake3::KEY_LEN];
     File::open("/dev/urandom")?.read_exact(&mut key)?;
+
     let dir = path.parent().unwrap_or(Path::new(""));
     DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
     // Only its owner can access the file. It gets its name when it is complete, and never replaces an existing file.

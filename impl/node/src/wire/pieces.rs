@@ -31,16 +31,15 @@ struct Incomplete {
 /// Returns the pieces of a datagram for packets of `mtu` bytes, or `None` if it fits into one packet.
 pub fn split(datagram: &[u8], mtu: u16) -> Option<impl Iterator<Item = Vec<u8>>> {
     let room = usize::from(mtu.max(MTU_MIN)) - PACKET_HEADER_BYTES;
-    let id = datagram
-        .last_chunk::<8>()
-        .filter(|_| datagram.len() > room)?;
+    if datagram.len() <= room {
+        return None;
+    }
+
+    let id = datagram.last_chunk::<8>()?;
     let parts = datagram.chunks(room - HEADER_BYTES);
     let count = u8::try_from(parts.len()).ok()?;
-    Some(
-        (0..count)
-            .zip(parts)
-            .map(move |(number, part)| [&MAGIC[..], id, &[number, count], part].concat()),
-    )
+    let numbered = (0..count).zip(parts);
+    Some(numbered.map(move |(number, part)| [&MAGIC[..], id, &[number, count], part].concat()))
 }
 
 impl Pieces {
@@ -49,32 +48,41 @@ impl Pieces {
         let Some(piece) = bytes.strip_prefix(MAGIC) else {
             return Some(bytes.into());
         };
+
         let (&[id @ .., number, count], part) = piece.split_first_chunk::<10>()?;
         // No datagram has more parts of this length. That limits the memory.
         if number >= count || part.len() * usize::from(count - 1) > DATAGRAM_BYTES_MAX {
             return None;
         }
-        let place = self
-            .0
-            .iter()
-            .position(|known| known.id == id)
-            .unwrap_or_else(|| {
-                if self.0.len() == INCOMPLETE_MAX {
-                    self.0.pop_front();
-                }
-                self.0.push_back(Incomplete {
-                    id,
-                    parts: vec![None; count.into()],
-                });
-                self.0.len() - 1
-            });
-        let parts =
-            Some(&mut self.0[place].parts).filter(|parts| parts.len() == usize::from(count))?;
+
+        let position = self.find_or_begin(id, count);
+        let parts = &mut self.0[position].parts;
+        if parts.len() != usize::from(count) {
+            return None;
+        }
         parts[usize::from(number)] = Some(part.to_vec());
         if parts.contains(&None) {
             return None;
         }
-        let parts: Vec<_> = self.0.remove(place)?.parts.into_iter().flatten().collect();
+
+        let complete = self.0.remove(position)?;
+        let parts: Vec<_> = complete.parts.into_iter().flatten().collect();
         Some(parts.concat().into())
+    }
+
+    /// Returns the position of the incomplete datagram with this id. Begins one of `count` parts if there is none.
+    fn find_or_begin(&mut self, id: [u8; 8], count: u8) -> usize {
+        if let Some(position) = self.0.iter().position(|datagram| datagram.id == id) {
+            return position;
+        }
+
+        if self.0.len() == INCOMPLETE_MAX {
+            self.0.pop_front();
+        }
+        self.0.push_back(Incomplete {
+            id,
+            parts: vec![None; count.into()],
+        });
+        self.0.len() - 1
     }
 }

@@ -34,16 +34,20 @@ pub struct RoundTrip {
 impl RoundTrip {
     /// Returns the timestamps for a datagram sent now. `now` is in microseconds, on any clock of this process.
     pub fn stamps(&self, now: u64) -> Stamps {
-        let recent = self
-            .heard
-            .map(|(stamp, at)| (stamp, now.saturating_sub(at)));
-        let recent = recent.filter(|(_, held)| *held <= HELD_MICROS_MAX);
-        let (echo, held) = recent.map_or((0, 0), |(stamp, held)| (stamp, low_bits(held)));
-        Stamps {
+        let mut stamps = Stamps {
             sent: low_bits(now) | 1,
-            echo,
-            held,
+            echo: 0,
+            held: 0,
+        };
+
+        if let Some((stamp, heard_at)) = self.heard {
+            let held = now.saturating_sub(heard_at);
+            if held <= HELD_MICROS_MAX {
+                stamps.echo = stamp;
+                stamps.held = low_bits(held);
+            }
         }
+        stamps
     }
 
     /// Records the timestamps of a received datagram. Returns the new measurement, if the datagram echoes a timestamp.
@@ -52,15 +56,20 @@ impl RoundTrip {
         if stamps.echo == 0 {
             return None;
         }
+
         let micros = (low_bits(now) | 1)
             .wrapping_sub(stamps.echo)
             .wrapping_sub(stamps.held);
         // Discard a time above the limit: it comes from a delayed or duplicate datagram, or a peer that restarted.
-        let measured = Some(Duration::from_micros(micros.into()))
-            .filter(|_| u64::from(micros) <= HELD_MICROS_MAX)?;
-        let mean = self
-            .smoothed
-            .map_or(measured, |mean| (mean * 7 + measured) / 8);
+        if u64::from(micros) > HELD_MICROS_MAX {
+            return None;
+        }
+
+        let measured = Duration::from_micros(micros.into());
+        let mean = match self.smoothed {
+            Some(mean) => (mean * 7 + measured) / 8,
+            None => measured,
+        };
         self.smoothed = Some(mean);
         Some(measured)
     }
@@ -72,7 +81,7 @@ impl RoundTrip {
 
     /// Returns when the latest datagram was received, on the same clock as in [`receive`](RoundTrip::receive).
     pub fn heard_at(&self) -> Option<u64> {
-        self.heard.map(|(_, at)| at)
+        self.heard.map(|(_, heard_at)| heard_at)
     }
 }
 

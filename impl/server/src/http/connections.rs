@@ -89,6 +89,28 @@ enum Phase {
     Send { since: Instant },
 }
 
+impl Phase {
+    fn receive_from_now() -> Phase {
+        Phase::Receive {
+            since: Instant::now(),
+        }
+    }
+
+    fn send_from_now() -> Phase {
+        Phase::Send {
+            since: Instant::now(),
+        }
+    }
+
+    /// Returns since when the connection has waited for its client, or `None` if it waits for the server.
+    fn waiting_since(self) -> Option<Instant> {
+        match self {
+            Phase::Receive { since } | Phase::Send { since } => Some(since),
+            Phase::Handle => None,
+        }
+    }
+}
+
 /// Serves clients until `until` completes. Then answers the requests that the server is handling, and closes all other
 /// connections.
 pub async fn serve(
@@ -99,38 +121,32 @@ pub async fn serve(
     until: impl Future<Output = ()>,
 ) {
     let connections_max = within_descriptors(connections_max);
-    let (connections, mut tasks) = (Arc::new(Connections::default()), JoinSet::new());
-    let (mut until, mut checks) = (pin!(until), tokio::time::interval(TIMEOUT_CHECK_INTERVAL));
+    let connections = Arc::new(Connections::default());
+    let mut tasks = JoinSet::new();
+    let mut until = pin!(until);
+    let mut checks = tokio::time::interval(TIMEOUT_CHECK_INTERVAL);
+
     loop {
-        tokio::select! {
+        let accepted = tokio::select! {
             () = &mut until => break,
             _ = checks.tick() => {
                 connections.forget_ended(&mut tasks);
                 connections.close_waiting_for(CLIENT_TIMEOUT);
+                continue;
             }
-            accepted = listener.accept() => {
-                // The client is already gone, or the process is out of file descriptors.
-                let Ok((stream, client)) = accepted else {
-                    tokio::time::sleep(RETRY_DELAY).await;
-                    continue;
-                };
-                if !access.admits(client.ip()) {
-                    continue;
-                }
-                connections.forget_ended(&mut tasks);
-                if tasks.len() >= connections_max {
-                    if !connections.close_longest(|_, phase| matches!(phase, Phase::Receive { .. })) {
-                        continue;
-                    }
-                    // Wait until a connection has ended, so that the number of open file descriptors stays limited.
-                    if let Some(ended) = tasks.join_next_with_id().await {
-                        connections.forget(ended);
-                    }
-                }
-                connections.open(stream, &router, &mut tasks);
-            }
+            accepted = listener.accept() => accepted,
+        };
+
+        // Accepting fails if the client is already gone, or the process is out of file descriptors.
+        let Ok((stream, client)) = accepted else {
+            tokio::time::sleep(RETRY_DELAY).await;
+            continue;
+        };
+        if access.admits(client.ip()) && connections.make_room(&mut tasks, connections_max).await {
+            connections.open(stream, &router, &mut tasks);
         }
     }
+
     while !tasks.is_empty() {
         connections.close_waiting_for(Duration::ZERO);
         // Give the requests that are still being handled some time to finish, then check again.
@@ -145,20 +161,23 @@ pub fn end_at(
     pieces: impl Iterator<Item = Vec<u8>>,
 ) -> impl Iterator<Item = io::Result<Vec<u8>>> {
     pieces.map(move |piece| {
-        let is_in_time = Instant::now() < deadline;
-        is_in_time
-            .then_some(piece)
-            .ok_or(io::Error::from(io::ErrorKind::TimedOut))
+        if Instant::now() < deadline {
+            Ok(piece)
+        } else {
+            Err(io::ErrorKind::TimedOut.into())
+        }
     })
 }
 
 /// Returns `connections_max`, or less if the limit on open files is too low for it.
 fn within_descriptors(connections_max: usize) -> usize {
-    let descriptors = getrlimit(Resource::Nofile)
-        .current
-        .and_then(|limit| usize::try_from(limit).ok());
-    let free = |limit: usize| limit.saturating_sub(DESCRIPTORS_RESERVED).max(limit / 2);
-    connections_max.min(descriptors.map_or(usize::MAX, free))
+    let limit = getrlimit(Resource::Nofile).current;
+    let Some(limit) = limit.and_then(|limit| usize::try_from(limit).ok()) else {
+        return connections_max;
+    };
+
+    let available = limit.saturating_sub(DESCRIPTORS_RESERVED).max(limit / 2);
+    connections_max.min(available)
 }
 
 impl Connections {
@@ -166,12 +185,26 @@ impl Connections {
         self.open.lock()
     }
 
+    /// Makes room for one more connection, by closing an idle one if necessary. Returns whether there is room.
+    async fn make_room(&self, tasks: &mut JoinSet<()>, connections_max: usize) -> bool {
+        self.forget_ended(tasks);
+        if tasks.len() < connections_max {
+            return true;
+        }
+        if !self.close_longest(|_, phase| matches!(phase, Phase::Receive { .. })) {
+            return false;
+        }
+
+        // Wait until a connection has ended, so that the number of open file descriptors stays limited.
+        if let Some(ended) = tasks.join_next_with_id().await {
+            self.forget(ended);
+        }
+        true
+    }
+
     fn open(self: &Arc<Self>, stream: TcpStream, router: &Router, tasks: &mut JoinSet<()>) {
-        let phase = Mutex::new(Phase::Receive {
-            since: Instant::now(),
-        });
         let connection = Arc::new(Connection {
-            phase,
+            phase: Mutex::new(Phase::receive_from_now()),
             held: AtomicUsize::new(0),
             all: Arc::clone(self),
         });
@@ -186,8 +219,11 @@ impl Connections {
     }
 
     fn forget(&self, ended: Result<(Id, ()), JoinError>) {
-        self.lock()
-            .remove(&ended.map_or_else(|error| error.id(), |(id, ())| id));
+        let id = match ended {
+            Ok((id, ())) => id,
+            Err(error) => error.id(),
+        };
+        self.lock().remove(&id);
     }
 
     /// Closes the connection that has waited longest for its client, among those that `is_candidate` accepts. Returns
@@ -196,23 +232,24 @@ impl Connections {
         let mut open = self.lock();
         let waits = open.iter().filter_map(|(id, (connection, _))| {
             let phase = *connection.phase();
-            let (Phase::Receive { since } | Phase::Send { since }) = phase else {
-                return None;
-            };
+            let since = phase.waiting_since()?;
             is_candidate(connection, phase).then_some((since, *id))
         });
-        let longest = waits.min_by_key(|(since, _)| *since);
-        let closed = longest.and_then(|(_, id)| open.remove(&id));
-        closed.map(|(_, task)| task.abort()).is_some()
+        let Some((_, longest)) = waits.min_by_key(|(since, _)| *since) else {
+            return false;
+        };
+
+        if let Some((_, task)) = open.remove(&longest) {
+            task.abort();
+        }
+        true
     }
 
     /// Closes all connections that have waited for their client for at least `timeout`.
     fn close_waiting_for(&self, timeout: Duration) {
         self.lock().retain(|_, (connection, task)| {
-            let is_late = match *connection.phase() {
-                Phase::Receive { since } | Phase::Send { since } => since.elapsed() >= timeout,
-                Phase::Handle => false,
-            };
+            let since = connection.phase().waiting_since();
+            let is_late = since.is_some_and(|since| since.elapsed() >= timeout);
             if is_late {
                 task.abort();
             }
@@ -245,11 +282,10 @@ impl Connection {
     ) -> Result<hyper::Response<ResponseBody>, Infallible> {
         // The client has read the previous response, so stop counting its bytes towards the memory limit.
         self.release();
-        *self.phase() = Phase::Receive {
-            since: Instant::now(),
-        };
+        *self.phase() = Phase::receive_from_now();
         let (head, body) = request.into_parts();
         let body = self.read(body).await;
+
         *self.phase() = Phase::Handle;
         // Stop counting the body towards the memory limit: requests that wait for the core have their own limit.
         self.release();
@@ -261,10 +297,10 @@ impl Connection {
             }
             Err(refused) => refused.into_response(),
         };
-        self.hold(usize::try_from(response.body().size_hint().lower()).unwrap_or(usize::MAX));
-        *self.phase() = Phase::Send {
-            since: Instant::now(),
-        };
+
+        let response_bytes = response.body().size_hint().lower();
+        self.hold(usize::try_from(response_bytes).unwrap_or(usize::MAX));
+        *self.phase() = Phase::send_from_now();
         Ok(response.map(|body| ResponseBody {
             body,
             connection: self,
@@ -275,7 +311,8 @@ impl Connection {
     /// [`HELD_BYTES_MAX`], closes the connection that has waited longest for its client, among those with such bytes.
     fn hold(&self, bytes: usize) {
         self.held.fetch_add(bytes, Ordering::Relaxed);
-        if self.all.held.fetch_add(bytes, Ordering::Relaxed) + bytes > HELD_BYTES_MAX {
+        let total = self.all.held.fetch_add(bytes, Ordering::Relaxed) + bytes;
+        if total > HELD_BYTES_MAX {
             self.all
                 .close_longest(|connection, _| connection.held.load(Ordering::Relaxed) > 0);
         }
@@ -283,9 +320,8 @@ impl Connection {
 
     /// Subtracts everything that [`hold`](Connection::hold) has counted for this connection.
     fn release(&self) {
-        self.all
-            .held
-            .fetch_sub(self.held.swap(0, Ordering::Relaxed), Ordering::Relaxed);
+        let bytes = self.held.swap(0, Ordering::Relaxed);
+        self.all.held.fetch_sub(bytes, Ordering::Relaxed);
     }
 
     /// Reads the whole body of a request.
@@ -298,7 +334,8 @@ impl Connection {
         if body.size_hint().lower() > BODY_BYTES_MAX as u64 {
             return Err(too_large());
         }
-        let mut all = Vec::new();
+
+        let mut received = Vec::new();
         while let Some(frame) = body.frame().await {
             let frame = frame.map_err(|error| {
                 error_response(
@@ -309,16 +346,18 @@ impl Connection {
             let Ok(data) = frame.into_data() else {
                 continue;
             };
-            if all.is_empty() && body.is_end_stream() {
+
+            // Most bodies arrive in one piece, which needs no copy.
+            if received.is_empty() && body.is_end_stream() {
                 return Ok(data);
             }
-            if all.len() + data.len() > BODY_BYTES_MAX {
+            if received.len() + data.len() > BODY_BYTES_MAX {
                 return Err(too_large());
             }
-            all.extend_from_slice(&data);
+            received.extend_from_slice(&data);
             self.hold(data.len());
         }
-        Ok(all.into())
+        Ok(received.into())
     }
 }
 
@@ -345,9 +384,7 @@ impl hyper::body::Body for ResponseBody {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        *self.connection.phase() = Phase::Send {
-            since: Instant::now(),
-        };
+        *self.connection.phase() = Phase::send_from_now();
         Pin::new(&mut self.body).poll_frame(context)
     }
 
@@ -362,8 +399,6 @@ impl hyper::body::Body for ResponseBody {
 
 impl Drop for ResponseBody {
     fn drop(&mut self) {
-        *self.connection.phase() = Phase::Receive {
-            since: Instant::now(),
-        };
+        *self.connection.phase() = Phase::receive_from_now();
     }
 }

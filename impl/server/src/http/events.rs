@@ -27,7 +27,9 @@ pub async fn events(
             format!("too many clients are reading /events (limit {READERS_MAX}): try again later"),
         ));
     };
+
     let events = BroadcastStream::new(app.handle.shared().events()).map(move |event| {
+        // The stream holds the permit until it is dropped.
         let _reader = &permit;
         let event = match event {
             Ok(event) => Event::default().event(event.kind.name()).json_data(&event),

@@ -17,7 +17,7 @@ use raftlab_units::untrusted::{Foreign, foreign};
 
 use super::error_response;
 
-/// Rules that decide which connections and requests the client port accepts.
+/// Policy that decides which connections and requests the client port accepts.
 #[derive(Clone, Debug, Default)]
 pub struct Access {
     /// Names of this server that clients may use in the header `Host`, besides `localhost` and IP addresses.

@@ -28,8 +28,11 @@ pub async fn kv(State(app): State<App>, body: Bytes) -> Result<HttpResponse, Err
     answer(&app, request).instrument(span).await
 }
 
+/// Turns a request into a read or a command, and waits for its outcome.
 async fn answer(app: &App, request: KvRequest) -> Result<HttpResponse, ErrorResponse> {
-    let (command, timeout_ms, is_swap) = match request {
+    let is_swap = matches!(request, KvRequest::Cas { .. });
+
+    let (command, timeout_ms) = match request {
         KvRequest::Get {
             key,
             consistency,
@@ -37,7 +40,7 @@ async fn answer(app: &App, request: KvRequest) -> Result<HttpResponse, ErrorResp
         } => {
             return get(app, &key, consistency, timeout_ms).await;
         }
-        KvRequest::Open { timeout_ms } => (Command::Open, timeout_ms, false),
+        KvRequest::Open { timeout_ms } => (Command::Open, timeout_ms),
         KvRequest::Put {
             key,
             value,
@@ -48,14 +51,7 @@ async fn answer(app: &App, request: KvRequest) -> Result<HttpResponse, ErrorResp
                 key: bytes(&key),
                 value: bytes(&value),
             };
-            (
-                Command::Execute {
-                    request: in_session(session)?,
-                    operation,
-                },
-                timeout_ms,
-                false,
-            )
+            (command_for(operation, session)?, timeout_ms)
         }
         KvRequest::Delete {
             key,
@@ -63,14 +59,7 @@ async fn answer(app: &App, request: KvRequest) -> Result<HttpResponse, ErrorResp
             timeout_ms,
         } => {
             let operation = Operation::Delete { key: bytes(&key) };
-            (
-                Command::Execute {
-                    request: in_session(session)?,
-                    operation,
-                },
-                timeout_ms,
-                false,
-            )
+            (command_for(operation, session)?, timeout_ms)
         }
         KvRequest::Cas {
             key,
@@ -79,22 +68,15 @@ async fn answer(app: &App, request: KvRequest) -> Result<HttpResponse, ErrorResp
             session,
             timeout_ms,
         } => {
-            let (expected, value) = (expected.as_deref().map(bytes), value.as_deref().map(bytes));
             let operation = Operation::CompareAndSwap {
                 key: bytes(&key),
-                expected,
-                value,
+                expected: expected.as_deref().map(bytes),
+                value: value.as_deref().map(bytes),
             };
-            (
-                Command::Execute {
-                    request: in_session(session)?,
-                    operation,
-                },
-                timeout_ms,
-                true,
-            )
+            (command_for(operation, session)?, timeout_ms)
         }
     };
+
     match app.ask(node::Request::Execute(command), timeout_ms).await? {
         Reply::Done(_, outcome) => outcome_response(outcome, is_swap),
         other => Err(error_response(
@@ -110,44 +92,8 @@ fn outcome_response(outcome: Applied, is_swap: bool) -> Result<HttpResponse, Err
         Applied::Opened(SessionId(Index(session))) => Ok(ok(&Opened { session })),
         Applied::Done {
             response,
-            is_repeated: repeated,
-        } => Ok(match response {
-            Response::Done {
-                revision: Index(revision),
-                ..
-            } if is_swap => ok(&Swapped {
-                swapped: true,
-                revision,
-                value: None,
-                value_omitted: false,
-                repeated,
-            }),
-            Response::Done {
-                revision: Index(revision),
-                existed,
-            } => ok(&Written {
-                revision,
-                existed,
-                repeated,
-            }),
-            Response::Mismatch { value } => {
-                let value = value.as_ref().map(text);
-                ok(&Swapped {
-                    swapped: false,
-                    revision: 0,
-                    value,
-                    value_omitted: false,
-                    repeated,
-                })
-            }
-            Response::MismatchValueOmitted => ok(&Swapped {
-                swapped: false,
-                revision: 0,
-                value: None,
-                value_omitted: true,
-                repeated,
-            }),
-        }),
+            is_repeated,
+        } => Ok(operation_response(response, is_swap, is_repeated)),
         Applied::Discarded => Err(error_response(
             Code::Discarded,
             "the command took effect before, and its response was dropped because `unanswered` acknowledged it",
@@ -163,6 +109,38 @@ fn outcome_response(outcome: Applied, is_swap: bool) -> Result<HttpResponse, Err
     }
 }
 
+/// Converts the store's response to an operation. `repeated` is true if an earlier attempt has executed it.
+fn operation_response(response: Response, is_swap: bool, repeated: bool) -> HttpResponse {
+    let not_swapped = Swapped {
+        swapped: false,
+        revision: 0,
+        value: None,
+        value_omitted: false,
+        repeated,
+    };
+
+    match response {
+        Response::Done { revision, .. } if is_swap => ok(&Swapped {
+            swapped: true,
+            revision: revision.0,
+            ..not_swapped
+        }),
+        Response::Done { revision, existed } => ok(&Written {
+            revision: revision.0,
+            existed,
+            repeated,
+        }),
+        Response::Mismatch { value } => ok(&Swapped {
+            value: value.as_ref().map(text),
+            ..not_swapped
+        }),
+        Response::MismatchValueOmitted => ok(&Swapped {
+            value_omitted: true,
+            ..not_swapped
+        }),
+    }
+}
+
 async fn get(
     app: &App,
     key: &str,
@@ -170,7 +148,7 @@ async fn get(
     timeout_ms: Option<u64>,
 ) -> Result<HttpResponse, ErrorResponse> {
     let has_lease = app.handle.status().features.lease().is_some();
-    let ask = match consistency {
+    let request = match consistency {
         Consistency::Stale => node::Request::GetStale(bytes(key)),
         Consistency::Lease if !has_lease => {
             let message = "lease reads are disabled: start the servers with --read-mode lease, or use linearizable \
@@ -179,7 +157,8 @@ async fn get(
         }
         Consistency::Lease | Consistency::Linearizable => node::Request::Get(bytes(key)),
     };
-    match app.ask(ask, timeout_ms).await? {
+
+    match app.ask(request, timeout_ms).await? {
         Reply::Value(Some(pair)) => Ok(ok(&Value {
             value: Some(text(&pair.value)),
             revision: pair.revision.0,
@@ -195,16 +174,22 @@ async fn get(
     }
 }
 
-/// Returns the session and the sequence number of a command, or `None` for a command without a session.
-fn in_session(session: Option<SessionRequest>) -> Result<Option<Request>, ErrorResponse> {
-    let Some(SessionRequest {
+/// Returns the command that executes an operation, in a session if the request names one.
+fn command_for(
+    operation: Operation,
+    session: Option<SessionRequest>,
+) -> Result<Command, ErrorResponse> {
+    let request = session.map(in_session).transpose()?;
+    Ok(Command::Execute { request, operation })
+}
+
+/// Checks the numbers of a command in its session, and converts them to the core's types.
+fn in_session(session: SessionRequest) -> Result<Request, ErrorResponse> {
+    let SessionRequest {
         id,
         sequence,
         unanswered,
-    }) = session
-    else {
-        return Ok(None);
-    };
+    } = session;
     if sequence.saturating_sub(unanswered) >= UNANSWERED_MAX {
         return Err(error_response(
             Code::Malformed,
@@ -214,12 +199,12 @@ fn in_session(session: Option<SessionRequest>) -> Result<Option<Request>, ErrorR
             ),
         ));
     }
-    let (sequence, unanswered) = (Sequence(sequence), Sequence(unanswered));
-    Ok(Some(Request {
+
+    Ok(Request {
         session: SessionId(Index(id)),
-        sequence,
-        unanswered,
-    }))
+        sequence: Sequence(sequence),
+        unanswered: Sequence(unanswered),
+    })
 }
 
 fn bytes(text: &str) -> raftlab_node::kv::Bytes {

@@ -15,8 +15,11 @@ use raftlab_node::status::Status;
 use super::{App, ErrorResponse, error_response, ok, read};
 use crate::process::Handle;
 
-/// Time between two checks whether the published status includes a change, and maximum number of checks.
-const STATUS_CHECKS: (Duration, usize) = (Duration::from_millis(2), 50);
+/// Time between two checks whether the published status includes a change.
+const STATUS_CHECK_INTERVAL: Duration = Duration::from_millis(2);
+
+/// Maximum number of these checks.
+const STATUS_CHECKS_MAX: usize = 50;
 
 /// Handles `GET /v1/members`.
 pub async fn list(State(app): State<App>) -> Response {
@@ -25,8 +28,8 @@ pub async fn list(State(app): State<App>) -> Response {
 
 /// Handles `POST /v1/members`.
 pub async fn change(State(app): State<App>, body: Bytes) -> Result<Response, ErrorResponse> {
-    let at = apply(&app, read::<MemberRequest>(&body)?).await?;
-    let status = status_with(&app.handle, at).await;
+    let index = apply(&app, read::<MemberRequest>(&body)?).await?;
+    let status = status_with(&app.handle, index).await;
     Ok(ok(&members(&status, &app.handle.addresses())))
 }
 
@@ -35,25 +38,23 @@ pub async fn change(State(app): State<App>, body: Bytes) -> Result<Response, Err
 /// A transfer of leadership replaces the one in progress, and a transfer to the leader itself only cancels that. So only
 /// changes of the membership are refused during a transfer.
 async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse> {
-    let (request, successor) = match request {
+    let request = match request {
         MemberRequest::AddLearner { server, peer, http } => {
-            let (server, address) = (parse_name(&server)?, Address { peer, http });
+            let server = parse_name(&server)?;
+            let address = Address { peer, http };
             check_address(&app.handle, server, &address)?;
-            (Request::Add(server, address), None)
+            Request::Add(server, address)
         }
-        MemberRequest::Promote { server } => {
-            (Request::Change(Change::Promote(parse_name(&server)?)), None)
-        }
-        MemberRequest::Demote { server } => {
-            (Request::Change(Change::Demote(parse_name(&server)?)), None)
-        }
-        MemberRequest::Remove { server } => {
-            (Request::Change(Change::Remove(parse_name(&server)?)), None)
-        }
-        MemberRequest::MoveLeader { to } => {
-            parse_name(&to).map(|to| (Request::Transfer(to), Some(to)))?
-        }
+        MemberRequest::Promote { server } => Request::Change(Change::Promote(parse_name(&server)?)),
+        MemberRequest::Demote { server } => Request::Change(Change::Demote(parse_name(&server)?)),
+        MemberRequest::Remove { server } => Request::Change(Change::Remove(parse_name(&server)?)),
+        MemberRequest::MoveLeader { to } => Request::Transfer(parse_name(&to)?),
     };
+    let successor = match request {
+        Request::Transfer(to) => Some(to),
+        _ => None,
+    };
+
     match app.ask(request, None).await? {
         Reply::Done(id, _) => Ok(id.index),
         Reply::Transferring(to) if successor == Some(to) => Ok(Index(0)),
@@ -72,58 +73,49 @@ async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse
 
 /// Refuses addresses that no server can be reached at, or that another member uses. Those of a removed server are
 /// free for its replacement.
-fn check_address(
-    handle: &Handle,
-    server: NodeId,
-    Address { peer, http }: &Address,
-) -> Result<(), ErrorResponse> {
-    if let Some(address) = http
-        .iter()
-        .chain([peer])
-        .find(|address| !address.is_specific())
-    {
-        let message =
-            format!("nothing can be sent to {address}: give an address such as 10.0.0.4:7001");
-        return Err(error_response(Code::Malformed, message));
+fn check_address(handle: &Handle, server: NodeId, address: &Address) -> Result<(), ErrorResponse> {
+    let Address { peer, http } = address;
+    for host in http.iter().chain([peer]) {
+        if !host.is_specific() {
+            let message =
+                format!("nothing can be sent to {host}: give an address such as 10.0.0.4:7001");
+            return Err(error_response(Code::Malformed, message));
+        }
     }
-    let status = handle.status();
-    let clash = status
-        .membership
-        .servers()
-        .filter(|other| *other != server)
-        .find_map(|other| {
-            let used = handle.address_of(other)?;
-            let address = if used.peer == *peer {
-                Some(peer)
-            } else {
-                http.as_ref().filter(|_| used.http == *http)
-            };
-            Some(format!(
-                "{other} already uses the address {}: choose another one",
-                address?
-            ))
-        });
+
     // The members that a follower knows may be outdated. It will send the client to the leader.
-    clash
-        .filter(|_| status.leader == Some(status.server))
-        .map_or(Ok(()), |message| {
-            Err(error_response(Code::Refused, message))
-        })
+    let status = handle.status();
+    if status.leader != Some(status.server) {
+        return Ok(());
+    }
+
+    for other in status.membership.servers().filter(|other| *other != server) {
+        let Some(used) = handle.address_of(other) else {
+            continue;
+        };
+        let clash = match http {
+            _ if used.peer == *peer => peer,
+            Some(http) if used.http.as_ref() == Some(http) => http,
+            _ => continue,
+        };
+        let message = format!("{other} already uses the address {clash}: choose another one");
+        return Err(error_response(Code::Refused, message));
+    }
+    Ok(())
 }
 
 fn parse_name(server: &str) -> Result<NodeId, ErrorResponse> {
     server_name(server).map_err(|error| error_response(Code::Malformed, error.to_string()))
 }
 
-/// Waits until the published status includes the entry at `at`, but only as long as [`STATUS_CHECKS`] allow. Returns
+/// Waits until the published status includes the entry at `index`, but only for [`STATUS_CHECKS_MAX`] checks. Returns
 /// the latest status.
-async fn status_with(handle: &Handle, at: Index) -> std::sync::Arc<Status> {
-    let (every, times) = STATUS_CHECKS;
-    for _ in 0..times {
-        if handle.status().applied >= at {
+async fn status_with(handle: &Handle, index: Index) -> std::sync::Arc<Status> {
+    for _ in 0..STATUS_CHECKS_MAX {
+        if handle.status().applied >= index {
             break;
         }
-        tokio::time::sleep(every).await;
+        tokio::time::sleep(STATUS_CHECK_INTERVAL).await;
     }
     handle.status()
 }

@@ -35,8 +35,8 @@ pub async fn status(State(app): State<App>) -> Response {
 /// Handles `GET /metrics`.
 pub async fn metrics(State(app): State<App>) -> Result<Response, StatusCode> {
     let text = metrics::page(app.metrics()).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
-    let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-    Ok(([(header::CONTENT_TYPE, kind)], text).into_response())
+    let content_type = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+    Ok(([(header::CONTENT_TYPE, content_type)], text).into_response())
 }
 
 /// Handles `GET /livez`: reports whether the core thread is running.
@@ -93,15 +93,16 @@ pub async fn snapshot(State(app): State<App>) -> Result<Response, ErrorResponse>
             "unexpected reply to a snapshot request",
         ));
     };
-    let kind = [(
-        header::CONTENT_TYPE,
-        HeaderValue::from_static("application/octet-stream"),
-    )];
+
+    // The stream holds the permit until it is dropped.
     let pieces = store.into_pieces().inspect(move |_| {
-        let _is_sent = &permit;
+        let _download = &permit;
     });
     let pieces = end_at(Instant::now() + SNAPSHOT_TIMEOUT, pieces);
-    Ok((kind, Body::from_stream(tokio_stream::iter(pieces))).into_response())
+
+    let content_type = HeaderValue::from_static("application/octet-stream");
+    let body = Body::from_stream(tokio_stream::iter(pieces));
+    Ok(([(header::CONTENT_TYPE, content_type)], body).into_response())
 }
 
 /// Handles `GET /v1/chaos`: returns the active faults, and how often each kind was injected.
@@ -123,14 +124,25 @@ pub async fn inject_fault(
         .get(header::AUTHORIZATION)
         .and_then(|value| value.to_str().ok());
     let token = credentials.and_then(|value| value.strip_prefix("Bearer "));
-    app.handle.inject_fault(&request, token).map_err(|error| {
-        let code = match error {
-            ChaosError::NotOffered => Code::NoChaos,
-            ChaosError::NoToken => Code::Unauthorized,
-            ChaosError::Stopped => Code::Stopping,
-            _ => Code::Malformed,
-        };
-        error_response(code, error.to_string())
-    })?;
-    Ok(faults(State(app)).await)
+
+    match app.handle.inject_fault(&request, token) {
+        Ok(()) => Ok(faults(State(app)).await),
+        Err(error) => Err(error_response(code_of(&error), error.to_string())),
+    }
+}
+
+fn code_of(error: &ChaosError) -> Code {
+    match error {
+        ChaosError::NotOffered => Code::NoChaos,
+        ChaosError::NoToken => Code::Unauthorized,
+        ChaosError::Stopped => Code::Stopping,
+        ChaosError::Name(_)
+        | ChaosError::NoPeer(_)
+        | ChaosError::NoTimer
+        | ChaosError::NoMessage(..)
+        | ChaosError::Link
+        | ChaosError::TooLong
+        | ChaosError::Rate(_)
+        | ChaosError::Io(_) => Code::Malformed,
+    }
 }

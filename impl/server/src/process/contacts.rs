@@ -1,4 +1,4 @@
-//! What the transport remembers of other servers, besides their addresses. Times are microseconds since the start.
+//! The transport's memory of other servers, besides their addresses. Times are microseconds since the start.
 
 use std::collections::BTreeMap;
 
@@ -19,44 +19,63 @@ pub struct Contacts(Mutex<BTreeMap<NodeId, Contact>>);
 
 #[derive(Debug, Default)]
 struct Contact {
-    /// Time of the last greeting that was accepted, and what it announced.
-    greeting: Option<(u64, Announcement)>,
-    /// Time of the last challenge, and the incarnation that it was for.
-    challenge: Option<(u64, u64)>,
+    /// Last greeting that was accepted.
+    greeting: Option<Greeting>,
+    /// Last challenge that was sent.
+    challenge: Option<Challenge>,
     /// Time at which a stranger of this name was last logged.
     reported_at: Option<u64>,
+}
+
+#[derive(Debug)]
+struct Greeting {
+    received_at: u64,
+    announcement: Announcement,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Challenge {
+    sent_at: u64,
+    /// Incarnation of the server that was challenged.
+    incarnation: u64,
 }
 
 impl Contacts {
     /// Notes a greeting from a server of this cluster.
     pub fn note_greeting(&self, server: NodeId, announcement: Announcement, now: u64) {
-        self.0.lock().entry(server).or_default().greeting = Some((now, announcement));
+        let greeting = Greeting {
+            received_at: now,
+            announcement,
+        };
+        self.0.lock().entry(server).or_default().greeting = Some(greeting);
     }
 
     /// Returns the quota that each server has last announced, however long ago: one that is down must catch up later.
     pub fn quotas(&self) -> BTreeMap<NodeId, Quota> {
-        let contacts = self.0.lock();
-        contacts
-            .iter()
-            .filter_map(|(server, contact)| Some((*server, contact.greeting.as_ref()?.1.quota)))
-            .collect()
+        let mut quotas = BTreeMap::new();
+        for (server, contact) in self.0.lock().iter() {
+            if let Some(greeting) = &contact.greeting {
+                quotas.insert(*server, greeting.announcement.quota);
+            }
+        }
+        quotas
     }
 
     /// Returns the disk that a server has last announced.
     pub fn disk_of(&self, server: NodeId) -> Option<DiskId> {
         let contacts = self.0.lock();
-        let (_, announcement) = contacts.get(&server)?.greeting.as_ref()?;
-        Some(announcement.disk)
+        let greeting = contacts.get(&server)?.greeting.as_ref()?;
+        Some(greeting.announcement.disk)
     }
 
     /// Returns the servers that have greeted this one at `since` or later, each with its last entry.
     pub fn greetings_since(&self, since: u64) -> BTreeMap<NodeId, LogId> {
         let mut greetings = BTreeMap::new();
         for (server, contact) in self.0.lock().iter() {
-            if let Some((at, announcement)) = &contact.greeting
-                && *at >= since
+            if let Some(greeting) = &contact.greeting
+                && greeting.received_at >= since
             {
-                greetings.insert(*server, announcement.last);
+                greetings.insert(*server, greeting.announcement.last);
             }
         }
         greetings
@@ -66,11 +85,14 @@ impl Contacts {
     pub fn may_challenge(&self, server: NodeId, incarnation: u64, now: u64) -> bool {
         let mut contacts = self.0.lock();
         let challenge = &mut contacts.entry(server).or_default().challenge;
-        let is_due = challenge.is_none_or(|(at, challenged)| {
-            challenged < incarnation || at + CHALLENGE_INTERVAL_US <= now
+        let is_due = challenge.is_none_or(|last| {
+            last.incarnation < incarnation || last.sent_at + CHALLENGE_INTERVAL_US <= now
         });
         if is_due {
-            *challenge = Some((now, incarnation));
+            *challenge = Some(Challenge {
+                sent_at: now,
+                incarnation,
+            });
         }
         is_due
     }
@@ -79,7 +101,7 @@ impl Contacts {
     pub fn may_report(&self, server: NodeId, now: u64) -> bool {
         let mut contacts = self.0.lock();
         let reported_at = &mut contacts.entry(server).or_default().reported_at;
-        let is_due = reported_at.is_none_or(|at| at + REPORT_INTERVAL_US <= now);
+        let is_due = reported_at.is_none_or(|last| last + REPORT_INTERVAL_US <= now);
         if is_due {
             *reported_at = Some(now);
         }

@@ -44,47 +44,81 @@ pub enum Disk {
 
 /// State of the core thread.
 pub struct Core {
-    pub node: Node,
-    pub disk: Disk,
-    pub share: DiskShare,
-    pub snapshots: SnapshotThreads,
-    pub port: Arc<Port>,
+    node: Node,
+    disk: Disk,
+    share: DiskShare,
+    snapshots: SnapshotThreads,
+    port: Arc<Port>,
     /// Buffer in which datagrams are encoded.
-    pub datagram: Vec<u8>,
+    datagram: Vec<u8>,
     /// Journal in which all inputs of the core are recorded. `None` without `--record`.
-    pub journal: Option<Journal>,
-    pub shared: Arc<Shared>,
-    pub clock: Clock,
-    pub clients: BTreeMap<RequestId, Respond>,
-    pub request_id: u64,
+    journal: Option<Journal>,
+    shared: Arc<Shared>,
+    clock: Clock,
+    clients: BTreeMap<RequestId, Respond>,
+    /// Id of the latest request.
+    request_id: u64,
     /// Addresses from the log that the transport already knows.
-    pub logged: Peers,
+    logged: Peers,
     /// Real time at which all members were last greeted.
-    pub announced_at: Time,
-    pub published: Option<Instant>,
+    announced_at: Time,
+    published_at: Option<Instant>,
 }
 
 impl Core {
+    /// Returns the state of a core thread that has not run yet.
+    pub fn new(
+        node: Node,
+        disk: Disk,
+        share: DiskShare,
+        snapshots: SnapshotThreads,
+        port: Arc<Port>,
+        journal: Option<Journal>,
+    ) -> Core {
+        Core {
+            node,
+            disk,
+            share,
+            snapshots,
+            shared: Arc::clone(&port.shared),
+            port,
+            datagram: Vec::new(),
+            journal,
+            clock: Clock::default(),
+            clients: BTreeMap::new(),
+            request_id: 0,
+            logged: Peers::default(),
+            announced_at: Time(0),
+            published_at: None,
+        }
+    }
+
     /// Runs until another thread stops the server, or an error occurs.
     pub fn run(mut self, mut inbox: Inbox) -> Result<(), EndError> {
         let ended = self.run_loop(&mut inbox);
+
         // Requests that still wait may take effect or not, so their clients get no reply.
         self.clients.clear();
         self.shared.stop_all();
         if let Disk::OwnThread(wal) = &mut self.disk {
             disk_thread::save_before_exit(wal, &self.shared);
         }
-        match (ended, self.journal.take()) {
-            (ended @ (Ok(()) | Err(EndError::Amnesia(..))), Some(journal)) => {
-                ended.and(journal.close().map_err(EndError::Journal))
-            }
-            (ended, _) => ended,
+
+        // After any other error, the journal gets no end record: the stop was not clean.
+        let is_clean_stop = matches!(ended, Ok(()) | Err(EndError::Amnesia(_)));
+        if let Some(journal) = self.journal.take()
+            && is_clean_stop
+        {
+            let closed = journal.close().map_err(EndError::Journal);
+            return ended.and(closed);
         }
+        ended
     }
 
     fn run_loop(&mut self, inbox: &mut Inbox) -> Result<(), EndError> {
         let mut inputs = Vec::new();
         loop {
+            // Step the core with all inputs that wait, so that they share one write and one round of messages.
             if let Err(Disconnected) = inbox.receive(self.wait_time(), &mut inputs) {
                 return Ok(());
             }
@@ -94,6 +128,7 @@ impl Core {
                 }
                 self.handle(input)?;
             }
+
             if !self.is_waiting_for_leader() {
                 self.node.wake(self.now());
             }
@@ -101,6 +136,7 @@ impl Core {
                 self.node
                     .record_addresses(self.now(), &self.port.announced());
             }
+
             self.carry_out()?;
             self.check_founding_id()?;
             self.greet_members();
@@ -159,11 +195,14 @@ impl Core {
             if let Some(journal) = &mut self.journal {
                 journal.flush().map_err(EndError::Journal)?;
             }
+
             for (request_id, reply) in replies {
                 if let Some(respond) = self.clients.remove(&request_id) {
                     respond(reply);
                 }
             }
+
+            // The disk thread gets its batch first, so that it writes while the messages are on their way.
             if let Disk::Thread(batches) = &self.disk
                 && let Some(batch) = batch.take()
             {
@@ -176,6 +215,7 @@ impl Core {
             for job in jobs {
                 self.snapshots.submit(job);
             }
+
             // A finished write can release more messages, replies and writes.
             let (Disk::OwnThread(wal), Some(batch)) = (&mut self.disk, batch) else {
                 break;
@@ -184,6 +224,7 @@ impl Core {
             self.step(NodeInput::Core(confirmation));
             has_written = true;
         }
+
         // Preparing the next segment syncs, too. No reply should wait for that.
         if let Disk::OwnThread(wal) = &mut self.disk {
             disk_thread::save_if_due(wal, &self.shared)?;
@@ -207,11 +248,12 @@ impl Core {
         if self.is_waiting_for_leader() {
             return WAIT_MAX;
         }
-        let due = self
-            .node
-            .next_due()
-            .and_then(|due| self.clock.until(due, self.real()));
-        due.map_or(WAIT_MAX, |span| Duration::from_micros(span.0).min(WAIT_MAX))
+
+        let due = self.node.next_due();
+        match due.and_then(|due| self.clock.until(due, self.real())) {
+            Some(span) => Duration::from_micros(span.0).min(WAIT_MAX),
+            None => WAIT_MAX,
+        }
     }
 
     fn handle(&mut self, input: Input) -> Result<(), EndError> {
@@ -223,15 +265,17 @@ impl Core {
             index = raft.log().last().index.0
         );
         let _entered = span.enter();
+
         match input {
             Input::Written(confirmation) => self.step(NodeInput::Core(confirmation?)),
             Input::Message(from, message) => {
-                self.step(NodeInput::Core(CoreInput::Receive { from, message }))
+                self.step(NodeInput::Core(CoreInput::Receive { from, message }));
             }
             Input::Request(request, respond) => {
                 self.request_id += 1;
-                self.clients.insert(RequestId(self.request_id), respond);
-                self.step(NodeInput::Request(RequestId(self.request_id), request));
+                let id = RequestId(self.request_id);
+                self.clients.insert(id, respond);
+                self.step(NodeInput::Request(id, request));
             }
             Input::Amnesia(proof) => return Err(EndError::Amnesia(proof)),
             Input::Snapshot(done) => self.step(NodeInput::Snapshot(done?)),
@@ -240,7 +284,7 @@ impl Core {
                 thread::sleep(span);
             }
             Input::ElectionTimeout => {
-                self.step(NodeInput::Core(CoreInput::Timeout(Timer::Election)))
+                self.step(NodeInput::Core(CoreInput::Timeout(Timer::Election)));
             }
             Input::Clock { rate_ppm, jump_us } => self.adjust_clock(rate_ppm, jump_us),
             Input::Stop => {}
@@ -268,9 +312,10 @@ impl Core {
         if self.clock.rate_ppm() != TRUE_RATE_PPM {
             self.shared.fired.increment(Fault::ClockRate);
         }
+
         let before = self.shared.status();
         let is_time = self
-            .published
+            .published_at
             .is_none_or(|last| last.elapsed() >= PUBLISH_INTERVAL);
         if is_time || before.is_outdated(&self.node) {
             self.publish(&before);
@@ -290,6 +335,7 @@ impl Core {
         self.node.set_quotas(self.share.quota(), &contacts.quotas());
     }
 
+    /// Publishes a new status, and emits an event for each change since the one `before`.
     fn publish(&mut self, before: &Status) {
         self.update_quotas();
         let status = Status::of(&self.node);
@@ -298,23 +344,23 @@ impl Core {
             self.port
                 .update_addresses(|book| book.logged = status.peers.clone());
         }
+
         for kind in before.changes(&status) {
-            let is_new_leader = matches!(kind, EventKind::Leader { .. });
-            self.shared
-                .leader_changes
-                .fetch_add(u64::from(is_new_leader), Ordering::Relaxed);
+            if matches!(kind, EventKind::Leader { .. }) {
+                self.shared.leader_changes.fetch_add(1, Ordering::Relaxed);
+            }
             self.shared.emit(status.term, kind);
         }
+
         self.shared.set_timers(self.now().0);
         self.shared.publish(status);
-        self.published = Some(Instant::now());
+        self.published_at = Some(Instant::now());
 
         // Clients can fill a small quota before the next regular greeting.
         if self.node.own_quota() < before.own_quota {
-            self.node
-                .raft()
-                .peers()
-                .for_each(|member| self.port.greet(member));
+            for member in self.node.raft().peers() {
+                self.port.greet(member);
+            }
         }
     }
 }

@@ -16,7 +16,7 @@ pub type Log = Wal<Directory>;
 
 /// Writes batches until the core thread ends or a write fails. While it is idle, it saves what peers have
 /// announced, and prepares the next log segment.
-pub fn write_batches(mut wal: Log, batches: &Receiver<Batch>, done: &Inputs, shared: &Shared) {
+pub fn write_batches(mut wal: Log, batches: &Receiver<Batch>, core: &Inputs, shared: &Shared) {
     let mut has_more_to_prepare = true;
     loop {
         let wait = if has_more_to_prepare {
@@ -24,26 +24,36 @@ pub fn write_batches(mut wal: Log, batches: &Receiver<Batch>, done: &Inputs, sha
         } else {
             STOP_CHECK_INTERVAL
         };
-        let batch = match batches.recv_timeout(wait) {
-            Ok(batch) => batch,
-            Err(RecvTimeoutError::Disconnected) => return save_before_exit(&mut wal, shared),
-            Err(RecvTimeoutError::Timeout) => {
-                match save_if_due(&mut wal, shared).and_then(|()| wal.prepare()) {
-                    Ok(more) => {
-                        has_more_to_prepare = more;
-                        continue;
-                    }
-                    Err(failed) => return done.send(Input::Written(Err(failed))).unwrap_or(()),
+
+        match batches.recv_timeout(wait) {
+            Ok(batch) => {
+                let written = write(&mut wal, batch, shared);
+                let has_failed = written.is_err();
+                let has_core_ended = core.send(Input::Written(written)).is_err();
+                if has_failed || has_core_ended {
+                    break;
                 }
+                has_more_to_prepare = true;
             }
-        };
-        let written = write(&mut wal, batch, shared);
-        let has_failed = written.is_err();
-        if done.send(Input::Written(written)).is_err() || has_failed {
-            return save_before_exit(&mut wal, shared);
+            Err(RecvTimeoutError::Timeout) => match work_while_idle(&mut wal, shared) {
+                Ok(has_more) => has_more_to_prepare = has_more,
+                Err(failed) => {
+                    // This fails only if the core thread has already ended.
+                    let _ = core.send(Input::Written(Err(failed)));
+                    return;
+                }
+            },
+            Err(RecvTimeoutError::Disconnected) => break,
         }
-        has_more_to_prepare = true;
     }
+
+    save_before_exit(&mut wal, shared);
+}
+
+/// Saves what is due, and prepares a part of the next segment. Returns whether there is more to prepare.
+fn work_while_idle(wal: &mut Log, shared: &Shared) -> Result<bool, WriteError> {
+    save_if_due(wal, shared)?;
+    wal.prepare()
 }
 
 /// Writes one batch to the log, and records how long that took. Returns its confirmation.

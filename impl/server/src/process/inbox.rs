@@ -61,16 +61,15 @@ impl Inbox {
     /// Returns an empty inbox, and the sender that fills it.
     pub fn new() -> (Inputs, Inbox) {
         let (sender, queue) = sync_channel(QUEUE_MAX);
-        (
-            Inputs {
-                queue: sender,
-                socket_waker: None,
-            },
-            Inbox {
-                queue,
-                polled: None,
-            },
-        )
+        let inputs = Inputs {
+            queue: sender,
+            socket_waker: None,
+        };
+        let inbox = Inbox {
+            queue,
+            polled: None,
+        };
+        (inputs, inbox)
     }
 
     /// Makes the inbox receive from the socket as well. From now on, use the returned sender: inputs from older ones do
@@ -87,6 +86,7 @@ impl Inbox {
             SOCKET,
             Interest::READABLE,
         )?;
+
         let waker = Waker::new(poll.registry(), QUEUE)?;
         let socket_waker = Arc::new(SocketWaker {
             is_sleeping: AtomicBool::new(false),
@@ -98,16 +98,16 @@ impl Inbox {
             events: Events::with_capacity(2),
             socket_waker: Arc::clone(&socket_waker),
         };
-        Ok((
-            Inputs {
-                socket_waker: Some(socket_waker),
-                ..inputs
-            },
-            Inbox {
-                polled: Some(polled),
-                ..self
-            },
-        ))
+
+        let inputs = Inputs {
+            socket_waker: Some(socket_waker),
+            ..inputs
+        };
+        let inbox = Inbox {
+            polled: Some(polled),
+            ..self
+        };
+        Ok((inputs, inbox))
     }
 
     /// Appends the inputs that have arrived to `into`. If there are none, waits for one, at most for `wait`.
@@ -116,34 +116,42 @@ impl Inbox {
     ///
     /// Returns an error if all senders are gone.
     pub fn receive(&mut self, wait: Duration, into: &mut Vec<Input>) -> Result<(), Disconnected> {
-        let Inbox { queue, polled } = self;
-        let Some(polled) = polled else {
-            match queue.recv_timeout(wait) {
-                Ok(input) => {
-                    into.extend(std::iter::once(input).chain(queue.try_iter().take(BATCH_MAX)))
-                }
-                Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => return Err(Disconnected),
-            }
+        if let Some(polled) = &mut self.polled {
+            polled.receive(&self.queue, wait, into);
             return Ok(());
-        };
-        let is_drained = polled.read(queue, into);
-        if into.is_empty() && !wait.is_zero() {
-            // The poll only reports new datagrams, so it must not sleep while the socket still has some.
-            polled.wait(queue, if is_drained { wait } else { Duration::ZERO }, into);
-            polled.read(queue, into);
         }
-        if polled.listener.port.shared.waiting.load(Ordering::Relaxed) >= YIELD_FROM {
-            // Many clients wait, and other threads are about to send their requests. Letting these threads run first
-            // puts more requests into the same messages and writes.
-            thread::yield_now();
-            polled.read(queue, into);
+
+        match self.queue.recv_timeout(wait) {
+            Ok(input) => {
+                into.push(input);
+                into.extend(self.queue.try_iter().take(BATCH_MAX));
+                Ok(())
+            }
+            Err(RecvTimeoutError::Timeout) => Ok(()),
+            Err(RecvTimeoutError::Disconnected) => Err(Disconnected),
         }
-        Ok(())
     }
 }
 
 impl PolledSocket {
+    /// Appends the inputs from the queue and the socket. If there are none, waits for one, at most for `wait`.
+    fn receive(&mut self, queue: &Receiver<Input>, wait: Duration, into: &mut Vec<Input>) {
+        let is_drained = self.read(queue, into);
+        if into.is_empty() && !wait.is_zero() {
+            // The poll only reports new datagrams, so it must not sleep while the socket still has some.
+            let wait = if is_drained { wait } else { Duration::ZERO };
+            self.wait(queue, wait, into);
+            self.read(queue, into);
+        }
+
+        if self.listener.port.shared.waiting.load(Ordering::Relaxed) >= YIELD_FROM {
+            // Many clients wait, and other threads are about to send their requests. Letting these threads run first
+            // puts more requests into the same messages and writes.
+            thread::yield_now();
+            self.read(queue, into);
+        }
+    }
+
     /// Appends the inputs from the queue and the socket. Returns whether the socket has no more datagrams.
     fn read(&mut self, queue: &Receiver<Input>, into: &mut Vec<Input>) -> bool {
         into.extend(queue.try_iter().take(BATCH_MAX));

@@ -26,18 +26,23 @@ pub fn exists(data_dir: &Path) -> bool {
 /// Returns an error if the file cannot be read or written.
 pub fn next(data_dir: &Path) -> Result<u64, StartError> {
     let path = data_dir.join(FILE);
-    let number = |text: String| {
-        let advice =
-            "the file must contain a number. If the machine's clock is right, delete the file";
-        text.trim()
-            .parse()
-            .map_err(|_| io::Error::new(ErrorKind::InvalidData, advice))
+    let last = read(&path).map_err(StartError::at(&path))?;
+
+    let next = super::shared::unix_micros().max(last.saturating_add(1));
+    replace_file(&path, format!("{next}\n")).map_err(StartError::at(&path))?;
+    Ok(next)
+}
+
+/// Returns the number in the file, or 0 if there is no file.
+fn read(path: &Path) -> io::Result<u64> {
+    let text = match fs::read_to_string(path) {
+        Ok(text) => text,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(0),
+        Err(error) => return Err(error),
     };
-    let last: io::Result<u64> = match fs::read_to_string(&path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(0),
-        read => read.and_then(number),
-    };
-    let next = last.map(|last| super::shared::unix_micros().max(last.saturating_add(1)));
-    let saved = next.and_then(|next| replace_file(&path, format!("{next}\n")).map(|()| next));
-    saved.map_err(|error| StartError::Directory { path, error })
+
+    let advice = "the file must contain a number. If the machine's clock is right, delete the file";
+    text.trim()
+        .parse()
+        .map_err(|_| io::Error::new(ErrorKind::InvalidData, advice))
 }

@@ -64,19 +64,19 @@ pub fn check_directories(options: &Options) -> Result<(), StartError> {
     }
 
     let inner = data_dir.join("log");
-    let has_inner_log = Directory::open_unlocked(&inner)
-        .and_then(|disk| wal::is_new(&disk))
-        .is_ok_and(|is_new| !is_new);
-    let would_start_anew = Directory::open_unlocked(options.log_dir())
-        .and_then(|disk| wal::is_new(&disk))
-        .unwrap_or(true);
-    if has_inner_log && would_start_anew {
+    if has_log(&inner) && !has_log(&options.log_dir()) {
         return Err(StartError::OtherLogDir {
             found: inner,
             given: options.log_dir(),
         });
     }
     Ok(())
+}
+
+/// Returns whether a directory can be read, and has contents from which no new log would be created.
+fn has_log(dir: &Path) -> bool {
+    let is_new = Directory::open_unlocked(dir).and_then(|disk| wal::is_new(&disk));
+    matches!(is_new, Ok(false))
 }
 
 /// Checks that a server may create a new log, if there is none. One that has run before would forget its votes and the
@@ -107,7 +107,7 @@ pub fn check_log(disk: &Directory, options: &Options) -> Result<(), StartError> 
 ///
 /// # Errors
 ///
-/// Returns an error if it has not.
+/// Returns an error if the backup is missing.
 pub fn check_backup(options: &Options, durable: &Durable) -> Result<(), StartError> {
     if backup::is_missing(&options.token, &options.config, durable) {
         return Err(StartError::NotRestored {

@@ -29,13 +29,12 @@ impl Inputs {
     ///
     /// Returns an error if the queue is full or the core thread has ended.
     pub fn try_send(&self, input: Input) -> Result<(), Rejected> {
-        self.queue
-            .try_send(input)
-            .map(|()| self.wake())
-            .map_err(|error| match error {
-                TrySendError::Full(_) => Rejected::Busy,
-                TrySendError::Disconnected(_) => Rejected::Stopped,
-            })
+        self.queue.try_send(input).map_err(|error| match error {
+            TrySendError::Full(_) => Rejected::Busy,
+            TrySendError::Disconnected(_) => Rejected::Stopped,
+        })?;
+        self.wake();
+        Ok(())
     }
 
     /// Sends an input, and waits for room if the queue is full.
@@ -44,10 +43,9 @@ impl Inputs {
     ///
     /// Returns an error if the core thread has ended.
     pub fn send(&self, input: Input) -> Result<(), Rejected> {
-        self.queue
-            .send(input)
-            .map(|()| self.wake())
-            .map_err(|_| Rejected::Stopped)
+        self.queue.send(input).map_err(|_| Rejected::Stopped)?;
+        self.wake();
+        Ok(())
     }
 
     fn wake(&self) {

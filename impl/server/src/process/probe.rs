@@ -15,13 +15,11 @@ const MEASURE_MAX: Duration = Duration::from_millis(500);
 /// Name of the test file. Recovery removes files with this extension, in case the server crashes here.
 const FILE: &str = "probe.tmp";
 
-/// Warns if the election timeout is too short for the disk or for the heartbeat interval. `is_readable` is false while
-/// an injected fault stalls the disk: then the disk is not measured.
-pub fn warn_of_slow_disk(disk: &impl Disk, timing: Timing, is_readable: bool) {
-    let (heartbeat, election) = (
-        Duration::from_micros(timing.heartbeat().0),
-        Duration::from_micros(timing.election().0),
-    );
+/// Warns if the election timeout is too short for the disk or for the heartbeat interval. The disk is not measured if
+/// it `is_stalled` by an injected fault.
+pub fn warn_of_slow_disk(disk: &impl Disk, timing: Timing, is_stalled: bool) {
+    let heartbeat = Duration::from_micros(timing.heartbeat().0);
+    let election = Duration::from_micros(timing.election().0);
     if timing.is_tight() {
         warn!(
             ?heartbeat,
@@ -30,7 +28,8 @@ pub fn warn_of_slow_disk(disk: &impl Disk, timing: Timing, is_readable: bool) {
              --heartbeat-interval"
         );
     }
-    if !is_readable {
+
+    if is_stalled {
         warn!("the disk is stalled by an injected fault");
         return;
     }
@@ -38,6 +37,7 @@ pub fn warn_of_slow_disk(disk: &impl Disk, timing: Timing, is_readable: bool) {
     let Ok(slowest) = slowest_sync(disk) else {
         return;
     };
+
     debug!(?slowest, "measured the disk");
     if slowest * 10 > election {
         warn!(
@@ -53,16 +53,19 @@ fn slowest_sync(disk: &impl Disk) -> std::io::Result<Duration> {
     // An earlier start may have left the file.
     let _ = disk.remove(FILE);
     let mut file = disk.create(FILE)?;
-    let (began, mut slowest) = (Instant::now(), Duration::ZERO);
-    for at in 0..SYNCS as u64 {
+
+    let began = Instant::now();
+    let mut slowest = Duration::ZERO;
+    for sector in 0..SYNCS as u64 {
         let start = Instant::now();
-        file.write_at(at * 512, &[0; 512])?;
+        file.write_at(sector * 512, &[0; 512])?;
         file.sync()?;
         slowest = slowest.max(start.elapsed());
         if began.elapsed() > MEASURE_MAX {
             break;
         }
     }
+
     disk.remove(FILE)?;
     Ok(slowest)
 }

@@ -65,6 +65,7 @@ impl DiskShare {
             servers,
         };
 
+        // Forget the remembered room if other files have taken too much of it.
         if measured < share.bytes() - share.bytes() / TOLERATED_PARTS {
             let before = share.quota();
             share.room = measured;
@@ -99,10 +100,8 @@ impl DiskShare {
 
     /// Divides the room anew. `disks` has the disk of each other member, or `None` if it has not greeted this server.
     pub fn divide(&mut self, disks: &[Option<DiskId>]) {
-        let known = 1 + disks
-            .iter()
-            .filter(|disk| **disk == Some(self.disk))
-            .count() as u64;
+        let sharing = disks.iter().filter(|disk| **disk == Some(self.disk));
+        let known = 1 + sharing.count() as u64;
 
         // A member that is down still has its files.
         let unknown = disks.iter().filter(|disk| disk.is_none()).count() as u64;
@@ -141,6 +140,7 @@ impl DiskShare {
         } else {
             self.bytes()
         };
+
         if quota.disk_bytes() > room {
             let largest = Quota::largest_for(room);
             let alternative =
@@ -181,7 +181,9 @@ fn default_for(room: u64) -> Quota {
 fn read(file: &Path) -> Option<(u64, u64)> {
     let text = fs::read_to_string(file).ok()?;
     let (room, servers) = text.trim().split_once(' ')?;
-    Some((room.parse().ok()?, servers.parse::<u64>().ok()?.max(1)))
+    let room = room.parse().ok()?;
+    let servers: u64 = servers.parse().ok()?;
+    Some((room, servers.max(1)))
 }
 
 /// Returns the identity of the file system that contains `path`.

@@ -25,43 +25,50 @@ const BACKOFF_MIN: Duration = Duration::from_millis(100);
 /// Starts a thread that tells `port` the IP address of `server`, until the server gets another address than `name`, or
 /// the process ends.
 pub fn spawn(port: &Arc<Port>, server: NodeId, name: HostPort) {
-    let is_ipv6 = port.socket.local_addr().is_ok_and(|own| own.is_ipv6());
+    let is_ipv6 = port.socket.local_addr().is_ok_and(|local| local.is_ipv6());
     // The socket must close when the server ends, even during a lookup.
     let port = Arc::downgrade(port);
     thread::spawn(move || follow(&port, server, &name, is_ipv6));
 }
 
-fn follow(port: &Weak<Port>, server: NodeId, name: &HostPort, is_ipv6: bool) -> Option<()> {
-    let current = || {
-        port.upgrade().filter(|port| {
-            port.known
-                .read()
-                .get(server)
-                .is_some_and(|known| known.peer == *name)
-        })
+/// Looks up `name` again and again, as long as it is the address of `server`.
+fn follow(port: &Weak<Port>, server: NodeId, name: &HostPort, is_ipv6: bool) {
+    let port_if_current = || {
+        let port = port.upgrade()?;
+        let address = port.known.read().get(server)?;
+        (address.peer == *name).then_some(port)
     };
+
+    // The time until the next lookup, while lookups fail.
     let mut backoff = None;
     loop {
+        let Some(status) = port_if_current().map(|port| port.shared.status()) else {
+            return;
+        };
+
         // The addresses of removed servers stay known. A server that is still joining needs all addresses.
-        let status = current()?.shared.status();
         let is_member = |wanted| status.membership.servers().any(|member| member == wanted);
         if is_member(status.server) && !is_member(server) {
             thread::sleep(BACKOFF_MIN);
             continue;
         }
-        backoff = match look_up(name, is_ipv6) {
+
+        match look_up(name, is_ipv6) {
             Ok(found) => {
-                current()?.set_resolved(server, name, &found);
-                None
+                let Some(port) = port_if_current() else {
+                    return;
+                };
+                port.set_resolved(server, name, &found);
+                backoff = None;
             }
             Err(error) if backoff.is_none() => {
                 warn!(
                     "cannot resolve {name}, the address of {server}: {error}. Trying again until it resolves"
                 );
-                Some(BACKOFF_MIN)
+                backoff = Some(BACKOFF_MIN);
             }
-            Err(_) => backoff.map(|backoff| REFRESH_INTERVAL.min(backoff * 2)),
-        };
+            Err(_) => backoff = backoff.map(|backoff| REFRESH_INTERVAL.min(backoff * 2)),
+        }
         thread::sleep(backoff.unwrap_or(REFRESH_INTERVAL));
     }
 }

@@ -116,16 +116,16 @@ impl Shared {
 
     /// Returns the time since the core thread last published a status.
     pub fn since_published(&self) -> Duration {
-        Duration::from_micros(
-            self.micros()
-                .saturating_sub(self.published_at_us.load(Ordering::Relaxed)),
-        )
+        let now_us = self.micros();
+        let published_at_us = self.published_at_us.load(Ordering::Relaxed);
+        Duration::from_micros(now_us.saturating_sub(published_at_us))
     }
 
     /// Logs an event, and sends it to all readers.
     pub fn emit(&self, term: Term, kind: EventKind) {
+        let event = log_event(self.server, term, kind);
         // This fails if there are no readers.
-        let _ = self.events.send(log_event(self.server, term, kind));
+        let _ = self.events.send(event);
     }
 
     /// Subscribes to events from now on.
@@ -170,9 +170,6 @@ pub fn log_event(server: NodeId, term: Term, kind: EventKind) -> Event {
 
 /// Returns the wall-clock time, in microseconds since 1970.
 pub fn unix_micros() -> u64 {
-    micros(
-        SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .unwrap_or_default(),
-    )
+    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH);
+    micros(since_epoch.unwrap_or_default())
 }

@@ -27,16 +27,17 @@ impl SnapshotThreads {
         port: &Arc<Port>,
         core: &Inputs,
     ) -> (SnapshotThreads, [JoinHandle<()>; 2]) {
-        let [(files, first), (chunks, second)] = [(); 2].map(|()| {
-            let (queue, jobs) = channel();
-            let (snapshots, port, core) =
-                (Snapshots::new(disk.clone()), Arc::clone(port), core.clone());
-            (
-                queue,
-                thread::spawn(move || run_jobs(snapshots, &jobs, &port, &core)),
-            )
-        });
-        (SnapshotThreads { files, chunks }, [first, second])
+        let spawn = |jobs: Receiver<Job>| {
+            let snapshots = Snapshots::new(disk.clone());
+            let port = Arc::clone(port);
+            let core = core.clone();
+            thread::spawn(move || run_jobs(snapshots, &jobs, &port, &core))
+        };
+
+        let (files, file_jobs) = channel();
+        let (chunks, chunk_jobs) = channel();
+        let threads = [spawn(file_jobs), spawn(chunk_jobs)];
+        (SnapshotThreads { files, chunks }, threads)
     }
 
     /// Queues a job.
@@ -53,13 +54,20 @@ impl SnapshotThreads {
 
 fn run_jobs(mut snapshots: Snapshots<Directory>, jobs: &Receiver<Job>, port: &Port, core: &Inputs) {
     let mut datagram = Vec::new();
-    for job in jobs.iter().take_while(|_| !port.shared.is_stopping()) {
+    for job in jobs {
+        if port.shared.is_stopping() {
+            return;
+        }
+
         // Sending to the core fails only if the process is stopping.
         match snapshots.run(job) {
             Ok(Done::Message(to, message)) => port.send(to, &message, &mut datagram),
             Ok(Done::Input(input)) => _ = core.send(Input::Snapshot(Ok(input))),
             Ok(Done::Nothing) => {}
-            Err(failed) => return core.send(Input::Snapshot(Err(failed))).unwrap_or(()),
+            Err(failed) => {
+                let _ = core.send(Input::Snapshot(Err(failed)));
+                return;
+            }
         }
     }
 }

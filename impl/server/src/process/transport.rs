@@ -64,10 +64,19 @@ pub struct Port {
 /// Delayed datagram.
 #[derive(Clone, Debug)]
 enum Datagram {
-    /// Outgoing datagram: the receiver of its message (`None` for a greeting), its destination, and its bytes.
-    Out(Option<NodeId>, SocketAddr, Vec<u8>),
-    /// Received datagram, its source, and its length.
-    In(Box<Received>, SocketAddr, usize),
+    /// Datagram that this server has sent.
+    Outgoing {
+        /// Receiver of its message; `None` for a greeting.
+        receiver: Option<NodeId>,
+        destination: SocketAddr,
+        bytes: Vec<u8>,
+    },
+    /// Datagram that has arrived.
+    Incoming {
+        received: Box<Received>,
+        source: SocketAddr,
+        len: usize,
+    },
 }
 
 impl Port {
@@ -80,7 +89,11 @@ impl Port {
         disk: DiskId,
         shared: Arc<Shared>,
     ) -> Port {
-        let announced = Peers::from_iter([(codec.own(), address.clone())]);
+        let book = AddressBook {
+            announced: Peers::from_iter([(codec.own(), address.clone())]),
+            ..AddressBook::default()
+        };
+
         Port {
             socket,
             shared,
@@ -89,10 +102,7 @@ impl Port {
             address,
             disk,
             is_lossy: AtomicBool::new(false),
-            book: Arc::new(Mutex::new(AddressBook {
-                announced,
-                ..AddressBook::default()
-            })),
+            book: Arc::new(Mutex::new(book)),
             known: KnownPeers::default(),
             contacts: Contacts::default(),
             routes: RwLock::default(),
@@ -124,37 +134,44 @@ impl Port {
     /// Adds or replaces the addresses of other servers. Returns the servers whose address is new.
     fn learn(self: &Arc<Port>, peers: &Peers) -> Vec<NodeId> {
         let mut known = self.known.write();
-        let is_new =
-            |server| known.get(server).map(|old| old.peer) != peers.get(server).map(|new| new.peer);
-        let new: Vec<_> = peers
-            .names()
-            .filter(|server| *server != self.codec.own() && is_new(*server))
-            .collect();
-        known.extend(peers);
-        for (server, Address { peer, .. }) in
-            peers.iter().filter(|(server, _)| new.contains(server))
-        {
-            match peer.socket_addr() {
-                Some(address) => _ = self.routes.write().insert(server, address),
-                None => resolver::spawn(self, server, peer),
+        let mut moved = Vec::new();
+        for (server, address) in peers.iter() {
+            let is_new = known.get(server).is_none_or(|old| old.peer != address.peer);
+            if is_new && server != self.codec.own() {
+                moved.push((server, address.peer));
             }
         }
-        new
+        known.extend(peers);
+
+        for (server, peer) in &moved {
+            match peer.socket_addr() {
+                Some(address) => _ = self.routes.write().insert(*server, address),
+                None => resolver::spawn(self, *server, peer.clone()),
+            }
+        }
+        moved.into_iter().map(|(server, _)| server).collect()
     }
 
     /// Sends to the first address in `found` from now on, and greets `server` there. Changes nothing if one of them is
     /// in use already, or if the server no longer has this `name`.
     pub fn set_resolved(&self, server: NodeId, name: &HostPort, found: &[SocketAddr]) {
-        let (known, mut routes) = (self.known.read(), self.routes.write());
+        let known = self.known.read();
+        let mut routes = self.routes.write();
         let is_current = known.get(server).is_some_and(|known| known.peer == *name);
         let is_in_use = routes
             .get(&server)
             .is_some_and(|route| found.contains(route));
-        let Some(address) = found.first().filter(|_| is_current && !is_in_use) else {
+        if !is_current || is_in_use {
+            return;
+        }
+        let Some(address) = found.first() else {
             return;
         };
         routes.insert(server, *address);
-        drop((routes, known));
+
+        // A greeting reads the routes.
+        drop(routes);
+        drop(known);
         info!("{name}, the address of {server}, resolves to {address}");
         self.greet(server);
     }
@@ -162,13 +179,15 @@ impl Port {
     /// Sends a message now that a link fault holds back, or drops it. `place` selects it: 0 is the oldest to this
     /// receiver. Returns whether there was one.
     pub fn release(&self, to: NodeId, place: usize, is_dropped: bool) -> bool {
-        let is_wanted =
-            |held: &Datagram| matches!(held, Datagram::Out(receiver, ..) if *receiver == Some(to));
+        let is_wanted = |held: &Datagram| matches!(held, Datagram::Outgoing { receiver, .. } if *receiver == Some(to));
         let taken = self.delayed.lock().take(Time(0), place, is_wanted);
-        let Some(Datagram::Out(_, address, bytes)) = taken else {
+        let Some(Datagram::Outgoing {
+            destination, bytes, ..
+        }) = taken
+        else {
             return false;
         };
-        is_dropped || self.send_bytes(&bytes, address).is_ok()
+        is_dropped || self.send_bytes(&bytes, destination).is_ok()
     }
 
     /// Greets those of the `members` that should hear from this server now.
@@ -184,8 +203,7 @@ impl Port {
 
     /// Sends `server` a datagram without a message, to announce this server's incarnation (it grows with each start).
     pub fn greet(&self, server: NodeId) {
-        let route = self.routes.read().get(&server).copied();
-        self.send_greeting(server, None, route);
+        self.send_greeting(server, None, self.route(server));
     }
 
     /// Greets `to` at `address`. The greeting is meant for this `incarnation` of it, or else for the latest known one.
@@ -196,14 +214,15 @@ impl Port {
         header.receiver_incarnation = incarnation.unwrap_or(header.receiver_incarnation);
 
         let status = self.shared.status();
+        let leader = status
+            .leader
+            .and_then(|leader| Some((leader, self.route(leader)?)));
         let announcement = Announcement {
             address: self.address.clone(),
             last: LogId::new(status.last_term, status.last),
             quota: status.own_quota,
             disk: self.disk,
-            leader: status
-                .leader
-                .and_then(|leader| Some((leader, *self.routes.read().get(&leader)?))),
+            leader,
         };
         if let Some(address) = address
             && let Some(datagram) = self.codec.encode_announcement(to, header, &announcement)
@@ -214,19 +233,22 @@ impl Port {
 
     /// Sends a message. `datagram` is a buffer that can be reused.
     pub fn send(&self, to: NodeId, message: &Message, datagram: &mut Vec<u8>) {
-        let address = self.routes.read().get(&to).copied();
+        let address = self.route(to);
         let now = self.shared.micros();
         let claims = self.shared.amnesia().send(to, Time(now));
         let header = self.shared.traffic.next(to, claims, now);
         let encoded = self.codec.encode(to, header, Some(message), datagram);
-        match address.filter(|_| encoded.is_some()) {
-            Some(address) => {
-                self.send_through_link(to, address, Some(Kind::of(&message.body)), datagram)
-            }
-            None => self.shared.traffic.unsent(),
+
+        if let Some(address) = address
+            && encoded.is_some()
+        {
+            self.send_through_link(to, address, Some(Kind::of(&message.body)), datagram);
+        } else {
+            self.shared.traffic.unsent();
         }
     }
 
+    /// Sends a datagram, subject to the faults of the link. `kind` is `None` for a greeting.
     fn send_through_link(
         &self,
         to: NodeId,
@@ -245,31 +267,36 @@ impl Port {
                 for _ in &delays {
                     self.shared.traffic.sent(kind, datagram.len());
                 }
-                self.hold_back(
-                    &Datagram::Out(kind.map(|_| to), address, datagram.to_vec()),
-                    delays,
-                );
+                let held = Datagram::Outgoing {
+                    receiver: kind.is_some().then_some(to),
+                    destination: address,
+                    bytes: datagram.to_vec(),
+                };
+                self.hold_back(&held, delays);
             }
         }
     }
 
     /// Hands a datagram to the system, and returns the number of bytes sent.
     fn send_bytes(&self, datagram: &[u8], address: SocketAddr) -> io::Result<usize> {
-        match split(datagram, self.mtu).filter(|_| self.is_lossy.load(Ordering::Relaxed)) {
-            Some(pieces) => pieces
-                .map(|piece| self.socket.send_to(&piece, address))
-                .sum(),
-            None => self.socket.send_to(datagram, address),
+        if self.is_lossy.load(Ordering::Relaxed)
+            && let Some(pieces) = split(datagram, self.mtu)
+        {
+            let mut bytes = 0;
+            for piece in pieces {
+                bytes += self.socket.send_to(&piece, address)?;
+            }
+            return Ok(bytes);
         }
+        self.socket.send_to(datagram, address)
     }
 
     /// Queues one copy of a datagram for each delay.
     fn hold_back(&self, datagram: &Datagram, delays: Vec<Duration>) {
         let now = Time(self.shared.micros());
         for delay in delays {
-            self.delayed
-                .lock()
-                .push(now.after(Span(micros(delay))), datagram.clone());
+            let due = now.after(Span(micros(delay)));
+            self.delayed.lock().push(due, datagram.clone());
         }
         self.delayed_changed.notify_one();
     }
@@ -277,21 +304,29 @@ impl Port {
     /// Sends or delivers each datagram that was held back when it is due, until the process ends.
     pub fn deliver_delayed(self: &Arc<Port>, core: &Inputs) {
         while !self.shared.is_stopping() {
-            let (mut delayed, now) = (self.delayed.lock(), self.shared.micros());
+            let mut delayed = self.delayed.lock();
+            let now = self.shared.micros();
             let Some((_, datagram)) = delayed.pop(Time(now)) else {
-                let wait = delayed
-                    .next_at()
-                    .map_or(Duration::MAX, |at| Duration::from_micros(at.0 - now));
-                self.delayed_changed
-                    .wait_for(&mut delayed, wait.min(STOP_CHECK_INTERVAL));
+                let wait = match delayed.next_at() {
+                    Some(due) => Duration::from_micros(due.0 - now).min(STOP_CHECK_INTERVAL),
+                    None => STOP_CHECK_INTERVAL,
+                };
+                self.delayed_changed.wait_for(&mut delayed, wait);
                 continue;
             };
+
             // Accepting a datagram may send a greeting, which may be held back.
             drop(delayed);
             match datagram {
-                Datagram::Out(_, address, bytes) => _ = self.send_bytes(&bytes, address),
-                Datagram::In(received, source, bytes) => {
-                    self.deliver(core, self.accept(*received, source, bytes));
+                Datagram::Outgoing {
+                    destination, bytes, ..
+                } => _ = self.send_bytes(&bytes, destination),
+                Datagram::Incoming {
+                    received,
+                    source,
+                    len,
+                } => {
+                    self.deliver(core, self.accept(*received, source, len));
                 }
             }
         }
@@ -299,7 +334,9 @@ impl Port {
 
     /// Hands an input to the core thread, if there is one and the queue has room.
     fn deliver(&self, core: &Inputs, input: Option<Input>) {
-        if let Some(Err(Rejected::Busy)) = input.map(|input| core.try_send(input)) {
+        if let Some(input) = input
+            && core.try_send(input) == Err(Rejected::Busy)
+        {
             self.shared.traffic.overflowed();
         }
     }
@@ -314,6 +351,7 @@ impl Port {
                 return None;
             }
         };
+
         let is_from_stranger = {
             let mut guard = self.shared.amnesia();
             guard.note_sender(&received, Time(self.shared.micros()));
@@ -328,30 +366,40 @@ impl Port {
         // The sender may have joined while this server was down. Its address is in a log entry that only the leader
         // can send, and the leader may be that very server. Or its name has not resolved yet.
         if !self.has_route(received.from) {
-            let mut known = self.known.write();
-            if known.get(received.from).is_none() {
-                known.insert(
-                    received.from,
-                    Address {
-                        peer: source.into(),
-                        http: None,
-                    },
-                );
-            }
-            self.routes.write().entry(received.from).or_insert(source);
+            self.learn_source(received.from, source);
         }
+
+        let len = bytes.len();
         match self
             .shared
             .links
             .delivery(received.from, false, &self.shared.fired)
         {
-            Delivery::Immediate => return self.accept(received, source, bytes.len()),
-            Delivery::Lost => {}
+            Delivery::Immediate => self.accept(received, source, len),
+            Delivery::Lost => None,
             Delivery::Delayed(delays) => {
-                self.hold_back(&Datagram::In(received.into(), source, bytes.len()), delays);
+                let held = Datagram::Incoming {
+                    received: received.into(),
+                    source,
+                    len,
+                };
+                self.hold_back(&held, delays);
+                None
             }
         }
-        None
+    }
+
+    /// Uses the source of a datagram as the address of its sender, as far as nothing better is known.
+    fn learn_source(&self, sender: NodeId, source: SocketAddr) {
+        let mut known = self.known.write();
+        if known.get(sender).is_none() {
+            let address = Address {
+                peer: source.into(),
+                http: None,
+            };
+            known.insert(sender, address);
+        }
+        self.routes.write().entry(sender).or_insert(source);
     }
 
     /// Returns the message of a datagram, or its proof that this server has lost data. Returns `None` for a replay, for
@@ -387,10 +435,10 @@ impl Port {
             self.greet(from);
             return None;
         }
-        if received
-            .message
-            .as_ref()
-            .is_some_and(|message| Kind::of(&message.body) == Kind::AppendRejected)
+
+        // A rejection is the first sign that the network loses packets.
+        if let Some(message) = &received.message
+            && Kind::of(&message.body) == Kind::AppendRejected
         {
             self.is_lossy.store(true, Ordering::Relaxed);
         }
@@ -445,7 +493,7 @@ impl Port {
                 .announcement
                 .as_ref()
                 .and_then(|sender| sender.address.peer.socket_addr());
-            let address = announced.or_else(|| self.routes.read().get(&received.from).copied());
+            let address = announced.or_else(|| self.route(received.from));
             self.send_greeting(received.from, Some(received.incarnation), address);
         }
         None
@@ -457,13 +505,13 @@ impl Port {
             return;
         };
         let from = received.from;
+
         let ours = self.shared.amnesia().founding_id();
         let is_outside = ours.is_some() && received.header.claims.founding_id != ours;
         let is_known = self.book.lock().announced.get(from).as_ref() == Some(address);
         if is_outside {
             // If it has moved, nothing else reaches it, and it could never learn the founding id.
-            let route = self.routes.read().get(&from).copied();
-            if address.peer.socket_addr() != route {
+            if address.peer.socket_addr() != self.route(from) {
                 self.send_greeting(from, None, address.peer.socket_addr());
             }
             return;
@@ -475,7 +523,9 @@ impl Port {
         // Only the port tells: a machine with several addresses may send from another one than it announces.
         let is_relayed = source.port() != address.peer.port();
         let listed = self.book.lock().listed.get(from);
-        if let Some(listed) = listed.filter(|listed| listed.peer != address.peer) {
+        if let Some(listed) = listed
+            && listed.peer != address.peer
+        {
             let announced = &address.peer;
             let listed = &listed.peer;
             if is_relayed {
@@ -534,6 +584,10 @@ impl Port {
         }
     }
 
+    fn route(&self, server: NodeId) -> Option<SocketAddr> {
+        self.routes.read().get(&server).copied()
+    }
+
     fn has_route(&self, server: NodeId) -> bool {
         self.routes.read().contains_key(&server)
     }
@@ -548,19 +602,20 @@ impl Port {
         let Some(from) = Codec::sender(bytes).filter(|from| self.knows(*from)) else {
             return;
         };
-        let is_explained = || self.shared.traffic.explain(from, self.shared.micros());
+
+        let may_log = || self.shared.traffic.explain(from, self.shared.micros());
         match reason {
-            Dropped::OtherVersion if is_explained() => warn!(
+            Dropped::OtherVersion if may_log() => warn!(
                 "{from} uses version {} of the wire format, and this server uses version {VERSION}: they refuse each \
                  other. Run the same release on all servers",
                 bytes[4]
             ),
-            Dropped::OtherCluster if is_explained() => warn!(
+            Dropped::OtherCluster if may_log() => warn!(
                 "ignoring a server named {from}: it has another --initial-cluster-token. If it is left over from an \
                  earlier cluster, stop it. After a restore, check that all servers were restored from the same file, \
                  with the same --initial-cluster"
             ),
-            Dropped::WrongSeal if is_explained() => warn!(
+            Dropped::WrongSeal if may_log() => warn!(
                 "dropped a datagram from {from}: it is not sealed with the cluster's key. It is forged, or {from} \
                  has another key. Use the same --cluster-key-file on all servers"
             ),
@@ -606,9 +661,9 @@ impl Listener {
     /// Returns the system's error if no datagram has arrived.
     pub fn next(&mut self) -> io::Result<Option<Input>> {
         let (len, source) = self.port.socket.recv_from(&mut self.bytes)?;
-        Ok(self
-            .pieces
-            .add(&self.bytes[..len])
-            .and_then(|datagram| self.port.read(&datagram, source)))
+        let Some(datagram) = self.pieces.add(&self.bytes[..len]) else {
+            return Ok(None);
+        };
+        Ok(self.port.read(&datagram, source))
     }
 }

@@ -31,22 +31,23 @@ const HTTP_THREADS_MAX: usize = 4;
 #[command(name = "raftlab-server", version, max_term_width = 120, override_usage = USAGE, after_help = EXITS)]
 #[command(args_override_self = true)]
 pub struct Flags {
-    /// Name of this server: n1, n2, … A server that lost its disk must come back under a new name
+    /// Name of this server: n1, n2, … A server that has lost its disk must come back under a new name
     #[arg(long, value_name = "NAME", value_parser = server_name)]
     pub name: NodeId,
-    /// Data directory
+    /// Directory in which this server keeps its data
     #[arg(long, value_name = "DIR")]
     pub data_dir: PathBuf,
     /// Directory of the write-ahead log [default: `log` in the data directory]
     #[arg(long, value_name = "DIR")]
     pub wal_dir: Option<PathBuf>,
-    /// Address to listen on for other servers, over UDP; 0.0.0.0:PORT for all interfaces
+    /// UDP address on which to listen for other servers; use 0.0.0.0:PORT for all interfaces
     #[arg(long, value_name = "ADDRESS")]
     pub listen_peer: SocketAddr,
     /// Address at which other servers reach this one [default: its entry in --initial-cluster, else --listen-peer]
     #[arg(long, value_name = "HOST:PORT", value_parser = advertised)]
     pub advertise_peer: Option<HostPort>,
-    /// Address to listen on for clients, over HTTP; must be loopback unless --reverse-proxy or --insecure is given
+    /// HTTP address on which to listen for clients. It must be a loopback address, unless --reverse-proxy or --insecure
+    /// is given
     #[arg(long, value_name = "ADDRESS")]
     pub listen_http: SocketAddr,
     /// Client address to advertise to the cluster, such as that of a reverse proxy [default: --listen-http, with the
@@ -62,25 +63,25 @@ pub struct Flags {
     /// Host names accepted in HTTP requests, besides localhost, IP addresses and the advertised name
     #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
     pub host_whitelist: Vec<String>,
-    /// Initial members of the cluster with their peer addresses (host name or IP address, and port); when joining a
-    /// cluster, some of its current members
+    /// Initial members of the cluster, each with its peer address (HOST:PORT). To join an existing cluster, list some
+    /// of its current members instead
     #[arg(long, value_name = "n1=ADDRESS,…")]
     pub initial_cluster: Peers,
-    /// Bootstrap a new cluster, or join an existing one
+    /// Whether to bootstrap a new cluster or join an existing one
     #[arg(long, value_enum, default_value_t, value_name = "STATE")]
     pub initial_cluster_state: ClusterState,
     /// Name of the cluster; servers with different tokens ignore each other
     #[arg(long, default_value = "raftlab", value_name = "TEXT")]
     pub initial_cluster_token: String,
     /// File with the cluster's secret key, the same on all servers [default: ~/.local/state/raftlab/CLUSTER.key].
-    /// Created if it is missing and --listen-peer is loopback
+    /// The file is created if it is missing and --listen-peer is a loopback address
     #[arg(long, value_name = "FILE")]
     pub cluster_key_file: Option<PathBuf>,
     /// Settings of the protocol.
     #[command(flatten)]
     pub raft: RaftFlags,
-    /// Size of all keys and values above which puts are refused. The disk needs six times as much, and 40 MiB more
-    /// [default: 2GiB, or as much as the disk has room for]
+    /// Limit on the total size of keys and values; puts that would exceed it are refused. The disk needs six times this
+    /// size, plus 40 MiB [default: 2GiB, or as much as the disk has room for]
     #[arg(long, value_name = "SIZE", value_parser = quota)]
     pub quota_backend_bytes: Option<Quota>,
     /// Whether writes to the write-ahead log are synced to disk
@@ -101,7 +102,7 @@ pub struct Flags {
     /// Maximum number of client connections; reduced if the limit on open files does not allow that many
     #[arg(long, default_value_t = CONNECTIONS_MAX, value_name = "N", value_parser = connections)]
     pub max_connections: usize,
-    /// Enable fault injection in links, disk and clock; only if the server listens on loopback
+    /// Allow faults to be injected into the links, the disk and the clock. The server must listen on loopback addresses
     #[arg(long)]
     pub chaos: bool,
     /// Stop when stdin closes: for a supervisor that holds the other end of the pipe
@@ -163,22 +164,16 @@ impl Flags {
         let command = Flags::command()
             .no_binary_name(true)
             .mut_args(|flag| flag.required(false));
-        let raft = command
-            .try_get_matches_from(flags)
-            .and_then(|matches| RaftFlags::from_arg_matches(&matches));
-        let raft = raft.map_err(|error| {
-            error
-                .to_string()
-                .lines()
-                .next()
-                .unwrap_or_default()
-                .trim_start_matches("error: ")
-                .to_string()
-        })?;
-        raft.0
-            .settings(0)
-            .map(drop)
-            .map_err(|error| error.to_string())
+        let first_line = |error: clap::Error| {
+            let text = error.to_string();
+            let line = text.lines().next().unwrap_or_default();
+            line.trim_start_matches("error: ").to_string()
+        };
+
+        let matches = command.try_get_matches_from(flags).map_err(first_line)?;
+        let RaftFlags(protocol) = RaftFlags::from_arg_matches(&matches).map_err(first_line)?;
+        protocol.settings(0).map_err(|error| error.to_string())?;
+        Ok(())
     }
 
     /// Returns the options of the process.
@@ -187,14 +182,14 @@ impl Flags {
     ///
     /// Returns an error if flags are invalid or contradict each other.
     pub fn options(&self) -> Result<Options, Failure> {
-        let usage = |error: &dyn std::fmt::Display| Failure::usage(error.to_string());
         // Take the seed for election timeouts from the operating system, so that it differs at each start.
-        let settings = self
-            .raft
-            .0
-            .settings(RandomState::new().hash_one(()))
-            .map_err(|error| usage(&error))?;
-        let config = self.initial_config()?.with(self.raft.0.features());
+        let seed = RandomState::new().hash_one(());
+        let RaftFlags(protocol) = &self.raft;
+        let settings = protocol
+            .settings(seed)
+            .map_err(|error| Failure::usage(error.to_string()))?;
+        let config = self.initial_config()?.with(protocol.features());
+
         let cluster = cluster_id(&self.initial_cluster_token);
         let key_file = self
             .cluster_key_file
@@ -202,6 +197,7 @@ impl Flags {
             .or_else(|| Key::default_file(cluster));
         let no_home =
             "there is no home directory for the cluster's key file: set --cluster-key-file";
+
         Ok(Options {
             token: self.initial_cluster_token.clone(),
             config,
@@ -212,7 +208,7 @@ impl Flags {
             data_dir: self.data_dir.clone(),
             wal_dir: self.wal_dir.clone(),
             key_file: key_file.ok_or_else(|| Failure::usage(no_home))?,
-            mtu: self.raft.0.mtu,
+            mtu: protocol.mtu,
             settings,
             quota: self.quota_backend_bytes,
             is_synced: self.fsync == Fsync::Always,
@@ -222,7 +218,7 @@ impl Flags {
         })
     }
 
-    /// Returns the rules for the client port.
+    /// Returns the access policy of the client port.
     ///
     /// # Errors
     ///
@@ -238,14 +234,13 @@ impl Flags {
                 self.listen_http
             )));
         }
+
         let mut hosts = self.host_whitelist.clone();
-        hosts.extend(
-            self.advertised()?
-                .http
-                .as_ref()
-                .and_then(HostPort::name)
-                .map(str::to_string),
-        );
+        if let Some(http) = self.advertised()?.http
+            && let Some(name) = http.name()
+        {
+            hosts.push(name.to_string());
+        }
         Ok(Access {
             hosts,
             reverse_proxy: self.reverse_proxy,
@@ -254,12 +249,14 @@ impl Flags {
 
     /// Returns the addresses that this server advertises.
     fn advertised(&self) -> Result<Address, Failure> {
-        let (peer, listen) = (self.advertised_peer()?, self.listen_http);
+        let peer = self.advertised_peer()?;
+        let listen = self.listen_http;
         let http = match &self.advertise_http {
             Some(http) => Some(http.clone()),
             None if listen.ip().is_unspecified() => Some(peer.clone().with_port(listen.port())),
             // A loopback address is useful only if all servers run on this machine.
-            None => (!listen.ip().is_loopback() || peer.is_loopback()).then(|| listen.into()),
+            None if listen.ip().is_loopback() && !peer.is_loopback() => None,
+            None => Some(listen.into()),
         };
         Ok(Address { peer, http })
     }
@@ -268,16 +265,20 @@ impl Flags {
         if let Some(peer) = &self.advertise_peer {
             return Ok(peer.clone());
         }
-        let (name, listen) = (self.name, self.listen_peer);
+
+        let name = self.name;
+        let listen = self.listen_peer;
         let is_everywhere = listen.ip().is_unspecified();
-        match self.initial_cluster.get(name).map(|own| own.peer) {
-            Some(own) if !is_everywhere && own.socket_addr().is_some_and(|own| own != listen) => {
-                Err(Failure::usage(format!(
-                    "--initial-cluster has {name}={own}, but --listen-peer is {listen}: use the same address for \
-                     both, or set --advertise-peer {own} if that address forwards to this server"
-                )))
-            }
-            Some(own) => Ok(own),
+        let contradicts_listen = |entry: &HostPort| {
+            !is_everywhere && entry.socket_addr().is_some_and(|address| address != listen)
+        };
+
+        match self.initial_cluster.get(name).map(|address| address.peer) {
+            Some(entry) if contradicts_listen(&entry) => Err(Failure::usage(format!(
+                "--initial-cluster has {name}={entry}, but --listen-peer is {listen}: use the same address for \
+                 both, or set --advertise-peer {entry} if that address forwards to this server"
+            ))),
+            Some(entry) => Ok(entry),
             None if is_everywhere => Err(Failure::usage(format!(
                 "other servers cannot send to --listen-peer {listen}: set --advertise-peer to this machine's host \
                  name or IP address, with the port"
@@ -287,7 +288,8 @@ impl Flags {
     }
 
     fn initial_config(&self) -> Result<Config, Failure> {
-        let (name, cluster) = (self.name, &self.initial_cluster);
+        let name = self.name;
+        let cluster = &self.initial_cluster;
         let config = match self.initial_cluster_state {
             ClusterState::Existing => Ok(Config::joining(name)),
             ClusterState::New if cluster.get(name).is_none() => {
@@ -307,10 +309,9 @@ impl Flags {
 impl Args for RaftFlags {
     fn augment_args(command: Command) -> Command {
         command.args(FLAGS.map(|(name, value_name, help)| {
-            let check = move |value: &str| {
-                Protocol::default()
-                    .set(name, value)
-                    .map(|()| value.to_string())
+            let check = move |value: &str| -> Result<String, String> {
+                Protocol::default().set(name, value)?;
+                Ok(value.to_string())
             };
             Arg::new(name)
                 .long(name)
@@ -328,15 +329,19 @@ impl Args for RaftFlags {
 impl FromArgMatches for RaftFlags {
     fn from_arg_matches(matches: &ArgMatches) -> Result<RaftFlags, clap::Error> {
         let mut flags = RaftFlags::default();
-        flags.update_from_arg_matches(matches).map(|()| flags)
+        flags.update_from_arg_matches(matches)?;
+        Ok(flags)
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        let mut given = FLAGS
-            .iter()
-            .filter_map(|(name, ..)| Some((name, matches.get_one::<String>(name)?)));
-        let set = given.try_for_each(|(name, value)| self.0.set(name, value));
-        set.map_err(|message| clap::Error::raw(ErrorKind::InvalidValue, message))
+        for (name, ..) in FLAGS {
+            if let Some(value) = matches.get_one::<String>(name) {
+                self.0
+                    .set(name, value)
+                    .map_err(|message| clap::Error::raw(ErrorKind::InvalidValue, message))?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -353,10 +358,11 @@ fn advertised(text: &str) -> Result<HostPort, String> {
         .parse::<HostPort>()
         .map_err(|error| error.to_string())?;
     let advice = "nothing can be sent there: give the host name or IP address of this machine, and a port other than 0";
-    address
-        .is_specific()
-        .then_some(address)
-        .ok_or_else(|| advice.into())
+    if address.is_specific() {
+        Ok(address)
+    } else {
+        Err(advice.into())
+    }
 }
 
 fn quota(text: &str) -> Result<Quota, String> {
@@ -365,15 +371,15 @@ fn quota(text: &str) -> Result<Quota, String> {
 }
 
 fn threads(text: &str) -> Result<usize, String> {
-    text.parse()
-        .ok()
-        .filter(|threads| (1..=64).contains(threads))
-        .ok_or_else(|| "it must be 1 to 64".into())
+    match text.parse() {
+        Ok(threads @ 1..=64) => Ok(threads),
+        _ => Err("it must be 1 to 64".into()),
+    }
 }
 
 fn connections(text: &str) -> Result<usize, String> {
-    text.parse()
-        .ok()
-        .filter(|most| *most > 0)
-        .ok_or_else(|| "it must be 1 or more".into())
+    match text.parse() {
+        Ok(connections @ 1..) => Ok(connections),
+        _ => Err("it must be 1 or more".into()),
+    }
 }

@@ -70,7 +70,7 @@ pub struct LostMajority {
     pub best: NodeId,
 }
 
-/// What the remedies need to know of this server. All paths are absolute.
+/// Settings of this server from which the remedies are made. All paths are absolute.
 #[derive(Clone, Debug)]
 pub struct Remedies {
     server: NodeId,
@@ -117,17 +117,14 @@ impl Remedies {
     /// changed since. So a restart does not forget that a server has moved.
     pub fn listed_at_latest_addresses(&self) -> Peers {
         let latest = self.latest_addresses(&AddressBook::default());
-        let with_latest_peer = |(server, listed): (NodeId, Address)| {
-            let peer = latest.get(server).map_or(listed.peer, |latest| latest.peer);
-            (
-                server,
-                Address {
-                    peer,
-                    http: listed.http,
-                },
-            )
-        };
-        self.listed.iter().map(with_latest_peer).collect()
+        let mut peers = Peers::default();
+        for (server, mut address) in self.listed.iter() {
+            if let Some(latest) = latest.get(server) {
+                address.peer = latest.peer;
+            }
+            peers.insert(server, address);
+        }
+        peers
     }
 
     /// Returns a warning if an earlier remedy has made a directory that takes the place of this server's. Another remedy
@@ -175,6 +172,7 @@ impl Remedies {
         };
         let changed_flags: Peers = self.listed.iter().filter(is_changed).collect();
 
+        // Each source replaces the ones before it.
         let mut latest = book.logged.clone();
         latest.extend(&saved.latest);
         latest.extend(&changed_flags);
@@ -215,11 +213,8 @@ impl Remedies {
             return (!theirs.peer.is_loopback() && ours.ip().is_loopback()).then_some(ours);
         };
 
-        if let Some(our_proxy) = self
-            .address
-            .http
-            .as_ref()
-            .filter(|_| self.is_behind_proxy())
+        if let Some(our_proxy) = &self.address.http
+            && self.is_behind_proxy()
         {
             let is_on_our_host =
                 theirs.peer.clone().with_port(self.address.peer.port()) == self.address.peer;
@@ -233,6 +228,8 @@ impl Remedies {
                 .wrapping_sub(our_proxy.port());
             return Some(SocketAddr::new(ours.ip(), port));
         }
+
+        // Without a proxy, the advertised address is where the server listens, unless it listens on all interfaces.
         let on_their_interface = advertised
             .socket_addr()
             .filter(|_| !ours.ip().is_unspecified());
@@ -271,7 +268,6 @@ impl Remedies {
             return failure;
         }
 
-        let endpoints = self.endpoints(&others);
         let mut remove = ShellCommand::new("raftlab client member remove").word(old);
         let mut add = ShellCommand::new("raftlab client member add")
             .word(new)
@@ -279,22 +275,18 @@ impl Remedies {
         if let Some(http) = &self.address.http {
             add = add.flag("--http", http);
         }
-        remove = remove.flag("--expect-token", &self.token);
-        add = add.flag("--expect-token", &self.token);
+        let endpoints = self.endpoints(&others);
+        remove = self.with_client_flags(remove, &endpoints);
+        add = self.with_client_flags(add, &endpoints);
 
-        let mut place = "";
-        if endpoints.is_empty() {
-            place = "\nThis server knows no client address of the others. Run steps 1 and 3 on the\n\
-                     leader's machine, with RAFTLAB_ENDPOINTS set to its --listen-http.\n";
+        let place = if endpoints.is_empty() {
+            "\nThis server knows no client address of the others. Run steps 1 and 3 on the\n\
+             leader's machine, with RAFTLAB_ENDPOINTS set to its --listen-http.\n"
+        } else if self.is_behind_proxy() {
+            "\nThe client cannot pass a proxy, so run steps 1 and 3 on the leader's machine.\n"
         } else {
-            if self.is_behind_proxy() {
-                place = "\nThe client cannot pass a proxy, so run steps 1 and 3 on the leader's machine.\n";
-                remove = remove.word("--no-redirect");
-                add = add.word("--no-redirect");
-            }
-            remove = remove.flag("--endpoints", endpoints.join(","));
-            add = add.flag("--endpoints", endpoints.join(","));
-        }
+            ""
+        };
 
         let _ = write!(
             failure.message,
@@ -312,21 +304,26 @@ impl Remedies {
         failure
     }
 
+    /// Appends the flags with which `raftlab client` reaches this cluster, and no other.
+    fn with_client_flags(&self, command: ShellCommand, endpoints: &[String]) -> ShellCommand {
+        let mut command = command.flag("--expect-token", &self.token);
+        if endpoints.is_empty() {
+            return command;
+        }
+
+        if self.is_behind_proxy() {
+            command = command.word("--no-redirect");
+        }
+        command.flag("--endpoints", endpoints.join(","))
+    }
+
     /// Returns the command that starts an empty server named `new` in place of this one.
     fn start_of_replacement(&self, new: NodeId, others: &Peers) -> ShellCommand {
         let command = ShellCommand::new("raftlab-server").flag("--name", new);
         let command = self.with_new_directories(command, &new.to_string());
         let peer_addresses: Peers = others
             .iter()
-            .map(|(server, address)| {
-                (
-                    server,
-                    Address {
-                        http: None,
-                        ..address
-                    },
-                )
-            })
+            .map(|(server, address)| (server, without_http(address)))
             .collect();
 
         self.with_own_addresses(command)
@@ -347,6 +344,7 @@ impl Remedies {
             self.server,
             silent.join(", ")
         );
+
         if let Some(warning) = self.superseded() {
             return format!("{problem}{warning}");
         }
@@ -358,23 +356,18 @@ impl Remedies {
         }
 
         let addresses = self.latest_addresses(book);
-        let peer_address = |voter: &NodeId| {
-            Some((
-                *voter,
-                Address {
-                    http: None,
-                    ..addresses.get(*voter)?
-                },
-            ))
-        };
-        let members: Peers = lost.voters.iter().filter_map(peer_address).collect();
+        let mut members = Peers::default();
+        for voter in &lost.voters {
+            if let Some(address) = addresses.get(*voter) {
+                members.insert(*voter, without_http(address));
+            }
+        }
+
         let file = unused_beside(&self.data_dir, &format!("{}-backup", self.server));
+        let log_dir = self.wal_dir.as_ref().unwrap_or(&self.data_dir);
         let save = ShellCommand::new("raftlab client snapshot save")
             .word(file.display())
-            .path(
-                "--data-dir",
-                self.wal_dir.as_ref().unwrap_or(&self.data_dir),
-            );
+            .path("--data-dir", log_dir);
         let restores: Vec<String> = members
             .names()
             .map(|member| self.restore(&file, member, &members, &addresses).indented())
@@ -424,10 +417,8 @@ impl Remedies {
             command = self.with_own_addresses(command);
         } else if let Some(address) = addresses.get(member) {
             if self.listen_peer.ip().is_unspecified() {
-                command = command.flag(
-                    "--listen-peer",
-                    SocketAddr::new(self.listen_peer.ip(), address.peer.port()),
-                );
+                let listen_peer = SocketAddr::new(self.listen_peer.ip(), address.peer.port());
+                command = command.flag("--listen-peer", listen_peer);
             }
             command = self.with_client_address_like_ours(command, &address);
         }
@@ -481,6 +472,13 @@ impl Remedies {
     }
 }
 
+fn without_http(address: Address) -> Address {
+    Address {
+        http: None,
+        ..address
+    }
+}
+
 fn absolute(path: &Path) -> PathBuf {
     path::absolute(path).unwrap_or_else(|_| path.to_path_buf())
 }
@@ -520,12 +518,13 @@ fn common_flags(arguments: &[OsString]) -> Vec<String> {
         .map(|word| word.to_string_lossy().into_owned());
     let mut common = Vec::new();
     while let Some(word) = words.next() {
-        let has_replaced_value = word
+        let is_replaced_with_value = word
             .split_once('=')
             .is_some_and(|(flag, _)| REPLACED_FLAGS.contains(&flag));
         if REPLACED_FLAGS.contains(&word.as_str()) {
+            // The next word is the flag's value.
             words.next();
-        } else if !has_replaced_value && !DROPPED_SWITCHES.contains(&word.as_str()) {
+        } else if !is_replaced_with_value && !DROPPED_SWITCHES.contains(&word.as_str()) {
             common.push(word);
         }
     }

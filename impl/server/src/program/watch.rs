@@ -71,6 +71,7 @@ fn watch(server: &Handle, remedies: &Remedies, log_format: LogFormat) {
 /// Returns the state of the cluster if it has run, and this server hears too few of its voters now.
 fn lost_majority(server: &Handle) -> Option<LostMajority> {
     let status = server.status();
+    // Without a founding id, the cluster has never run, and has nothing to recover.
     server.founding_id()?;
 
     let mut heard = server.greeted_by(Span(status.timing.election().0 * SILENCE_TIMEOUTS));

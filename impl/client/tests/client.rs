@@ -46,28 +46,16 @@ fn session(request: &KvRequest) -> Option<SessionRequest> {
 async fn a_session_numbers_its_commands_and_uses_one_connection() {
     let cluster = Cluster::start(1);
     let mut client = client(&cluster);
+
     assert!(!client.put("a", "1").await.unwrap().existed);
     assert!(client.put("a", "2").await.unwrap().existed);
     assert!(client.cas("a", Some("2"), Some("3")).await.unwrap().swapped);
-    assert_eq!(
-        client
-            .cas("a", None, Some("4"))
-            .await
-            .unwrap()
-            .value
-            .as_deref(),
-        Some("3")
-    );
-    assert_eq!(
-        client
-            .get("a", Consistency::Linearizable)
-            .await
-            .unwrap()
-            .value
-            .as_deref(),
-        Some("3")
-    );
+    let mismatch = client.cas("a", None, Some("4")).await.unwrap();
+    assert_eq!(mismatch.value.as_deref(), Some("3"));
+    let read = client.get("a", Consistency::Linearizable).await.unwrap();
+    assert_eq!(read.value.as_deref(), Some("3"));
     assert_eq!(client.delete("a").await.unwrap().revision, 4);
+
     let sessions: Vec<_> = cluster
         .commands()
         .iter()
@@ -138,7 +126,7 @@ async fn an_observer_sees_a_failure_that_a_retry_hides() {
     let cluster = Cluster::start(1);
     let (sender, failures) = std::sync::mpsc::channel();
     let observer = FailureObserver(std::sync::Arc::new(move |reason| {
-        sender.send(reason.kind()).unwrap()
+        sender.send(reason.kind()).unwrap();
     }));
     let options = Options {
         on_failure: Some(observer),
@@ -209,7 +197,8 @@ async fn after_a_timeout_the_client_tries_another_server() {
     .unwrap();
     client.put("a", "1").await.unwrap();
     cluster.state().failures.extend([Fault::Hang]);
-    let (after, write) = (cluster.clone(), client.put("a", "2"));
+    let after = cluster.clone();
+    let write = client.put("a", "2");
     let leader_change = async move {
         while after.commands().len() < 2 {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -231,23 +220,23 @@ async fn without_a_session_an_unknown_outcome_is_not_retried() {
         Fault::NotJson(200),
         Fault::NotJson(500),
     ];
+
     for fault in unknown {
         let cluster = Cluster::start(1);
-        let mut client = Client::new(
-            &cluster.addresses(),
-            Options {
-                in_session: false,
-                ..options()
-            },
-        )
-        .unwrap();
+        let options = Options {
+            in_session: false,
+            ..options()
+        };
+        let mut client = Client::new(&cluster.addresses(), options).unwrap();
         client.put("a", "1").await.unwrap();
+
         cluster.state().failures.push_back(fault.clone());
         let failure = client.put("a", "2").await.unwrap_err();
         assert!(
             matches!(failure, RequestError::Unknown(_)),
             "{fault:?}: {failure}"
         );
+
         let message = failure.to_string();
         assert!(
             message.starts_with(
@@ -255,6 +244,7 @@ async fn without_a_session_an_unknown_outcome_is_not_retried() {
             ),
             "{message}"
         );
+
         assert_eq!(cluster.commands().len(), 2, "{fault:?}");
         assert!(
             cluster
@@ -310,29 +300,20 @@ async fn a_closed_idle_connection_is_replaced_without_an_unknown_outcome() {
 #[tokio::test]
 async fn reads_are_retried_after_every_error() {
     let cluster = Cluster::start(1);
-    let mut client = Client::new(
-        &cluster.addresses(),
-        Options {
-            in_session: false,
-            ..options()
-        },
-    )
-    .unwrap();
+    let options = Options {
+        in_session: false,
+        ..options()
+    };
+    let mut client = Client::new(&cluster.addresses(), options).unwrap();
     client.put("a", "1").await.unwrap();
+
     cluster.state().failures.extend([
         Fault::BreakDone,
         Fault::Error(Code::TimedOut),
         Fault::HalfAnswer,
     ]);
-    assert_eq!(
-        client
-            .get("a", Consistency::Linearizable)
-            .await
-            .unwrap()
-            .value
-            .as_deref(),
-        Some("1")
-    );
+    let read = client.get("a", Consistency::Linearizable).await.unwrap();
+    assert_eq!(read.value.as_deref(), Some("1"));
 }
 
 #[tokio::test]
@@ -398,16 +379,13 @@ async fn after_the_deadline_the_most_useful_error_is_returned() {
 #[tokio::test]
 async fn after_an_unknown_outcome_the_next_command_gets_a_new_number() {
     let cluster = Cluster::start(1);
-    let (timeout, attempt) = (Duration::from_millis(100), Duration::from_millis(20));
-    let mut client = Client::new(
-        &cluster.addresses(),
-        Options {
-            timeout,
-            attempt_timeout: attempt,
-            ..options()
-        },
-    )
-    .unwrap();
+    let options = Options {
+        timeout: Duration::from_millis(100),
+        attempt_timeout: Duration::from_millis(20),
+        ..options()
+    };
+    let mut client = Client::new(&cluster.addresses(), options).unwrap();
+
     cluster
         .state()
         .failures
@@ -416,6 +394,7 @@ async fn after_an_unknown_outcome_the_next_command_gets_a_new_number() {
         client.put("a", "1").await,
         Err(RequestError::Unknown(_))
     ));
+
     cluster.state().failures.clear();
     client.put("a", "2").await.unwrap();
     let last = session(&cluster.commands().last().unwrap().1).unwrap();
@@ -495,7 +474,8 @@ async fn a_large_response_is_complete() {
         .map(|at| at.wrapping_mul(2_654_435_761).to_le_bytes()[3])
         .collect();
     cluster.state().snapshot.clone_from(&bytes);
-    let (mut stream, mut read) = (client(&cluster).snapshot().await.unwrap(), Vec::new());
+    let mut stream = client(&cluster).snapshot().await.unwrap();
+    let mut read = Vec::new();
     while let Some(piece) = stream.next().await.unwrap() {
         read.extend(piece);
     }
@@ -554,6 +534,8 @@ async fn a_request_that_was_not_sent_had_no_effect() {
 async fn events_are_complete_wherever_the_stream_is_split() {
     let event = r#"{"unix_us":1,"server":"n1","term":4,"kind":"leader","leader":"n1"}"#;
     let text = format!("data: {event}\r\n\r\n: a comment\ndata:{event}\n");
+
+    // Send the two events again and again, each time split into two chunks at another byte.
     let mut response = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n".to_string();
     for cut in 1..text.len() {
         for part in [&text[..cut], &text[cut..]] {
@@ -561,6 +543,7 @@ async fn events_are_complete_wherever_the_stream_is_split() {
         }
     }
     response += "0\r\n\r\n";
+
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let server = Server::new(listener.local_addr().unwrap(), TIMEOUT);
     let serving = std::thread::spawn(move || {
@@ -568,6 +551,7 @@ async fn events_are_complete_wherever_the_stream_is_split() {
         stream.write_all(response.as_bytes()).unwrap();
         stream
     });
+
     let mut events = server.events().await.unwrap();
     for at in 0..2 * (text.len() - 1) {
         let event = events

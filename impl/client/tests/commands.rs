@@ -24,7 +24,8 @@ pub struct Finished {
 }
 
 pub fn run(endpoints: &str, arguments: &[&str]) -> Finished {
-    let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
+    let mut stdout = Vec::new();
+    let mut stderr = Vec::new();
     let (exit, error) = match Cli::try_parse_from(["client"].iter().chain(arguments)) {
         Ok(cli) => execute(cli, || Some(endpoints.into()), &mut stdout, &mut stderr).map_or_else(
             |failure| (failure.exit.into(), format!("error: {failure}\n")),
@@ -72,6 +73,7 @@ fn put_get_cas_and_del_work() {
     cluster.state().leader = Some(1);
     assert_eq!(done(&cluster, &["put", "a", "1"]), "OK\n");
     assert_eq!(done(&cluster, &["get", "a"]), "1\n");
+
     assert_eq!(
         done(&cluster, &["cas", "a", "-2", "--expected", "1"]),
         "swapped\n"
@@ -88,8 +90,10 @@ fn put_get_cas_and_del_work() {
         done(&cluster, &["cas", "a", "--expected=-2", "--delete"]),
         "swapped\n"
     );
+
     assert_eq!(done(&cluster, &["del", "a"]), "0\n");
     assert_eq!(done(&cluster, &["get", "a"]), "");
+
     let put = document(&cluster, &["put", "a", "4"]);
     assert_eq!(
         put,
@@ -138,6 +142,7 @@ fn each_error_has_its_exit_code() {
             finished.stderr
         );
     };
+
     check_exit(
         &unused_address(),
         &[&["get", "a"], &short[..]].concat(),
@@ -158,6 +163,7 @@ fn each_error_has_its_exit_code() {
         2,
         "not a server name",
     );
+
     let cluster = Cluster::start(2);
     cluster.state().leader = None;
     check_exit(
@@ -166,6 +172,7 @@ fn each_error_has_its_exit_code() {
         69,
         "is not the leader",
     );
+
     cluster.state().leader = Some(0);
     let leader = cluster.addresses()[0].to_string();
     for code in [Code::Busy, Code::TimedOut] {
@@ -177,6 +184,7 @@ fn each_error_has_its_exit_code() {
         check_exit(&leader, &[&["put", "a", "1"], &short[..]].concat(), 75, "");
         cluster.state().failures.clear();
     }
+
     for (code, exit) in [
         (Code::Malformed, 65),
         (Code::TooLarge, 65),
@@ -197,7 +205,8 @@ fn each_error_has_its_exit_code() {
 fn a_closed_stdout_is_not_an_error() {
     let (reader, mut writer) = std::io::pipe().unwrap();
     drop(reader);
-    let (cluster, mut stderr) = (Cluster::start(1), Vec::new());
+    let cluster = Cluster::start(1);
+    let mut stderr = Vec::new();
     let result = execute(
         Cli::parse_from(["client", "put", "a", "1"]),
         || Some(cluster.endpoints()),
@@ -339,6 +348,7 @@ fn endpoint_status_and_health_work() {
         .map(|server| server["status"]["role"].clone())
         .collect();
     assert_eq!(roles, ["leader", "follower", "follower"]);
+
     // One endpoint is enough to find all members.
     let one = cluster.addresses()[1].to_string();
     let finished = run(&one, &["endpoint", "health", "--cluster", "-w", "simple"]);
@@ -353,6 +363,7 @@ fn endpoint_status_and_health_work() {
             .lines()
             .all(|line| line.contains("\thealthy\t"))
     );
+
     // If the other servers do not know the client address of a member, it must be among the endpoints.
     cluster.state().are_addresses_unknown = true;
     let two = format!("{one},{}", cluster.addresses()[2]);
@@ -369,6 +380,7 @@ fn endpoint_status_and_health_work() {
         finished.stdout.starts_with("n1\tunhealthy\t"),
         "{finished:?}"
     );
+
     cluster.state().leader = None;
     let finished = run(&one, &["endpoint", "health"]);
     assert_eq!(finished.exit, Some(69));
@@ -377,6 +389,7 @@ fn endpoint_status_and_health_work() {
         "{}",
         finished.stdout
     );
+
     let finished = run(
         &format!("{one},{}", unused_address()),
         &["endpoint", "status"],
@@ -391,10 +404,12 @@ fn endpoint_status_and_health_work() {
 
 #[test]
 fn a_snapshot_is_saved_completely_or_not_at_all() {
-    let (cluster, dir) = (Cluster::start(2), fresh_dir("snapshot"));
+    let cluster = Cluster::start(2);
+    let dir = fresh_dir("snapshot");
     cluster.state().leader = Some(1);
     let file = dir.join("saved");
     let path = file.to_str().unwrap();
+
     let finished = run(&cluster.endpoints(), &["snapshot", "save", path]);
     assert_eq!(
         finished.exit,
@@ -402,6 +417,7 @@ fn a_snapshot_is_saved_completely_or_not_at_all() {
         "an invalid snapshot is not saved: {finished:?}"
     );
     assert!(!file.exists());
+
     let bytes = kv::Store::default().snapshot();
     cluster.state().snapshot.clone_from(&bytes);
     let saved = document(&cluster, &["snapshot", "save", path]);
@@ -416,6 +432,7 @@ fn a_snapshot_is_saved_completely_or_not_at_all() {
         Some(&1),
         "the leader sends the snapshot"
     );
+
     let finished = run(
         &cluster.endpoints(),
         &["snapshot", "save", "/nowhere/at/all"],
@@ -427,11 +444,9 @@ fn a_snapshot_is_saved_completely_or_not_at_all() {
 #[test]
 fn a_damaged_backup_or_a_used_directory_is_refused_before_anything_is_written() {
     let dir = fresh_dir("restore");
-    let (file, data_dir, bytes) = (
-        dir.join("saved"),
-        dir.join("n1"),
-        kv::Store::default().snapshot(),
-    );
+    let file = dir.join("saved");
+    let data_dir = dir.join("n1");
+    let bytes = kv::Store::default().snapshot();
     let restore = |bytes: &[u8], name| {
         std::fs::write(&file, bytes).unwrap();
         let [file, data_dir] = [&file, &data_dir].map(|path| path.to_str().unwrap());
@@ -450,6 +465,8 @@ fn a_damaged_backup_or_a_used_directory_is_refused_before_anything_is_written() 
             ],
         )
     };
+
+    // Flip a bit in each byte, and cut the file before each byte.
     for at in 0..bytes.len() {
         let mut flipped = bytes.clone();
         flipped[at] ^= 1;
@@ -460,14 +477,16 @@ fn a_damaged_backup_or_a_used_directory_is_refused_before_anything_is_written() 
         );
     }
     wording(restore(&[], "n1").stderr);
+
     let stranger = restore(&bytes, "n2");
     assert_eq!((stranger.exit, data_dir.exists()), (Some(2), false));
     wording(stranger.stderr);
+
     let [restored, again] = [(); 2].map(|()| restore(&bytes, "n1"));
     assert_eq!((restored.exit, again.exit), (Some(0), Some(2)));
-    [restored.stderr, restored.stdout, again.stderr]
-        .into_iter()
-        .for_each(wording);
+    for text in [restored.stderr, restored.stdout, again.stderr] {
+        wording(text);
+    }
     std::fs::remove_dir_all(dir).unwrap();
 }
 

@@ -60,7 +60,8 @@ fn commands_work_with_host_names() {
 
     cluster.peers.push(free_udp());
     cluster.http.push(free_tcp());
-    let (peer, http) = (named(cluster.peers[3]), named(cluster.http[3]));
+    let peer = named(cluster.peers[3]);
+    let http = named(cluster.http[3]);
     let flags = [
         "--initial-cluster-state",
         "existing",
@@ -97,7 +98,8 @@ fn all_commands_work_while_a_leader_is_killed() {
         (run(&cluster, &["endpoint", "health", "--cluster"]).exit == Some(0)).then_some(())
     });
 
-    let (peer, http) = (free_udp(), free_tcp());
+    let peer = free_udp();
+    let http = free_tcp();
     cluster.peers.push(peer);
     cluster.http.push(http);
     let mut new_server = cluster.command(3);
@@ -146,7 +148,8 @@ fn a_restored_cluster_has_the_saved_data_and_ignores_the_old_servers() {
     done(&cluster, &["put", "a", "later"]);
     // The new servers get the names, the addresses and the key of the old ones.
     let start_restored = |cluster: &mut Cluster, at: usize| {
-        let (name, members) = (format!("n{}", at + 1), cluster.initial_cluster());
+        let name = format!("n{}", at + 1);
+        let members = cluster.initial_cluster();
         let dir = cluster
             .dir
             .join(format!("new-{name}"))
@@ -224,17 +227,18 @@ async fn faults_are_injected_with_the_key_of_the_cluster() {
 fn no_write_is_lost_when_the_leader_is_killed_under_load() {
     let mut cluster = Cluster::start("load-live", &[]);
     let leader = cluster.wait_for_leader();
+
     let history = Arc::new(Mutex::new(Vec::new()));
     let recorder = Arc::clone(&history);
     let record = move |operation: &Operation| recorder.lock().unwrap().push(operation.clone());
-    let (mix, value_bytes) = (Mix::Puts, 256);
+
     let plan = Plan {
         clients: 0..8,
         keys: 100,
         key_prefix: "k",
         reads: (1, 4),
-        mix,
-        value_bytes,
+        mix: Mix::Puts,
+        value_bytes: 256,
         rate: None,
         seed: 0,
     };
@@ -242,6 +246,7 @@ fn no_write_is_lost_when_the_leader_is_killed_under_load() {
         operations: Some(375),
         ..Limits::default()
     };
+
     let addresses = cluster.http.clone();
     let loading = std::thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread()
@@ -255,6 +260,7 @@ fn no_write_is_lost_when_the_leader_is_killed_under_load() {
         let connect = |_| Client::new(&addresses, options.clone());
         runtime.block_on(async { start(&plan, limits, connect, record).unwrap().wait().await })
     });
+
     wait_for("a third of the operations", || {
         (history.lock().unwrap().len() > 1000).then_some(())
     });
@@ -263,6 +269,7 @@ fn no_write_is_lost_when_the_leader_is_killed_under_load() {
     assert_eq!((report.done(), report.failed()), (3000, 0), "{report:?}");
     let history = history.lock().unwrap();
     assert!(history.iter().all(Operation::is_done));
+
     // For each key whose last write does not overlap with another one, the store has the value of that write.
     let mut checked = 0;
     for key in 0..100 {
@@ -303,6 +310,7 @@ async fn a_retry_without_the_long_value_is_not_taken_for_a_missing_key() {
     };
     let mut client = Client::new(&cluster.http, options).unwrap();
     client.put("k", &long).await.unwrap();
+
     // The client's session was opened a few entries before this one. Send the client's next two commands ahead of it.
     let later_session = cluster.request("/v1/kv", r#"{"op":"open"}"#)["session"]
         .as_u64()
@@ -318,12 +326,15 @@ async fn a_retry_without_the_long_value_is_not_taken_for_a_missing_key() {
         })
         .json()
     };
+
+    // Find the client's session: it is the one in which the command is executed.
     let id = (1..later_session)
         .rev()
         .take(100)
         .find(|id| send_ahead(*id, 2)["swapped"] == false)
         .unwrap();
     assert_eq!(send_ahead(id, 3)["value"], long);
+
     let retry = client.cas("k", None, None).await.unwrap();
     assert_eq!(
         (
@@ -334,6 +345,7 @@ async fn a_retry_without_the_long_value_is_not_taken_for_a_missing_key() {
         ),
         (false, None, true, true)
     );
+
     let cas = Action::Cas {
         expected: None,
         value: None,

@@ -33,10 +33,12 @@ impl Target for InMemory {
         if self.hangs {
             std::future::pending::<()>().await;
         }
+
         let mut store = self.store.lock().unwrap();
         let Action::Put(value) = action else {
             return Ok(Outcome::Read(store.get(key).cloned()));
         };
+
         self.writes += 1;
         let server = "127.0.0.1:1".parse().unwrap();
         match self.fails_every {
@@ -70,7 +72,8 @@ const LIMITS: Limits = Limits {
 };
 
 fn plan() -> Plan {
-    let (mix, value_bytes) = (Mix::Puts, 40);
+    let mix = Mix::Puts;
+    let value_bytes = 40;
     Plan {
         clients: 0..8,
         keys: 10,
@@ -144,6 +147,7 @@ async fn every_value_is_written_once_and_only_written_values_are_read() {
             .iter()
             .all(|value| value.len() == 40 && value.starts_with("f00."))
     );
+
     let keys: BTreeSet<_> = history
         .iter()
         .map(|operation| operation.key.clone())
@@ -152,6 +156,7 @@ async fn every_value_is_written_once_and_only_written_values_are_read() {
         keys,
         (0..10).map(|number| format!("k{number:08}")).collect()
     );
+
     let mut seen = 0;
     for operation in &history {
         if let Outcome::Read(Some(value)) = &operation.outcome {
@@ -165,6 +170,7 @@ async fn every_value_is_written_once_and_only_written_values_are_read() {
 #[tokio::test]
 async fn each_client_runs_one_operation_at_a_time() {
     let (_, history) = recorded(&plan(), LIMITS, &InMemory::default()).await;
+
     for client in 0..8 {
         let operations: Vec<_> = history
             .iter()
@@ -182,6 +188,7 @@ async fn each_client_runs_one_operation_at_a_time() {
                 .all(|two| two[0].end_us <= Some(two[1].start_us))
         );
     }
+
     let others_between = history
         .windows(2)
         .filter(|two| Some(two[1].start_us) < two[0].end_us)
@@ -223,15 +230,12 @@ async fn errors_are_counted_by_type() {
         fails_every: Some(10),
         ..InMemory::default()
     };
-    let (report, history) = recorded(
-        &Plan {
-            reads: (0, 1),
-            ..plan()
-        },
-        LIMITS,
-        &target,
-    )
-    .await;
+    let only_writes = Plan {
+        reads: (0, 1),
+        ..plan()
+    };
+    let (report, history) = recorded(&only_writes, LIMITS, &target).await;
+
     let with = |outcome| {
         history
             .iter()
@@ -246,6 +250,7 @@ async fn errors_are_counted_by_type() {
         ),
         (3600, 200, 200)
     );
+
     assert_eq!(
         report.errors,
         BTreeMap::from([("silent".into(), 200), ("unreachable".into(), 200)])
@@ -372,16 +377,14 @@ async fn the_load_generator_drives_a_cluster() {
     let cluster = Cluster::start(3);
     cluster.state().leader = Some(1);
     let addresses = cluster.addresses();
-    let (plan, limits) = (
-        Plan {
-            clients: 0..4,
-            ..plan()
-        },
-        Limits {
-            operations: Some(50),
-            ..LIMITS
-        },
-    );
+    let plan = Plan {
+        clients: 0..4,
+        ..plan()
+    };
+    let limits = Limits {
+        operations: Some(50),
+        ..LIMITS
+    };
     let connect = |_| Client::new(&addresses, Options::default());
     let report = start(&plan, limits, connect, |_| {}).unwrap().wait().await;
     assert_eq!((report.done(), report.failed()), (200, 0));

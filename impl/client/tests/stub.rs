@@ -88,6 +88,7 @@ impl Cluster {
             .iter()
             .map(|listener| listener.local_addr().unwrap())
             .collect();
+
         let members = (1..=servers)
             .map(|id| (format!("n{id}"), "voter"))
             .collect();
@@ -100,11 +101,13 @@ impl Cluster {
             ..State::default()
         };
         let cluster = Cluster(Arc::new(Mutex::new(state)));
+
         for (server_index, listener) in listeners.into_iter().enumerate() {
             let cluster = cluster.clone();
             thread::spawn(move || {
                 for stream in listener.incoming() {
-                    let (cluster, stream) = (cluster.clone(), stream.unwrap());
+                    let cluster = cluster.clone();
+                    let stream = stream.unwrap();
                     cluster.state().connections += 1;
                     thread::spawn(move || {
                         cluster.serve(server_index, stream);
@@ -161,8 +164,16 @@ impl Cluster {
                 Some(Fault::BreakDone | Fault::BreakUndone) => return None,
                 // This is longer than the timeout of any test.
                 Some(Fault::Hang) => thread::sleep(std::time::Duration::from_secs(30)),
-                _ => {}
+                Some(
+                    Fault::Error(_)
+                    | Fault::NotJson(_)
+                    | Fault::LeaderMovesTo(_)
+                    | Fault::HalfAnswer
+                    | Fault::CloseAfter,
+                )
+                | None => {}
             }
+
             let (status, body) = answer;
             let mut text = format!(
                 "HTTP/1.1 {status} Stub\r\ncontent-length: {}\r\n\r\n",
@@ -170,6 +181,7 @@ impl Cluster {
             )
             .into_bytes();
             text.extend(body);
+
             if fault == Some(Fault::HalfAnswer) {
                 stream.write_all(&text[..text.len() - 3]).ok()?;
                 return None;
@@ -187,6 +199,7 @@ impl Cluster {
         if !is_command {
             return (None, state.respond_to_get(server_index, line));
         }
+
         state.received.push((server_index, body.to_string()));
         let is_open = body.contains(r#""op":"open""#);
         let leads = state.leader == Some(server_index);
@@ -195,13 +208,15 @@ impl Cluster {
         } else {
             None
         };
+
         match &fault {
             Some(Fault::Error(code)) => return (fault.clone(), error(*code, "planned failure")),
             Some(Fault::NotJson(status)) => return (fault.clone(), (*status, "<html>".into())),
             Some(Fault::BreakUndone | Fault::Hang) => return (fault, error(Code::Busy, "")),
             Some(Fault::LeaderMovesTo(to)) => state.leader = Some(*to),
-            _ => {}
+            Some(Fault::BreakDone | Fault::HalfAnswer | Fault::CloseAfter) | None => {}
         }
+
         let is_stale = body.contains(r#""consistency":"stale""#);
         if state.leader != Some(server_index) && !is_stale {
             return (fault, state.not_leader());
@@ -216,7 +231,9 @@ impl Cluster {
 }
 
 fn read_request(reader: &mut impl BufRead) -> Option<(String, String)> {
-    let (mut line, mut header, mut len) = (String::new(), String::new(), 0);
+    let mut line = String::new();
+    let mut header = String::new();
+    let mut len = 0;
     reader.read_line(&mut line).ok().filter(|read| *read > 0)?;
     while reader.read_line(&mut header).ok()? > 2 {
         if let Some(value) = header.to_ascii_lowercase().strip_prefix("content-length:") {
@@ -260,6 +277,7 @@ impl State {
             Ok(request) => request,
             Err(malformed) => return error(Code::Malformed, &malformed.to_string()),
         };
+
         match request {
             KvRequest::Open { .. } => {
                 self.opened += 1;
@@ -321,6 +339,7 @@ impl State {
         let Some(SessionRequest { id, sequence, .. }) = session else {
             return ok(&execute(self));
         };
+
         match self.sessions.get(&id) {
             None => error(Code::Expired, "the session has expired"),
             Some(Some((last, _))) if sequence < *last => {
@@ -380,24 +399,25 @@ impl State {
                         ),
                     );
                 }
-                self.members
-                    .iter_mut()
-                    .filter(|(name, _)| *name == server)
-                    .for_each(|(_, standing)| *standing = "voter");
+                self.set_standing(&server, "voter");
             }
-            MemberRequest::Demote { server } => {
-                self.members
-                    .iter_mut()
-                    .filter(|(name, _)| *name == server)
-                    .for_each(|(_, standing)| *standing = "learner");
-            }
+            MemberRequest::Demote { server } => self.set_standing(&server, "learner"),
             MemberRequest::Remove { server } => self.members.retain(|(name, _)| *name != server),
             MemberRequest::MoveLeader { .. } if self.is_transfer_lost => {}
             MemberRequest::MoveLeader { to } => {
                 self.leader = self.members.iter().position(|(name, _)| *name == to);
             }
         }
+
         ok(&self.members())
+    }
+
+    fn set_standing(&mut self, server: &str, new: &'static str) {
+        for (name, standing) in &mut self.members {
+            if name == server {
+                *standing = new;
+            }
+        }
     }
 
     fn members(&self) -> Members {
@@ -418,6 +438,7 @@ impl State {
                 .filter(|_| !self.are_addresses_unknown)
                 .map(Into::into),
         };
+
         let voters = self
             .members
             .iter()
@@ -452,14 +473,8 @@ impl State {
                         leader: "n1".into(),
                     },
                 };
-                (
-                    200,
-                    format!(
-                        ": hello\n\ndata: {}\n\n",
-                        serde_json::to_string(&event).unwrap()
-                    )
-                    .into(),
-                )
+                let json = serde_json::to_string(&event).unwrap();
+                (200, format!(": hello\n\ndata: {json}\n\n").into())
             }
             _ => error(Code::NotFound, "unknown path"),
         }
@@ -479,6 +494,7 @@ impl State {
             .iter()
             .enumerate()
             .filter(|(at, _)| leads && *at != server_index);
+
         StatusDocument {
             founding_id: None,
             server: format!("n{}", server_index + 1),

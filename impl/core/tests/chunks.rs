@@ -59,13 +59,13 @@ fn receive(raft: &mut Raft, term: u64, body: Body) -> (Option<Ignored>, Outbox) 
         term: Term(term),
         body,
     };
-    let mut effects = raft.step(
-        Time::default(),
-        Input::Receive {
-            from: LEADER,
-            message,
-        },
-    );
+    let input = Input::Receive {
+        from: LEADER,
+        message,
+    };
+    let mut effects = raft.step(Time::default(), input);
+
+    // Act as the host, which stores a chunk and confirms it.
     if let Some(chunk) = effects.chunks_to_store.pop() {
         assert!(
             !effects.waits_for_disk(),
@@ -78,6 +78,7 @@ fn receive(raft: &mut Raft, term: u64, body: Body) -> (Option<Ignored>, Outbox) 
         };
         effects = raft.step(Time::default(), stored);
     }
+
     let ignored = effects.ignored;
     let Ok(outbox) = effects.persist(|_| Ok::<(), Infallible>(()));
     (ignored, outbox)
@@ -106,6 +107,7 @@ fn accepts(matched: u64) -> Body {
 fn chunks_in_order_restore_the_state_machine() {
     let last = position(1, 3);
     let mut raft = follower(&[position(1, 1)]);
+
     for (offset, data, held) in [(0, b"ab", 2), (2, b"cd", 4)] {
         let (ignored, outbox) = receive(&mut raft, 2, chunk(last, offset, data));
         assert_eq!(ignored, None);
@@ -119,6 +121,7 @@ fn chunks_in_order_restore_the_state_machine() {
         );
         assert_eq!((raft.commit(), outbox.restored), (Index(0), None));
     }
+
     let (ignored, outbox) = receive(&mut raft, 2, chunk(last, 4, b"ef"));
     assert_eq!((ignored, replies(&outbox)), (None, vec![&accepts(3)]));
     let restored = outbox.restored.expect("the state machine is replaced");
@@ -159,7 +162,8 @@ fn a_chunk_at_the_wrong_offset_is_ignored() {
 
 #[test]
 fn a_chunk_without_bytes_asks_how_many_the_follower_has() {
-    let (last, mut raft) = (position(1, 3), follower(&[]));
+    let last = position(1, 3);
+    let mut raft = follower(&[]);
     let _ = receive(&mut raft, 2, chunk(last, 0, b"ab"));
     for (offset, refused) in [(0, None), (2, None), (4, Some(4))] {
         let (ignored, outbox) = receive(&mut raft, 2, chunk(last, offset, b""));
@@ -214,6 +218,7 @@ fn an_invalid_chunk_is_ignored() {
     let overflows = chunk(last, u64::MAX, b"x");
     let later_term = chunk(position(3, 3), 0, b"ab");
     let no_entries = chunk(LogId::ZERO, 0, b"ab");
+
     for body in [no_voters, beyond, overflows, later_term, no_entries] {
         let mut raft = follower(&[]);
         let before = raft.clone();
@@ -296,18 +301,23 @@ fn only_committed_entries_above_the_last_snapshot_can_be_compacted() {
         let Ok(outbox) = effects.persist(|_| Ok::<(), Infallible>(()));
         (answer, outbox.persisted)
     };
+
+    // A single server elects itself, and commits its no-op once that is on disk.
     let mut next = step(Input::Timeout(raftlab_core::Timer::Election)).1;
     while let Some(persisted) = next {
         next = step(Input::Persisted(persisted)).1;
     }
+
     let mut compact = |through| {
-        step(Input::Compact {
+        let input = Input::Compact {
             through: Index(through),
             length: 6,
             reference: STATE.into(),
-        })
-        .0
+        };
+        let (answer, _) = step(input);
+        answer
     };
+
     let refused = |base, commit| {
         Some(Answer::NotCompacted {
             base: Index(base),
@@ -318,6 +328,7 @@ fn only_committed_entries_above_the_last_snapshot_can_be_compacted() {
     assert_eq!(compact(2), refused(0, 1));
     assert_eq!(compact(1), Some(Answer::Compacted(position(1, 1))));
     assert_eq!(compact(1), refused(1, 1));
+
     // The log continues after the snapshot.
     assert_eq!(
         step(Input::Propose(Command::new(b"a1"))).0,

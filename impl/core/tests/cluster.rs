@@ -72,7 +72,8 @@ pub fn drain(
     now: Time,
     disk: &mut Durable,
 ) -> (Vec<(NodeId, Message)>, Vec<Apply>) {
-    let (mut messages, mut work) = (Vec::new(), Vec::new());
+    let mut messages = Vec::new();
+    let mut work = Vec::new();
     loop {
         let output = driver.output();
         messages.extend(output.messages);
@@ -87,7 +88,8 @@ pub fn drain(
 
 /// Delivers a message of n1 to a follower, and returns its replies.
 pub fn deliver(follower: &mut Driver, message: Message) -> Vec<Input> {
-    let (from, log) = (follower.raft().id(), follower.raft().log().clone());
+    let from = follower.raft().id();
+    let log = follower.raft().log().clone();
     follower.step(Time(0), Input::Receive { from: N1, message });
     let (replies, _) = drain(
         follower,

@@ -44,7 +44,8 @@ fn after_round_trips(ms: u64) -> Cluster {
 
 #[test]
 fn election_timeouts_are_uniform_between_one_and_two() {
-    let (mut driver, mut last) = (start(config(1), timed()), 0);
+    let mut driver = start(config(1), timed());
+    let mut last = 0;
     let mut draw = || {
         let now = fire(&mut driver).0.0;
         (now - std::mem::replace(&mut last, now)) / MS
@@ -156,7 +157,8 @@ fn no_timer_is_due_without_a_timing() {
 
 #[test]
 fn an_invalid_timing_is_rejected() {
-    let (election, heartbeat) = (Span(100), Span(100));
+    let election = Span(100);
+    let heartbeat = Span(100);
     assert_eq!(
         Timing::new(heartbeat, election),
         Err(TimingError::ElectionTooShort {

@@ -119,10 +119,8 @@ fn a_follower_acknowledges_entries_only_after_its_write() {
     let mut cluster = cluster();
     cluster.propose(b"a");
     let (to, message) = cluster.sent().remove(0);
-    let (follower, append) = (
-        cluster.followers.get_mut(&to).unwrap(),
-        Input::Receive { from: N1, message },
-    );
+    let follower = cluster.followers.get_mut(&to).unwrap();
+    let append = Input::Receive { from: N1, message };
     let output = step(follower, append.clone());
     assert_eq!(output.messages, []);
     assert!(
@@ -170,6 +168,7 @@ fn reads_confirmed_by_a_smaller_majority_wait_for_the_disk() {
             },
         }
     };
+
     cluster.propose(b"a");
     cluster.sent();
     cluster.step(Input::Read(ReadId(7)));
@@ -178,6 +177,7 @@ fn reads_confirmed_by_a_smaller_majority_wait_for_the_disk() {
         [],
         "two of four servers are no majority"
     );
+
     let removal = step(
         &mut cluster.leader,
         Input::Reconfigure(Change::Remove(NodeId(4))),
@@ -191,6 +191,7 @@ fn reads_confirmed_by_a_smaller_majority_wait_for_the_disk() {
         committed(&step(&mut cluster.leader, accepted(2)).apply),
         [at(2)]
     );
+
     cluster.propose(b"b");
     let work = step(
         &mut cluster.leader,
@@ -246,7 +247,8 @@ proptest! {
         cluster.followers.remove(&NodeId(3));
         let mut follower = cluster.followers[&N2].clone();
         for group in groups {
-            let (mut leader, mut disk) = (cluster.leader.clone(), cluster.disk.clone());
+            let mut leader = cluster.leader.clone();
+            let mut disk = cluster.disk.clone();
             for choice in group {
                 let input = match choice {
                     0 => Input::Timeout(Timer::Heartbeat),
@@ -276,7 +278,9 @@ proptest! {
 fn a_durable_state_machine_gets_only_what_it_has_not_applied() {
     let alone = || Config::new(N1, Voters::new([N1])).unwrap();
     let mut cluster = Cluster::of(alone(), Options::default());
-    (0..3).for_each(|_| _ = cluster.propose(b"a"));
+    for _ in 0..3 {
+        cluster.propose(b"a");
+    }
     cluster.settle();
     cluster.step(Input::Compact {
         through: Index(2),
@@ -284,6 +288,7 @@ fn a_durable_state_machine_gets_only_what_it_has_not_applied() {
         reference: [].into(),
     });
     cluster.settle();
+
     // The snapshot covers 2 entries, and the log has 4. The next leader adds a fifth.
     for (applied, is_restored, first) in [
         (0, true, 3),
@@ -302,6 +307,7 @@ fn a_durable_state_machine_gets_only_what_it_has_not_applied() {
         let mut driver = Driver::start(alone(), disk.clone(), options, Time(0));
         driver.step(Time(0), Input::Timeout(Timer::Election));
         let (_, work) = drain(&mut driver, Time(0), &mut disk);
+
         assert_eq!(
             matches!(work[0], Apply::Restore(_)),
             is_restored,
@@ -323,12 +329,15 @@ fn a_snapshot_waits_for_a_follower_only_while_that_answers() {
     });
     cluster.followers.remove(&NodeId(3));
     let takes_snapshot = |cluster: &mut Cluster| {
-        (0..2).for_each(|_| _ = cluster.propose(b"a"));
+        for _ in 0..2 {
+            cluster.propose(b"a");
+        }
         cluster
             .settle()
             .iter()
             .any(|work| matches!(work, Apply::TakeSnapshot(_)))
     };
+
     assert!(takes_snapshot(&mut cluster));
     cluster.step(Input::Compact {
         through: Index(3),
@@ -339,6 +348,7 @@ fn a_snapshot_waits_for_a_follower_only_while_that_answers() {
         !takes_snapshot(&mut cluster),
         "n3 lacks entries from before the snapshot"
     );
+
     cluster.now = Time(1_000_000);
     assert!(
         takes_snapshot(&mut cluster),

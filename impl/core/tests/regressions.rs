@@ -107,30 +107,23 @@ fn a_pre_candidate_that_votes_starts_no_election() {
             body,
         },
     };
+
     step(&mut n1, in_term_1(2, Body::NewerTerm));
     step(&mut n1, Input::Timeout(Timer::Election));
     assert!(matches!(n1.role(), Role::PreCandidate { .. }), "{n1}");
-    step(
-        &mut n1,
-        in_term_1(
-            2,
-            Body::RequestVote {
-                last: LogId::ZERO,
-                transfer: false,
-            },
-        ),
-    );
+
+    let request = Body::RequestVote {
+        last: LogId::ZERO,
+        transfer: false,
+    };
+    step(&mut n1, in_term_1(2, request));
     assert_eq!(n1.voted_for(), Some(NodeId(2)), "{n1}");
-    step(
-        &mut n1,
-        in_term_1(
-            3,
-            Body::PreVoteReply {
-                asked: Term(1),
-                granted: true,
-            },
-        ),
-    );
+
+    let late_pre_vote = Body::PreVoteReply {
+        asked: Term(1),
+        granted: true,
+    };
+    step(&mut n1, in_term_1(3, late_pre_vote));
     assert_eq!(n1.term(), Term(1), "{n1}");
 }
 

@@ -102,8 +102,10 @@ proptest! {
         ops in prop::collection::vec(any_op(), 0..40),
         sessions_max in 1_usize..4,
     ) {
-        let (mut sessions, mut model) = (table(sessions_max), Model::default());
+        let mut sessions = table(sessions_max);
+        let mut model = Model::default();
         let mut opened = vec![SessionId(Index(0))];
+
         for (at, op) in (1..).map(Index).zip(ops) {
             match op {
                 Op::Open => {
@@ -123,6 +125,7 @@ proptest! {
                     prop_assert_eq!(executions == 1, outcome.0 == "executed");
                 }
             }
+
             let open = (1..=at.0).filter(|at| sessions.is_open(SessionId(Index(*at)))).count();
             prop_assert_eq!(open, model.open.len() + model.unused.len());
         }
@@ -200,6 +203,7 @@ fn concurrent_commands_of_one_client_may_be_reordered() {
         sequence: Sequence(sequence),
         unanswered: Sequence(unanswered),
     };
+
     assert_eq!(
         sessions.apply(Index(2), request(2, 1), || 20),
         SessionOutcome::Executed(&20)
@@ -213,6 +217,7 @@ fn concurrent_commands_of_one_client_may_be_reordered() {
         SessionOutcome::Executed(&30),
         "the client has the first response"
     );
+
     assert_eq!(
         sessions.apply(Index(5), request(1, 1), || 99),
         SessionOutcome::Discarded

@@ -142,6 +142,7 @@ fn a_leader_runs_the_heartbeat_and_retry_timers() {
         "it cannot lead before its own vote is durable"
     );
     assert!(!raft.is_leader());
+
     let elected = persist_vote(&mut raft, candidacy);
     let timers = [Timer::Heartbeat, RETRY, Timer::Retry(NodeId(3))];
     assert!(
@@ -149,6 +150,7 @@ fn a_leader_runs_the_heartbeat_and_retry_timers() {
         "{elected:?}"
     );
     assert_eq!(raft.timers().collect::<Vec<_>>(), timers);
+
     assert_eq!(
         restarted(&mut raft, Input::Timeout(Timer::Heartbeat)),
         [Timer::Heartbeat]
@@ -158,6 +160,7 @@ fn a_leader_runs_the_heartbeat_and_retry_timers() {
         restarted(&mut raft, Input::Timeout(Timer::Election)),
         NOTHING
     );
+
     let answer = AppendResult::Accepted { matched: Index(0) };
     let reply = Body::AppendReply {
         answer,

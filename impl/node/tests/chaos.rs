@@ -9,7 +9,8 @@ const PEER: NodeId = NodeId(2);
 
 #[test]
 fn a_cut_link_blocks_one_direction_and_is_counted() {
-    let (links, fired) = (Links::new(1), FaultCounters::default());
+    let links = Links::new(1);
+    let fired = FaultCounters::default();
     links.set(
         PEER,
         Direction::Out,
@@ -28,7 +29,8 @@ fn a_cut_link_blocks_one_direction_and_is_counted() {
 
 #[test]
 fn datagrams_are_lost_and_duplicated_with_the_given_probability() {
-    let (links, fired) = (Links::new(1), FaultCounters::default());
+    let links = Links::new(1);
+    let fired = FaultCounters::default();
     links.set(
         PEER,
         Direction::Both,

@@ -44,7 +44,9 @@ proptest! {
         faults in prop::collection::vec((0u64..3_000_000, -5_000i64..5_000, 0u64..10_000), 0..8),
         ahead in 0u64..20_000,
     ) {
-        let (mut clock, mut real, mut reading) = (Clock::default(), Time(0), Time(0));
+        let mut clock = Clock::default();
+        let mut real = Time(0);
+        let mut reading = Time(0);
         for (rate, jump, elapsed) in faults {
             real = real.after(Span(elapsed));
             clock.set_rate(rate, real);

@@ -66,6 +66,7 @@ fn every_record_is_shown_with_its_position_and_nothing_changes() {
     let dir = empty_dir("whole");
     write(&dir);
     let before = content(&dir);
+
     let mut shown: Vec<(String, u64, u64, Vec<Write>)> = Vec::new();
     let disk = Directory::open_to_read(&dir).unwrap();
     let inspected = inspect(&disk, &mut |record| {
@@ -77,17 +78,20 @@ fn every_record_is_shown_with_its_position_and_nothing_changes() {
         ));
     });
     let inspected = inspected.unwrap().unwrap();
+
     assert_eq!(content(&dir), before);
     assert_eq!(inspected.identity, OURS);
     assert_eq!(inspected.durable.log.last(), LogId::new(Term(1), Index(12)));
     assert!(inspected.recovery.segments > 1);
     assert_eq!(inspected.recovery.records, shown.len() as u64);
+
     // The first record is the checkpoint of a new log, which is empty.
     let written: Vec<_> = shown[1..]
         .iter()
         .map(|(.., writes)| writes.clone())
         .collect();
     assert_eq!(written, batches());
+
     for (file, offset, ..) in &shown {
         let bytes = fs::read(dir.join(file)).unwrap();
         assert_ne!(
@@ -111,14 +115,16 @@ fn a_torn_record_is_reported_but_not_removed() {
     for batch in batches() {
         wal.write(&batch).unwrap();
     }
+
     let mut last = (String::new(), 0);
     inspect(&disk, &mut |record| {
-        last = (record.file.to_string(), record.offset)
+        last = (record.file.to_string(), record.offset);
     })
     .unwrap()
     .unwrap();
     let (file, offset) = last;
     let at = usize::try_from(offset).unwrap();
+
     // The sector after the one with the record header is still free.
     let torn = disk.with_changed_file(&file, |bytes| bytes[(at / 512 + 1) * 512..].fill(0xff));
     for _ in 0..2 {
@@ -138,16 +144,18 @@ fn records_before_a_damaged_one_are_shown() {
     for batch in batches() {
         wal.write(&batch).unwrap();
     }
+
     let mut positions = Vec::new();
     inspect(&disk, &mut |record| {
-        positions.push((record.file.to_string(), record.offset))
+        positions.push((record.file.to_string(), record.offset));
     })
     .unwrap()
     .unwrap();
     let (file, offset) = &positions[5];
     let damaged = disk.with_changed_file(file, |bytes| {
-        bytes[usize::try_from(*offset).unwrap() + 20] ^= 1
+        bytes[usize::try_from(*offset).unwrap() + 20] ^= 1;
     });
+
     let mut shown = 0;
     let error = inspect(&damaged, &mut |_| shown += 1).unwrap_err();
     assert_eq!(shown, 5);
@@ -170,6 +178,7 @@ fn missing_empty_and_locked_directories_are_distinguished() {
         std::io::ErrorKind::NotFound
     );
     assert!(!dir.exists(), "nothing was created");
+
     fs::create_dir_all(&dir).unwrap();
     assert_eq!(
         inspect(&Directory::open_to_read(&dir).unwrap(), &mut |_| {}).unwrap(),
@@ -180,6 +189,7 @@ fn missing_empty_and_locked_directories_are_distinguished() {
         0,
         "nothing was created"
     );
+
     let server = Directory::open(&dir).unwrap();
     assert_eq!(
         Directory::open_to_read(&dir).unwrap_err().kind(),

@@ -74,6 +74,7 @@ fn inputs() -> Vec<Input> {
     };
     let round = Round(3);
     let answer = raftlab_core::AppendResult::Accepted { matched: Index(1) };
+
     vec![
         Input::Timeout(Timer::LeaderContact),
         Input::Timeout(Timer::Election),
@@ -112,6 +113,8 @@ fn drive(observer: Option<Box<dyn Observer>>) -> Vec<(Time, Input, StepDigest)> 
         Time(0),
         observer,
     );
+
+    // A second core gets the same inputs, to know which steps the journal must contain.
     let (mut second_core, _) = Raft::recover(config(), Durable::default());
     let mut steps = Vec::new();
     let mut expect = |now, input: Input| {
@@ -120,15 +123,14 @@ fn drive(observer: Option<Box<dyn Observer>>) -> Vec<(Time, Input, StepDigest)> 
         steps.push((now, input, outcome));
         effects.persist(|_| Ok::<(), ()>(())).unwrap().persisted
     };
+
     for (number, input) in (0u64..).zip(inputs()) {
         let now = Time(10 * number);
         let persisted = expect(now, input.clone());
         node.step(now, NodeInput::Core(input));
         while let Some(batch) = node.output().batch {
-            node.step(
-                now,
-                NodeInput::Core(batch.write(|_| Ok::<(), ()>(())).unwrap()),
-            );
+            let confirmation = batch.write(|_| Ok::<(), ()>(())).unwrap();
+            node.step(now, NodeInput::Core(confirmation));
         }
         if let Some(persisted) = persisted {
             expect(now, Input::Persisted(persisted));
@@ -144,6 +146,7 @@ fn inputs_and_outcomes_are_read_back() {
     assert_eq!(journal.incarnation(), 1);
     let steps = drive(Some(Box::new(recorder)));
     journal.close().unwrap();
+
     let records = records(&dir.join("n1-1.journal"));
     let Record::CoreStart(start) = &records[0] else {
         panic!("{:?}", records[0])
@@ -157,6 +160,7 @@ fn inputs_and_outcomes_are_read_back() {
         (&expected_config, &Durable::default(), 100)
     );
     assert_eq!(start.config.config(N1).unwrap(), config());
+
     assert_eq!(
         records.last(),
         Some(&Record::End {
@@ -168,6 +172,7 @@ fn inputs_and_outcomes_are_read_back() {
         _ => None,
     });
     assert_eq!(read.collect::<Vec<_>>(), steps);
+
     let outputs = records
         .iter()
         .filter(|record| **record == Record::Output)
@@ -189,7 +194,8 @@ fn a_compressed_journal_has_the_same_records() {
     drive(Some(Box::new(recorder)));
     journal.close().unwrap();
     let path = dir.join("n1-1.journal");
-    let (before, bytes) = (records(&path), fs::read(&path).unwrap());
+    let before = records(&path);
+    let bytes = fs::read(&path).unwrap();
     journal::compress(&path).unwrap();
     assert!(fs::read(&path).unwrap().len() < bytes.len());
     assert_eq!(records(&path), before);
@@ -265,6 +271,7 @@ fn each_incarnation_has_its_own_file() {
     fs::create_dir_all(&dir).unwrap();
     fs::write(dir.join("n11-8.journal"), "another server's").unwrap();
     fs::write(dir.join("n1-x.journal"), "no journal").unwrap();
+
     for incarnation in 1..=11 {
         let (journal, _) = Journal::create(&dir, IDENTITY).unwrap();
         assert_eq!(journal.incarnation(), incarnation);
@@ -274,6 +281,7 @@ fn each_incarnation_has_its_own_file() {
             (IDENTITY, incarnation)
         );
     }
+
     assert_eq!(journal::named("n1-11.journal"), Some((N1, 11)));
     for other in [
         "n1-01.journal",
@@ -313,7 +321,9 @@ fn a_truncated_or_damaged_journal_is_read_up_to_that_point() {
     drive(Some(Box::new(recorder)));
     journal.close().unwrap();
     let path = dir.join("n1-1.journal");
-    let (all, bytes) = (records(&path), fs::read(&path).unwrap());
+    let all = records(&path);
+    let bytes = fs::read(&path).unwrap();
+
     let read = |bytes: &[u8]| {
         fs::write(&path, bytes).unwrap();
         let mut reader = Reader::open(&path)?;
@@ -326,6 +336,7 @@ fn a_truncated_or_damaged_journal_is_read_up_to_that_point() {
             }
         }
     };
+
     for len in 0..bytes.len() {
         match read(&bytes[..len]) {
             Err(ReadError::Empty(_)) => assert_eq!(len, 0),
@@ -339,22 +350,25 @@ fn a_truncated_or_damaged_journal_is_read_up_to_that_point() {
             other => panic!("truncated to {len} bytes: {other:?}"),
         }
     }
+
     for at in 0..bytes.len() {
         let mut changed = bytes.clone();
         changed[at] ^= 0x41;
         match read(&changed) {
             Err(ReadError::Damaged { .. } | ReadError::OtherFormat { .. }) => assert!(at < 72),
             Ok((read, Some(ReadError::Damaged { .. }))) => {
-                assert!(at >= 72 && all.starts_with(&read))
+                assert!(at >= 72 && all.starts_with(&read));
             }
             other => panic!("byte {at}: {other:?}"),
         }
     }
+
     let longer = [&bytes[..], &bytes[bytes.len() - 14..]].concat();
     assert!(
         matches!(read(&longer), Ok((_, Some(ReadError::Damaged { .. })))),
         "a record after the end"
     );
+
     fs::write(&path, &bytes).unwrap();
     let mut reader = Reader::open(&path).unwrap();
     let kinds: Vec<Kind> = std::iter::from_fn(|| reader.skip_record().unwrap()).collect();

@@ -51,7 +51,8 @@ fn put(key: &str, value: &str) -> Operation {
 }
 
 fn swap(key: &str, expected: Option<&str>, value: Option<&str>) -> Operation {
-    let (expected, value) = (expected.map(Bytes::from), value.map(Bytes::from));
+    let expected = expected.map(Bytes::from);
+    let value = value.map(Bytes::from);
     Operation::CompareAndSwap {
         key: key.into(),
         expected,
@@ -78,19 +79,17 @@ fn values_are_put_swapped_and_deleted() {
         apply(&mut store, &Command::Open),
         Applied::Opened(SessionId(Index(2)))
     );
+
     let mut sequence = 0;
     let mut run = |operation| {
         sequence += 1;
-        apply(
-            &mut store,
-            &Command::Execute {
-                request: Some(request(2, sequence)),
-                operation,
-            },
-        )
+        let request = Some(request(2, sequence));
+        apply(&mut store, &Command::Execute { request, operation })
     };
+
     assert_eq!(run(put("k", "a")), done(3, false));
     assert_eq!(run(put("k", "b")), done(4, true));
+
     let unequal = |value: Option<&str>| Applied::Done {
         response: Response::Mismatch {
             value: value.map(Bytes::from),
@@ -102,6 +101,7 @@ fn values_are_put_swapped_and_deleted() {
     assert_eq!(run(swap("k", Some("c"), None)), done(7, true));
     assert_eq!(run(swap("k", Some("c"), Some("d"))), unequal(None));
     assert_eq!(run(swap("k", None, Some("e"))), done(9, false));
+
     assert_eq!(run(Operation::Delete { key: "k".into() }), done(10, true));
     assert_eq!(run(Operation::Delete { key: "k".into() }), done(11, false));
     assert!(store.is_empty());
@@ -130,6 +130,7 @@ fn a_retry_gets_the_first_response_unless_its_session_has_expired() {
             existed: false
         }
     );
+
     let later = Request {
         unanswered: Sequence(2),
         ..request(1, 2)
@@ -142,6 +143,7 @@ fn a_retry_gets_the_first_response_unless_its_session_has_expired() {
         },
     );
     assert_eq!(apply(&mut store, &command), Applied::Discarded);
+
     // A second session in use fills the table, so the third expires the first.
     let Applied::Opened(second) = apply(&mut store, &Command::Open) else {
         panic!("no session was opened")
@@ -157,6 +159,7 @@ fn a_retry_gets_the_first_response_unless_its_session_has_expired() {
             operation: put("x", "z"),
         },
     );
+
     apply(&mut store, &Command::Open);
     assert!(!store.is_open(SessionId(Index(1))));
     assert_eq!(apply(&mut store, &command), Applied::Expired);
@@ -166,7 +169,8 @@ fn a_retry_gets_the_first_response_unless_its_session_has_expired() {
 #[test]
 fn a_session_keeps_only_short_values() {
     for (len, is_kept) in [(128, true), (129, false), (60_000, false)] {
-        let (mut store, value) = (store(), "v".repeat(len));
+        let mut store = store();
+        let value = "v".repeat(len);
         apply(&mut store, &Command::Open);
         apply(
             &mut store,
@@ -175,6 +179,7 @@ fn a_session_keeps_only_short_values() {
                 operation: put("k", &value),
             },
         );
+
         let fails = |sequence| Command::Execute {
             request: Some(request(1, sequence)),
             operation: swap("k", None, None),
@@ -190,6 +195,7 @@ fn a_session_keeps_only_short_values() {
             assert_eq!(apply(&mut store, &fails(sequence)), first);
         }
         assert!(store.snapshot().len() < len + 64 * 150, "{len}");
+
         // Executed again, the retry would succeed.
         apply(
             &mut store,
@@ -248,7 +254,8 @@ fn a_clone_does_not_change_with_the_store() {
             operation: put("k", "a"),
         },
     );
-    let (clone, bytes) = (store.clone(), store.snapshot());
+    let clone = store.clone();
+    let bytes = store.snapshot();
     apply(
         &mut store,
         &Command::Execute {
@@ -319,7 +326,9 @@ fn execute(model: &mut BTreeMap<Bytes, Bytes>, operation: &Operation) {
 proptest! {
     #[test]
     fn store_and_snapshot_match_a_simple_model(commands in vec(command(), 1..120), cut in 0usize..120) {
-        let (mut store, mut restored, mut model) = (store(), None, BTreeMap::new());
+        let mut store = store();
+        let mut restored = None;
+        let mut model = BTreeMap::new();
         for (at, command) in commands.iter().enumerate() {
             if at == cut {
                 restored = Some(restore(&store.snapshot()).unwrap());
@@ -370,13 +379,12 @@ fn an_unknown_snapshot_format_is_reported() {
 /// request had no effect.
 #[test]
 fn half_of_a_membership_change_leaves_no_trace() {
-    let (server, address) = (
-        NodeId(4),
-        Address {
-            peer: "127.0.0.1:7004".parse().unwrap(),
-            http: None,
-        },
-    );
+    let server = NodeId(4);
+    let address = Address {
+        peer: "127.0.0.1:7004".parse().unwrap(),
+        http: None,
+    };
+
     let after = |first: Payload, second: Payload| {
         let mut store = store();
         store.apply(&entry(1, first));
@@ -386,6 +394,7 @@ fn half_of_a_membership_change_leaves_no_trace() {
     };
     let prepare = |change| Payload::Command(Command::Prepare(change).encode());
     let configuration = || Payload::Membership(std::sync::Arc::default());
+
     for change in [
         MemberChange::Add(server, address.clone()),
         MemberChange::Remove(server),
@@ -395,15 +404,12 @@ fn half_of_a_membership_change_leaves_no_trace() {
             after(Payload::Noop, Payload::Noop)
         );
     }
-    assert_eq!(
-        after(
-            prepare(MemberChange::Add(server, address.clone())),
-            configuration()
-        )
-        .peers()
-        .get(server),
-        Some(address)
+
+    let added = after(
+        prepare(MemberChange::Add(server, address.clone())),
+        configuration(),
     );
+    assert_eq!(added.peers().get(server), Some(address));
     assert!(after(prepare(MemberChange::Remove(server)), configuration()).is_removed(server));
 }
 
@@ -430,6 +436,7 @@ fn snapshot_format_is_stable() {
             operation: put("key", "value"),
         },
     );
+
     assert_eq!(
         store.snapshot().escape_ascii().to_string(),
         r"\x04\x1a\x00\x00\x00\x01\x03\x02\x01\x01\x03\x00\x01\x01\x00\x03\x00\x01\x04\x00\x7f\x00\x00\x01\xd96\x00\x00\x00\x00\x01\x0b\x00\x00\x00\x03key\x05value\x03w~\xb9@"

@@ -24,7 +24,7 @@ use rand_chacha::rand_core::{RngCore, SeedableRng};
 const MS: u64 = 1000;
 
 /// Server, with its disk. It has a process only while it runs.
-struct Server {
+struct Machine {
     disk: MemoryDisk,
     process: Option<Process>,
     starts: u64,
@@ -42,7 +42,7 @@ struct Process {
 struct World {
     now: Time,
     rng: ChaCha8Rng,
-    servers: BTreeMap<NodeId, Server>,
+    servers: BTreeMap<NodeId, Machine>,
     network: Vec<(Time, NodeId, NodeId, Message)>,
     replies: BTreeMap<RequestId, Reply>,
     request_id: u64,
@@ -62,14 +62,12 @@ impl World {
 
     fn with_check_quorum(seed: u64, disk_io: DiskIo, check_quorum: bool) -> World {
         let server = |id| {
-            (
-                NodeId(id),
-                Server {
-                    disk: MemoryDisk::default(),
-                    process: None,
-                    starts: 0,
-                },
-            )
+            let server = Machine {
+                disk: MemoryDisk::default(),
+                process: None,
+                starts: 0,
+            };
+            (NodeId(id), server)
         };
         let mut world = World {
             now: Time(0),
@@ -84,7 +82,10 @@ impl World {
             disconnected: None,
             full: None,
         };
-        (1..=4).for_each(|id| world.start(NodeId(id)));
+
+        for id in 1..=4 {
+            world.start(NodeId(id));
+        }
         world
     }
 
@@ -101,6 +102,7 @@ impl World {
             server: id,
         };
         let opened = Wal::open(server.disk.clone(), identity, 4096).unwrap();
+
         let features = Features {
             pre_vote: true,
             check_quorum: self.check_quorum,
@@ -124,6 +126,7 @@ impl World {
             disk_io: self.disk_io,
             compaction: Some(Compaction::Entries(25)),
         };
+
         let store = snapshots::load(&server.disk, opened.durable.snapshot.as_deref()).unwrap();
         let node = Node::recover(config, opened.durable, store, settings, self.now, None);
         let snapshots = Snapshots::new(server.disk.clone());
@@ -162,18 +165,17 @@ impl World {
 
     fn carry_out(&mut self, id: NodeId) {
         let output = self.process(id).node.output();
-        output
-            .messages
-            .into_iter()
-            .for_each(|(to, message)| self.send(id, to, &message));
+        for (to, message) in output.messages {
+            self.send(id, to, &message);
+        }
         for (request_id, reply) in output.replies {
             let before = self.replies.insert(request_id, reply);
             assert_eq!(before, None, "{request_id:?} got two replies");
         }
-        output
-            .batch
-            .into_iter()
-            .for_each(|batch| self.begin_write(id, batch));
+        if let Some(batch) = output.batch {
+            self.begin_write(id, batch);
+        }
+
         for job in output.jobs {
             // Only the job finds the disk full, not the log.
             let is_full = self.full == Some(id) && matches!(job, Job::Take(_) | Job::Receive(..));
@@ -241,6 +243,7 @@ impl World {
     /// Executes the next event up to `until`: a message arrives, a write is finished, or a timer fires. Returns false
     /// if there is none.
     fn next(&mut self, until: Time) -> bool {
+        // Find the earliest of three events: a message arrives, a write finishes, or a timer fires.
         let message = (0..self.network.len()).min_by_key(|at| self.network[*at].0);
         let message_at = message.map(|at| self.network[at].0);
         let running = || {
@@ -253,8 +256,8 @@ impl World {
             .filter_map(|(id, process)| Some((process.writing.as_ref()?.0, id)))
             .min();
         let timer = running()
-            .filter(|(_, p)| is_free(p))
-            .filter_map(|(id, p)| Some((p.node.next_due()?, id)))
+            .filter(|(_, process)| is_free(process))
+            .filter_map(|(id, process)| Some((process.node.next_due()?, id)))
             .min();
         let due = [
             message_at,
@@ -265,6 +268,7 @@ impl World {
             self.now = until;
             return false;
         };
+
         self.now = at.max(self.now);
         match (message, disk, timer) {
             (_, Some((done, id)), _) if done == at => self.disk_is_done(id),
@@ -306,7 +310,7 @@ impl World {
     }
 
     fn leader(&self) -> Option<NodeId> {
-        let leads = |server: &Server| {
+        let leads = |server: &Machine| {
             let raft = server.process.as_ref()?.node.raft();
             raft.is_leader().then(|| raft.term())
         };
@@ -381,7 +385,8 @@ fn put(session: SessionId, sequence: u64, key: &str, value: u64) -> node::Reques
         sequence: Sequence(sequence),
         unanswered: Sequence(sequence),
     };
-    let (key, value) = (Bytes::from(key), Bytes::from(value.to_string().as_str()));
+    let key = Bytes::from(key);
+    let value = Bytes::from(value.to_string().as_str());
     node::Request::Execute(Command::Execute {
         request: Some(request),
         operation: Operation::Put { key, value },
@@ -498,6 +503,7 @@ fn each_request_gets_one_reply_when_a_leader_is_replaced_and_reelected() {
     world.retry(&node::Request::Execute(Command::Open));
     let leader = world.leader().unwrap();
     let mut request_ids = Vec::new();
+
     for _ in 0..3 {
         world.disconnected = Some(leader);
         request_ids.extend(
@@ -513,12 +519,14 @@ fn each_request_gets_one_reply_when_a_leader_is_replaced_and_reelected() {
         world.run(Span(200 * MS));
         assert_eq!(world.leader(), Some(leader));
     }
+
     request_ids.extend(
         (0..5)
             .flat_map(|_| open_and_read())
             .map(|request| world.begin(leader, request)),
     );
     world.run(Span(1000 * MS));
+
     let unanswered: Vec<_> = request_ids
         .iter()
         .filter(|request_id| !world.replies.contains_key(request_id))
@@ -617,8 +625,10 @@ fn a_full_disk_costs_a_leader_only_its_snapshot() {
 
 #[test]
 fn a_follower_with_a_full_disk_is_behind_and_pauses_between_snapshots() {
-    let (mut world, n4) = (World::new(1, DiskIo::Parallel), NodeId(4));
+    let mut world = World::new(1, DiskIo::Parallel);
+    let n4 = NodeId(4);
     write_keys(&mut world, 30);
+
     world.full = Some(n4);
     world.retry(&node::Request::Change(Change::AddLearner(n4)));
     world.run(Span(5000 * MS));
@@ -629,6 +639,7 @@ fn a_follower_with_a_full_disk_is_behind_and_pauses_between_snapshots() {
         node.counters()
     );
     assert!(node.is_behind() && node.raft().leader().is_some());
+
     world.full = None;
     world.run(Span(2000 * MS));
     let node = &world.process(n4).node;
@@ -687,16 +698,15 @@ fn a_follower_that_catches_up_slowly_stays_behind() {
             term: Term(1),
             body,
         };
-        world.step(
-            NodeId(4),
-            NodeInput::Core(Input::Receive {
-                from: NodeId(1),
-                message,
-            }),
-        );
+        let input = Input::Receive {
+            from: NodeId(1),
+            message,
+        };
+        world.step(NodeId(4), NodeInput::Core(input));
         world.disk_is_done(NodeId(4));
         world.process(NodeId(4)).node.is_behind()
     };
+
     assert_eq!(
         [
             hear(0, 1, 2),
@@ -710,7 +720,8 @@ fn a_follower_that_catches_up_slowly_stays_behind() {
 
 #[test]
 fn a_long_log_is_applied_in_parts() {
-    let (mut world, n4) = (World::new(1, DiskIo::Parallel), NodeId(4));
+    let mut world = World::new(1, DiskIo::Parallel);
+    let n4 = NodeId(4);
     let count = node::APPLIED_AT_ONCE as u64 + 7;
     let entry = |index| Entry {
         id: LogId::new(Term(1), Index(index)),
@@ -727,6 +738,7 @@ fn a_long_log_is_applied_in_parts() {
         term: Term(1),
         body,
     };
+
     world.step(
         n4,
         NodeInput::Core(Input::Receive {

@@ -70,6 +70,7 @@ fn invalid_hosts_are_refused() {
     ] {
         assert!(text.parse::<HostPort>().is_err(), "{text}");
     }
+
     for text in [
         "n1=0.0.0.0:1",
         "n1=[::]:1",
@@ -84,7 +85,8 @@ fn invalid_hosts_are_refused() {
 #[test]
 fn the_longest_addresses_fit_the_limit_of_their_command() {
     for text in [format!("{}a:65535", "a.".repeat(126)), "[::1]:65535".into()] {
-        let (server, peer) = (NodeId(u64::MAX), text.parse::<HostPort>().unwrap());
+        let server = NodeId(u64::MAX);
+        let peer = text.parse::<HostPort>().unwrap();
         assert_eq!(serde_json::to_value(&peer).unwrap(), text);
         let address = Address {
             http: Some(peer.clone()),

@@ -9,11 +9,13 @@ fn events_are_ordered_by_time_and_then_by_insertion() {
     for (at, event) in [(5, 'c'), (1, 'a'), (5, 'd'), (3, 'b')] {
         queue.push(Time(at), event);
     }
+
     let until = |queue: &mut Queue<char>, at| {
         std::iter::from_fn(|| queue.pop(Time(at))).collect::<Vec<_>>()
     };
     assert_eq!(until(&mut queue, 4), [(Time(1), 'a'), (Time(3), 'b')]);
     assert_eq!(until(&mut queue, 4), []);
+
     queue.push(Time(6), 'e');
     assert_eq!(
         (

@@ -33,7 +33,8 @@ fn take() -> Vec<Job> {
 }
 
 fn receive() -> Vec<Job> {
-    let (last, bytes) = (store().applied(), store().snapshot());
+    let last = store().applied();
+    let bytes = store().snapshot();
     let job = |(offset, data): (u64, &[u8])| {
         let chunk = Chunk {
             last,
@@ -61,6 +62,7 @@ fn a_full_disk_at_any_operation_costs_only_that_snapshot() {
     for jobs in [take, receive] {
         let healthy = MemoryDisk::default();
         run(&mut Snapshots::new(healthy.clone()), jobs()).unwrap();
+
         for operation in 1..=healthy.operations() {
             let disk = MemoryDisk::default();
             let mut snapshots = Snapshots::new(disk.clone());
@@ -78,6 +80,7 @@ fn a_full_disk_at_any_operation_costs_only_that_snapshot() {
                 (true, vec![]),
                 "operation {operation}"
             );
+
             assert!(!run(&mut snapshots, jobs()).unwrap());
             let file = disk
                 .crash(|| false)
@@ -104,37 +107,20 @@ fn a_snapshot_that_cannot_fit_is_given_up_at_its_first_chunk() {
 
 #[test]
 fn a_restored_log_has_the_store_and_the_new_members() {
-    let (disk, identity) = (
-        MemoryDisk::default(),
-        Identity {
-            cluster: 7,
-            server: NodeId(5),
-        },
-    );
-    raftlab_node::backup::restore(
-        disk.clone(),
-        identity,
-        store(),
-        &"n5=a:1,n6=b:1".parse().unwrap(),
-    )
-    .unwrap();
+    let disk = MemoryDisk::default();
+    let identity = Identity {
+        cluster: 7,
+        server: NodeId(5),
+    };
+    let members = "n5=a:1,n6=b:1".parse().unwrap();
+    raftlab_node::backup::restore(disk.clone(), identity, store(), &members).unwrap();
+
     let disk = disk.crash(|| false);
     let durable = Wal::open(disk.clone(), identity, 4096).unwrap().durable;
-    assert_eq!(
-        (
-            durable.term,
-            load(&disk, durable.snapshot.as_deref()).unwrap()
-        ),
-        (Term(3), store())
-    );
-    assert!(
-        durable
-            .snapshot
-            .unwrap()
-            .membership
-            .servers()
-            .eq([5, 6].map(NodeId))
-    );
+    assert_eq!(durable.term, Term(3));
+    assert_eq!(load(&disk, durable.snapshot.as_deref()).unwrap(), store());
+    let snapshot = durable.snapshot.unwrap();
+    assert!(snapshot.membership.servers().eq([5, 6].map(NodeId)));
 }
 
 #[test]

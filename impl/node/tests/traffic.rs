@@ -15,18 +15,16 @@ fn an_overtaken_datagram_is_accepted_for_two_seconds() {
             sequence,
             ..Header::default()
         };
-        traffic.received(
-            &Received {
-                from: NodeId(2),
-                incarnation: 1,
-                header,
-                message: None,
-                announcement: None,
-            },
-            64,
-            now,
-        )
+        let received = Received {
+            from: NodeId(2),
+            incarnation: 1,
+            header,
+            message: None,
+            announcement: None,
+        };
+        traffic.received(&received, 64, now)
     };
+
     assert!(is_accepted(1, 0));
     assert!(is_accepted(9, 10));
     assert!(is_accepted(7, 10 + LATE_MAX));

@@ -97,20 +97,20 @@ pub fn write<D: Disk>(wal: &mut Wal<D>, batch: &[Write]) -> std::io::Result<()> 
             wal.disk().sync()?;
         }
     }
+
     if let Err(error) = wal.write(batch) {
         wal.write(batch)
             .expect_err("after an error, the log must refuse all writes");
         return Err(std::io::Error::other(error));
     }
+
     let base = wal.durable().log.base().index;
-    let mut names = wal.disk().names()?.into_iter();
-    names.try_for_each(|name| {
+    for name in wal.disk().names()? {
         if snapshot_index(&name).is_some_and(|old| old < base) {
-            wal.disk().remove(&name)
-        } else {
-            Ok(())
+            wal.disk().remove(&name)?;
         }
-    })
+    }
+    Ok(())
 }
 
 /// Returns batches that cover all cases: votes, a promise, short and long entries, a truncation, full segments, and
@@ -219,7 +219,8 @@ fn a_file_truncated_at_any_length_is_refused() {
 #[test]
 fn a_single_bit_flip_never_loses_data_silently() {
     let (disk, all) = written();
-    let (mut refused, mut harmless) = (0, 0);
+    let mut refused = 0;
+    let mut harmless = 0;
     for name in needed(&disk) {
         for at in 0..disk.read(&name, u64::MAX).unwrap().len() {
             for bit in 0..8 {
@@ -407,10 +408,14 @@ proptest! {
     fn any_order_of_writes_and_restarts_is_recovered(
         steps in prop::collection::vec((0u8..10, 0u64..4, prop::sample::select(&[1, 200, 2500][..])), 1..40),
     ) {
-        let (mut disk, mut expected, mut term) = (MemoryDisk::default(), Durable::default(), 1);
+        let mut disk = MemoryDisk::default();
+        let mut expected = Durable::default();
+        let mut term = 1;
         let mut wal = open(&disk).unwrap().wal;
+
         for (kind, distance, bytes) in steps {
-            let (base, last) = (expected.log.base().index.0, expected.log.last().index.0);
+            let base = expected.log.base().index.0;
+            let last = expected.log.last().index.0;
             term += u64::from(matches!(kind, 4 | 8));
             let through = base + 1 + distance;
             let next = match kind {
@@ -424,6 +429,7 @@ proptest! {
                     vote(term)
                 }
             };
+
             expected.apply(&next);
             write(&mut wal, &[next]).unwrap();
             wal.prepare().unwrap();
@@ -440,6 +446,8 @@ fn a_value_that_imitates_record_headers_does_not_make_a_torn_write_look_like_dam
         let disk = MemoryDisk::default();
         let mut wal = open(&disk).unwrap().wal;
         wal.write(&[log(1, 0, &[0])]).unwrap();
+
+        // Build a value out of headers that would be valid at the offsets of the next record.
         let name = disk.names().unwrap().remove(0);
         let segment = disk.read(&name, u64::MAX).unwrap();
         let start = (128..)
@@ -457,6 +465,7 @@ fn a_value_that_imitates_record_headers_does_not_make_a_torn_write_look_like_dam
             head[15] = HEAD;
             value.extend(head);
         }
+
         let payload = Payload::Command(Command::new(&value));
         let entries = vec![Entry {
             id: LogId::new(Term(1), Index(2)),
@@ -467,6 +476,8 @@ fn a_value_that_imitates_record_headers_does_not_make_a_torn_write_look_like_dam
             entries,
         }])
         .unwrap();
+
+        // Tear that record, by leaving out its first or its second sector.
         for missing in [start / 512, start / 512 + 1] {
             let from = start.max(missing * 512);
             let torn =
@@ -504,8 +515,10 @@ fn a_segment_that_is_no_longer_needed_becomes_the_spare_one() {
         write(wal, writes).unwrap();
         disk.operations() - before
     };
+
     wal.write(&[vote(1), log(1, 0, &[90; 9])]).unwrap();
     let unprepared = operations_of(&mut wal, &[snapshot(1, 8, 10)]);
+
     while wal.prepare().unwrap() {}
     assert!(disk.names().unwrap().contains(&"spare.tmp".into()));
     let prepared = operations_of(&mut wal, &[snapshot(1, 9, 10)]);
@@ -513,6 +526,7 @@ fn a_segment_that_is_no_longer_needed_becomes_the_spare_one() {
         prepared < unprepared,
         "{prepared} operations instead of {unprepared}"
     );
+
     while wal.prepare().unwrap() {}
     wal.write(&[log(1, 9, &[3000, 3000])]).unwrap();
     let all = wal.durable().clone();
@@ -541,12 +555,14 @@ fn old_segments_are_reused_until_the_next_checkpoint_and_then_removed() {
             wal.write(&[log(1, after, &[1500])]).unwrap();
         }
     };
+
     wal.write(&[vote(1)]).unwrap();
     append(&mut wal, 0..12);
     write(&mut wal, &[snapshot(1, 12, 10)]).unwrap();
     let before = files();
     append(&mut wal, 12..18);
     assert_eq!(files(), before, "no file was created or removed");
+
     for through in [17, 18] {
         write(&mut wal, &[snapshot(1, through, 10)]).unwrap();
     }
@@ -678,6 +694,7 @@ fn log_format_is_stable() {
     wal.write(&[vote(1), log(1, 0, &[0, 3])]).unwrap();
     let bytes = disk.read("log-0000000000000001", u64::MAX).unwrap();
     let hex = |bytes: &[u8]| format!("{:032x}", u128::from_be_bytes(bytes.try_into().unwrap()));
+
     let golden = [
         "726166746c6f670a060000009f23b87c",
         "ed5e0000000000000000000000000000",
@@ -693,6 +710,7 @@ fn log_format_is_stable() {
         "02000101010100020101000102010301",
         "01020300000000000000000000000001",
     ];
+
     let lines: Vec<String> = bytes[..208].chunks(16).map(hex).collect();
     assert_eq!(lines, golden, "{lines:#?}");
     assert!(bytes[208..].iter().all(|byte| *byte == FREE));
@@ -713,6 +731,7 @@ fn measure_write_and_recovery_speed() {
         )
         .unwrap()
     };
+
     let mut wal = open().wal;
     let mut micros: Vec<u128> = (0..2000)
         .map(|index| {
@@ -726,12 +745,14 @@ fn measure_write_and_recovery_speed() {
         "write and sync: p50 {} us, p99 {} us",
         micros[1000], micros[1980]
     );
+
     let mut index = 2000;
     while index < 2000 + 5_000_000 {
         wal.write(&[log(1, index, &vec![200; 5000])]).unwrap();
         index += 5000;
     }
     drop(wal);
+
     let start = Instant::now();
     let recovery = open().recovery;
     let seconds = start.elapsed().as_secs_f64();

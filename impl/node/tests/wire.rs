@@ -103,6 +103,7 @@ fn body() -> impl Strategy<Value = Body> {
     let round = || any::<u64>().prop_map(Round);
     let index = || any::<u64>().prop_map(Index);
     let promise = || any::<u64>().prop_map(Span);
+
     prop_oneof![
         (id(), any::<bool>()).prop_map(|(last, transfer)| Body::RequestVote { last, transfer }),
         any::<bool>().prop_map(|granted| Body::VoteReply { granted }),
@@ -179,7 +180,8 @@ proptest! {
 
     #[test]
     fn a_changed_or_truncated_datagram_is_dropped(message in message(), key in any::<[u8; 32]>(), change in 1u8..) {
-        let (bytes, receiver) = (encoded(&codec(N1, key), &message), codec(N2, key));
+        let bytes = encoded(&codec(N1, key), &message);
+        let receiver = codec(N2, key);
         for at in 0..bytes.len() {
             let mut changed = bytes.clone();
             changed[at] ^= change;
@@ -209,7 +211,9 @@ proptest! {
     fn arrivals_match_a_model_with_unlimited_memory(
         numbers in vec(prop_oneof![1u64..400, 1..3 * WINDOW], 1..200),
     ) {
-        let (mut arrivals, mut seen, mut highest) = (Arrivals::default(), BTreeSet::new(), 0);
+        let mut arrivals = Arrivals::default();
+        let mut seen = BTreeSet::new();
+        let mut highest = 0;
         for number in numbers {
             let expected = match () {
                 () if seen.is_empty() => Arrival::New { skipped: 0 },
@@ -245,6 +249,7 @@ fn every_reason_for_dropping_occurs() {
     codec(N2, KEY)
         .encode(N2, HEADER, Some(&hello), &mut own)
         .unwrap();
+
     let dropped = [
         (good[..39].to_vec(), Dropped::Short),
         (changed(0), Dropped::NotOurs),
@@ -259,6 +264,7 @@ fn every_reason_for_dropping_occurs() {
         assert_eq!(decode(&codec(N2, KEY), bytes), Err(*reason));
     }
     assert_eq!(decode(&codec(N2, KEY), &good[..55]), Err(Dropped::Short));
+
     // The remaining reasons depend on earlier datagrams.
     let later = [
         Dropped::Replayed,
@@ -350,6 +356,7 @@ fn packet_bytes(message: &Message) -> Option<usize> {
             founding_id: Some(FoundingId(u64::MAX)),
         },
     };
+
     let mut bytes = Vec::new();
     Codec::new(u128::MAX, N1, u64::MAX, Key::new(KEY)).encode(
         N2,
@@ -378,6 +385,7 @@ fn everything_within_the_limits_fits() {
         } = limits(mtu);
         let fits =
             |message: &Message| packet_bytes(message).is_some_and(|bytes| bytes <= mtu.into());
+
         for count in [1, 2, message_bytes / Entry::OVERHEAD_BYTES] {
             let entry =
                 command(usize::try_from(message_bytes / count - Entry::OVERHEAD_BYTES).unwrap());
@@ -386,6 +394,7 @@ fn everything_within_the_limits_fits() {
                 "{count} entries in {mtu}"
             );
         }
+
         let body = Body::InstallSnapshot(Chunk {
             last: LogId::new(Term(u64::MAX), Index(u64::MAX)),
             membership: Arc::new(Membership::of(Voters::new(
@@ -403,6 +412,7 @@ fn everything_within_the_limits_fits() {
             "a chunk in {mtu}"
         );
     }
+
     assert!(
         packet_bytes(&append(vec![command(COMMAND_BYTES_MAX)])).is_some(),
         "the longest command fits"
@@ -467,6 +477,7 @@ fn datagram_format_is_stable() {
                 .fold(String::new(), |text, byte| format!("{text}{byte:02x}"))
         })
         .collect();
+
     let golden = [
         "7261667406000000",
         "edfe000000000000",
@@ -493,7 +504,8 @@ fn datagram_format_is_stable() {
 
 #[test]
 fn the_round_trip_excludes_the_time_at_the_peer() {
-    let (mut own, mut peer) = (RoundTrip::default(), RoundTrip::default());
+    let mut own = RoundTrip::default();
+    let mut peer = RoundTrip::default();
     // The two clocks are independent.
     assert_eq!(peer.receive(900_100, own.stamps(1_000)), None);
     // The way there took 100, the peer held it for 5,000, and the way back takes 300.
@@ -531,7 +543,8 @@ fn old_or_invalid_timestamps_are_ignored() {
 
 #[test]
 fn timestamps_wrap_around() {
-    let (mut own, mut peer) = (RoundTrip::default(), RoundTrip::default());
+    let mut own = RoundTrip::default();
+    let mut peer = RoundTrip::default();
     let start = u64::from(u32::MAX) - 50;
     peer.receive(10, own.stamps(start));
     let measured = own.receive(start + 200, peer.stamps(110)).unwrap();
@@ -546,6 +559,7 @@ fn pieces_fit_a_packet_and_lost_ones_block_nothing() {
     let mut pieces = Pieces::default();
     assert!(split(&[1; 1452], 1500).is_none());
     assert_eq!(pieces.add(b"raft").as_deref(), Some(&b"raft"[..]));
+
     for number in 0..1000 {
         assert!(
             pieces_of(number)[1..]
@@ -553,6 +567,7 @@ fn pieces_fit_a_packet_and_lost_ones_block_nothing() {
                 .all(|piece| piece.len() <= 1452 && pieces.add(piece).is_none())
         );
     }
+
     let last = pieces_of(1000);
     let whole: Vec<_> = last
         .iter()
@@ -564,6 +579,7 @@ fn pieces_fit_a_packet_and_lost_ones_block_nothing() {
         [datagram(1000)],
         "the order of pieces does not matter"
     );
+
     for invalid in [
         &b"rafp"[..],
         b"rafp12345678\x00\x00",

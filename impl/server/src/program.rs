@@ -209,7 +209,7 @@ fn stop_when_asked(name: NodeId, until_stdin_closes: bool) -> io::Result<Arc<Onc
                 _ = stdin_closed, if until_stdin_closes => "stdin closed",
             }
         });
-        stop_or_exit(name, started, reason)
+        stop_or_exit(name, started, reason);
     });
     Ok(server)
 }

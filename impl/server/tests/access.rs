@@ -31,7 +31,9 @@ fn wait_until_dropped(cluster: &Cluster, at: usize, reason: &str) {
 fn unsealed(cluster: u128, to: NodeId, message: &Message) -> Vec<u8> {
     let mut bytes = b"raft\x01\0\0\0".to_vec();
     bytes.extend(cluster.to_le_bytes());
-    let (from, incarnation, sequence) = (1 + to.0 % 3, 7_u64, 1_u64);
+    let from = 1 + to.0 % 3;
+    let incarnation = 7_u64;
+    let sequence = 1_u64;
     bytes.extend(
         [from, to.0, incarnation, sequence]
             .iter()
@@ -47,6 +49,7 @@ fn unsealed(cluster: u128, to: NodeId, message: &Message) -> Vec<u8> {
 fn a_forged_datagram_leaves_the_leader_in_place() {
     let cluster = Cluster::start("forged", &[]);
     cluster.request("/v1/kv", PUT);
+
     let number = cluster_id("raftlab");
     let message = Message {
         term: Term(u64::MAX),
@@ -65,6 +68,7 @@ fn a_forged_datagram_leaves_the_leader_in_place() {
             .send_to(&unsealed(number, to, &message), address)
             .unwrap();
     }
+
     for at in 0..3 {
         wait_until_dropped(&cluster, at, "wrong_seal");
         wait_until_dropped(&cluster, at, "other_version");
@@ -76,6 +80,7 @@ fn a_forged_datagram_leaves_the_leader_in_place() {
             "{log}"
         );
     }
+
     cluster.request("/v1/kv", PUT);
 }
 
@@ -122,13 +127,15 @@ impl Network {
             is_stopping,
             threads: Vec::new(),
         };
+
         for (at, server) in servers.iter().copied().enumerate() {
             let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
             socket
                 .set_read_timeout(Some(Duration::from_millis(5)))
                 .unwrap();
             network.relays.push(socket.local_addr().unwrap());
-            let (last, is_stopping) = (Arc::clone(&network.last), Arc::clone(&network.is_stopping));
+            let last = Arc::clone(&network.last);
+            let is_stopping = Arc::clone(&network.is_stopping);
             let longest = Arc::clone(&network.longest);
             network.threads.push(thread::spawn(move || {
                 let (mut bytes, mut held) = (vec![0; 65_536], None);
@@ -142,6 +149,8 @@ impl Network {
                         let from = Codec::sender(datagram).unwrap();
                         last.lock().unwrap().insert((from, at), datagram.clone());
                     }
+
+                    // Hold a datagram back until the next one has overtaken it, or the read times out.
                     let is_first = held.is_none() && arrived.is_some();
                     for datagram in arrived.iter().filter(|_| !is_first).chain(&held) {
                         let _ = socket.send_to(datagram, server);
@@ -244,6 +253,7 @@ fn web_pages_of_other_sites_are_refused() {
     let leader = cluster.wait_for_leader();
     let host = cluster.http[leader];
     let post = |headers: &str| cluster.post_with(leader, "/v1/kv", headers, PUT).unwrap();
+
     for headers in [
         format!("Host: {host}\r\nOrigin: http://evil.example"),
         format!("Host: {host}\r\nOrigin: null"),
@@ -257,6 +267,7 @@ fn web_pages_of_other_sites_are_refused() {
             "{headers}"
         );
     }
+
     for headers in [
         format!("Host: {host}\r\nOrigin: http://{host}"),
         "Host: raft.example".into(),
@@ -327,6 +338,7 @@ fn servers_that_start_together_without_a_key_file_agree_on_a_key() {
             .env("XDG_STATE_HOME", &state);
         cluster.start_with(at, &mut command);
     }
+
     cluster.wait_for_leader();
     let files: Vec<_> = std::fs::read_dir(state.join("raftlab"))
         .unwrap()

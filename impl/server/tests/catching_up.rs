@@ -26,7 +26,8 @@ fn a_server_catches_up_by_a_snapshot_in_packets_that_fit_the_mtu() {
     (0..2).for_each(|at| network.start(&mut cluster, at));
     // After the second snapshot, no leader keeps the first entries for n3. The last ones reach it in batches.
     let number = |cluster: &Cluster, at, field: &str| cluster.status(at)?[field].as_u64();
-    let (mut keys, mut first) = (0, None);
+    let mut keys = 0;
+    let mut first = None;
     wait_for("two snapshots and entries after them", || {
         put(&cluster, keys);
         keys += 1;
@@ -65,23 +66,21 @@ fn a_follower_far_behind_is_not_ready() {
     put(&cluster, 0);
     let follower = (cluster.wait_for_leader() + 1) % 3;
     wait_for_readyz(&cluster, follower, 200, "ok");
+
     let inject = |fault| {
         cluster
             .post(follower, "/v1/chaos", &json!(fault).to_string())
             .unwrap()
             .status
     };
-    assert_eq!(
-        inject(ChaosRequest::Disk {
-            disk: DiskFault {
-                stall: true,
-                ..DiskFault::default()
-            }
-        }),
-        200
-    );
+    let disk = DiskFault {
+        stall: true,
+        ..DiskFault::default()
+    };
+    assert_eq!(inject(ChaosRequest::Disk { disk }), 200);
     put(&cluster, 1);
     wait_for_readyz(&cluster, follower, 503, "has not caught up");
+
     assert_eq!(inject(ChaosRequest::Heal), 200);
     wait_for_readyz(&cluster, follower, 200, "ok");
 }
@@ -102,29 +101,34 @@ fn a_server_that_was_removed_while_it_was_down_is_told() {
 #[test]
 fn a_damaged_snapshot_stops_its_leader_and_not_the_follower() {
     let mut cluster = Cluster::stopped("rot", &["--snapshot-count", "10"]);
-    (0..2).for_each(|at| cluster.start_one(at));
-    (0..45).for_each(|key| put(&cluster, key));
+    for index in 0..2 {
+        cluster.start_one(index);
+    }
+    for key in 0..45 {
+        put(&cluster, key);
+    }
     let leader = cluster.wait_for_leader();
     wait_for("the last snapshot", || {
         let status = cluster.status(leader)?;
         (status["last"].as_u64()? < status["base"].as_u64()? + 10).then_some(())
     });
+
     for file in std::fs::read_dir(cluster.data_dir(leader).join("log"))
         .unwrap()
         .flatten()
     {
         let is_snapshot = file.file_name().to_string_lossy().starts_with("snapshot-");
-        if let (true, Ok(file)) = (
-            is_snapshot,
-            std::fs::File::options().write(true).open(file.path()),
-        ) {
+        let opened = std::fs::File::options().write(true).open(file.path());
+        if is_snapshot && let Ok(file) = opened {
             std::os::unix::fs::FileExt::write_all_at(&file, b"rot", 1000).unwrap();
         }
     }
+
     cluster.start_one(2);
     wait_for("all keys at n3", || {
         (cluster.status(2)?["keys"] == 45).then_some(())
     });
+
     // On a busy machine, the other server may have become leader before n3 was asked.
     if cluster.status(leader).is_none() {
         assert_eq!(cluster.wait_for_end(leader), Some(65));

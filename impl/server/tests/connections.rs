@@ -21,7 +21,7 @@ async fn start(router: Router) -> (SocketAddr, oneshot::Sender<()>, JoinHandle<(
     let (stop, stopped) = oneshot::channel();
     let serving = tokio::spawn(async move {
         serve(listener, &Access::default(), router, 100, async {
-            drop(stopped.await)
+            drop(stopped.await);
         })
         .await;
     });
@@ -30,8 +30,10 @@ async fn start(router: Router) -> (SocketAddr, oneshot::Sender<()>, JoinHandle<(
 
 #[tokio::test]
 async fn idle_clients_are_closed_and_slow_responses_are_not() {
-    let (started, resume) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
-    let (handler_started, handler_resume) = (Arc::clone(&started), Arc::clone(&resume));
+    let started = Arc::new(Notify::new());
+    let resume = Arc::new(Notify::new());
+    let handler_started = Arc::clone(&started);
+    let handler_resume = Arc::clone(&resume);
     let answer = move || async move {
         handler_started.notify_one();
         handler_resume.notified().await;
@@ -70,6 +72,7 @@ async fn unread_responses_share_32_mib() {
     const ANSWER: usize = 1 << 20;
     let (address, _stop, _) =
         start(Router::new().route("/", get(|| async { vec![0_u8; ANSWER] }))).await;
+
     let mut clients = Vec::new();
     for _ in 0..64 {
         let mut client = TcpStream::connect(address).await.unwrap();
@@ -81,6 +84,7 @@ async fn unread_responses_share_32_mib() {
         client.readable().await.unwrap();
         clients.push(client);
     }
+
     let mut open = 0;
     for client in &mut clients {
         // Only an open connection has a second response. On a closed one, these calls may fail.

@@ -31,6 +31,7 @@ fn only_names_that_no_web_page_controls_are_accepted() {
     ] {
         assert!(!is_refused(&[("host", host)]), "{host}");
     }
+
     for host in [
         "evil.example:9001",
         "localhost.evil.example",
@@ -41,6 +42,7 @@ fn only_names_that_no_web_page_controls_are_accepted() {
     ] {
         assert!(is_refused(&[("host", host)]), "{host}");
     }
+
     assert!(
         !is_refused(&[]),
         "HTTP/1.0 without a host does not come from a browser"

@@ -10,16 +10,18 @@ use serde_json::json;
 use crate::support::{TIMEOUT, free_tcp, free_udp, fresh_dir, node, wait_for};
 
 /// Cluster of one server.
-struct Server {
+struct LimitedServer {
     child: Child,
     dir: std::path::PathBuf,
     http: SocketAddr,
 }
 
-impl Server {
+impl LimitedServer {
     /// Starts a server with this limit on open files.
-    fn start(name: &str, descriptors: u32) -> Server {
-        let (dir, peer, http) = (fresh_dir(name), free_udp(), free_tcp());
+    fn start(name: &str, descriptors: u32) -> LimitedServer {
+        let dir = fresh_dir(name);
+        let peer = free_udp();
+        let http = free_tcp();
         let mut flags = node();
         flags
             .args([
@@ -48,6 +50,7 @@ impl Server {
             ])
             .arg("--data-dir")
             .arg(&dir);
+
         let mut limited = Command::new("sh");
         limited.args([
             "-c",
@@ -58,7 +61,8 @@ impl Server {
             .args(flags.get_args())
             .spawn()
             .unwrap();
-        let server = Server { child, dir, http };
+
+        let server = LimitedServer { child, dir, http };
         wait_for("a server", || TcpStream::connect(server.http).ok());
         wait_for("a leader", || server.put("first", "v").then_some(()));
         server
@@ -86,7 +90,7 @@ impl Server {
     }
 }
 
-impl Drop for Server {
+impl Drop for LimitedServer {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
@@ -131,7 +135,7 @@ fn is_closed(stream: &mut TcpStream) -> bool {
 
 #[test]
 fn idle_connections_are_closed_to_serve_active_clients() {
-    let server = Server::start("idle", 128);
+    let server = LimitedServer::start("idle", 128);
     let mut active = server.connect();
     let mut idle = Vec::new();
     for count in 0..300 {
@@ -143,11 +147,13 @@ fn idle_connections_are_closed_to_serve_active_clients() {
             );
         }
     }
+
     // There is room for new clients, and for the log, which needs a new file for each snapshot.
     for count in 0..100 {
         assert!(server.put("k", &count.to_string()));
     }
     assert!(put(&mut active, "k", "last"));
+
     // 64 of 128 file descriptors are for connections.
     let closed = idle
         .iter_mut()
@@ -159,7 +165,7 @@ fn idle_connections_are_closed_to_serve_active_clients() {
 #[test]
 fn unfinished_request_bodies_share_32_mib() {
     const LONGEST: usize = 512 << 10;
-    let server = Server::start("bodies", 1024);
+    let server = LimitedServer::start("bodies", 1024);
     let before = server.resident_mib();
     let mut active = server.connect();
     let head =
@@ -194,7 +200,7 @@ fn unfinished_request_bodies_share_32_mib() {
 
 #[test]
 fn concurrent_snapshot_downloads_and_event_streams_are_limited() {
-    let server = Server::start("readers", 1024);
+    let server = LimitedServer::start("readers", 1024);
     // Larger than the buffers of the system for one connection.
     let value = "v".repeat(60_000);
     let mut active = server.connect();

@@ -72,7 +72,8 @@ fn an_empty_server_elects_no_leader_and_is_replaced() {
     );
     cluster.request("/v1/members", r#"{"op":"remove","server":"n2"}"#);
     // The replacement runs on the same machine.
-    let (peer, http) = (cluster.peers[1], cluster.http[1]);
+    let peer = cluster.peers[1];
+    let http = cluster.http[1];
     cluster.peers.push(peer);
     cluster.http.push(http);
     cluster.request(
@@ -98,11 +99,9 @@ fn a_follower_from_an_old_copy_exits_and_returns_with_its_own_directory() {
     let mut cluster = Cluster::start("restored", &[]);
     put(&cluster, "old");
     let follower = (cluster.wait_for_leader() + 1) % 3;
-    let (dir, old, own) = (
-        cluster.data_dir(follower),
-        cluster.dir.join("old"),
-        cluster.dir.join("own"),
-    );
+    let dir = cluster.data_dir(follower);
+    let old = cluster.dir.join("old");
+    let own = cluster.dir.join("own");
     cluster.kill(follower);
     copy(&dir, &old);
     cluster.start_one(follower);

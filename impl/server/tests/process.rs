@@ -39,6 +39,7 @@ fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, incarnation: u64
     let config = Config::new(NodeId(id), Voters::new(peers.names()))
         .unwrap()
         .with(features);
+
     Options {
         token: "test".into(),
         config,
@@ -190,6 +191,7 @@ fn count_through_restarts(parent: &Path, disk_io: DiskIo, name: &str) {
     else {
         panic!("no session")
     };
+
     for count in 1..=200 {
         let done = cluster.request(&put(session, count));
         assert!(
@@ -203,10 +205,12 @@ fn count_through_restarts(parent: &Path, disk_io: DiskIo, name: &str) {
             cluster.start_one(leader, count);
         }
     }
+
     let Reply::Value(Some(pair)) = cluster.request(&node::Request::Get("count".into())) else {
         panic!("no value")
     };
     assert_eq!(pair.value, "200".into());
+
     cluster.wait_until_in_sync();
     let statuses = cluster
         .running
@@ -247,11 +251,13 @@ fn a_failed_start_reports_the_reason() {
         },
     );
     let start = |options| Process::start(options).map(drop).unwrap_err();
+
     let process = Process::start(options(1, &peers, &dir, DiskIo::Parallel, 1)).unwrap();
     let taken = start(options(1, &peers, &dir, DiskIo::Parallel, 2)).to_string();
     wording(&taken);
     let elsewhere = start(options(1, &peers, &dir.join("other"), DiskIo::Parallel, 2)).to_string();
     wording(&elsewhere);
+
     let everywhere = "0.0.0.0:7001".parse().unwrap();
     let open = Options {
         listen_peer: everywhere,
@@ -261,6 +267,7 @@ fn a_failed_start_reports_the_reason() {
         matches!(start(open), StartError::Key(KeyError::Missing(_))),
         "other servers would not get a new key"
     );
+
     process.stop().unwrap();
     std::fs::remove_file(dir.join("key")).unwrap();
     let keyless = start(options(1, &peers, &dir, DiskIo::Parallel, 2));
@@ -295,14 +302,18 @@ fn incarnations_grow_even_if_the_clock_goes_back() {
             .parse::<u64>()
             .unwrap()
     };
+
     let first = next();
     assert!(next() > first);
+
     // The clock was ahead at the last start.
     std::fs::write(&file, format!("{}\n", u64::MAX / 2)).unwrap();
     assert_eq!(next(), u64::MAX / 2 + 1);
     assert_eq!(next(), u64::MAX / 2 + 2);
+
     std::fs::write(&file, "x").unwrap();
     wording(start().map(drop).unwrap_err());
+
     std::fs::remove_file(&file).unwrap();
     assert!(
         next() > first,
@@ -331,6 +342,7 @@ fn no_wake_up_is_lost() {
     // No timer wakes up the thread.
     options.settings.timing = Timing::new(Span(3_600_000_000), Span(36_000_000_000)).unwrap();
     let process = Process::start(options).unwrap();
+
     let read = |handle: &Handle| {
         let (sender, receiver) = channel();
         let start = Instant::now();
@@ -344,6 +356,7 @@ fn no_wake_up_is_lost() {
         );
         start.elapsed() > Duration::from_millis(40)
     };
+
     std::thread::scope(|scope| {
         for _ in 0..2 {
             scope.spawn(|| {
@@ -358,9 +371,12 @@ fn no_wake_up_is_lost() {
         // Invalid datagrams wake up the thread, but add no input.
         scope.spawn(|| {
             let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-            (0..REQUESTS / 10).for_each(|_| _ = socket.send_to(b"noise", address));
+            for _ in 0..REQUESTS / 10 {
+                _ = socket.send_to(b"noise", address);
+            }
         });
     });
+
     process.stop().unwrap();
     std::fs::remove_dir_all(dir).unwrap();
 }
@@ -379,9 +395,11 @@ fn the_address_of_an_unknown_server_is_learned_from_its_datagrams() {
             },
         );
     }
+
     let mut options = [1, 2].map(|id| options(id, &peers, &dir, DiskIo::Parallel, 1));
     options[0].peers = Peers::default();
     let running = options.map(|options| Process::start(options).unwrap());
+
     let end = Instant::now() + Duration::from_secs(20);
     while !running
         .iter()
@@ -390,6 +408,7 @@ fn the_address_of_an_unknown_server_is_learned_from_its_datagrams() {
         assert!(Instant::now() < end, "no leader was elected");
         std::thread::sleep(Duration::from_millis(10));
     }
+
     for process in running {
         process.stop().unwrap();
     }
@@ -414,6 +433,7 @@ fn waiting_clients_are_released_when_the_server_stops() {
     };
     let process = Process::start(options).unwrap();
     let handle = process.handle().clone();
+
     let wait_until = |condition: &dyn Fn() -> bool| {
         let end = Instant::now() + Duration::from_secs(20);
         while !condition() {
@@ -422,6 +442,7 @@ fn waiting_clients_are_released_when_the_server_stops() {
         }
     };
     wait_until(&|| handle.status().role == Role::Leader);
+
     let stall = DiskFault {
         stall: true,
         ..DiskFault::default()
@@ -430,15 +451,17 @@ fn waiting_clients_are_released_when_the_server_stops() {
     handle
         .inject_fault(&ChaosRequest::Disk { disk: stall }, Some(&token))
         .unwrap();
+
     let (sender, receiver) = channel();
     handle
         .ask(node::Request::Execute(Command::Open), move |reply| {
-            drop(sender.send(reply))
+            drop(sender.send(reply));
         })
         .unwrap();
     wait_until(&|| handle.status().proposals == 1);
     let waiting = || handle.shared().waiting.load(Ordering::Relaxed);
     assert_eq!(waiting(), 1);
+
     process.stop().unwrap();
     assert_eq!(waiting(), 0);
     assert!(receiver.recv().is_err(), "there is no reply");
@@ -462,14 +485,18 @@ fn throughput() {
             .as_ref()
             .unwrap()
             .handle();
+
         let (sender, receiver) = channel();
-        let (start, mut sent) = (Instant::now(), 0);
+        let start = Instant::now();
+        let mut sent = 0;
         let mut latencies = Vec::new();
         let ask = |sent: u64| {
-            let (sender, start) = (sender.clone(), Instant::now());
+            let sender = sender.clone();
+            let start = Instant::now();
             let respond = move |reply: Reply| drop(sender.send((reply, start.elapsed())));
             handle.ask(put(session, sent), respond).unwrap();
         };
+
         for _ in 0..clients {
             sent += 1;
             ask(sent);
@@ -481,12 +508,11 @@ fn throughput() {
             sent += 1;
             ask(sent);
         }
+
         let seconds = start.elapsed().as_secs_f64();
         latencies.sort_unstable();
-        let (p50, p99) = (
-            latencies[latencies.len() / 2],
-            latencies[latencies.len() * 99 / 100],
-        );
+        let p50 = latencies[latencies.len() / 2];
+        let p99 = latencies[latencies.len() * 99 / 100];
         let count = u32::try_from(latencies.len()).unwrap();
         println!(
             "{clients:3} clients: {:8.0} puts/s, p50 {p50:?}, p99 {p99:?}",

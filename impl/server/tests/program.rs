@@ -132,7 +132,7 @@ fn a_directory_of_another_server_is_refused() {
         run_to_end(&mut command)
     };
     let (code, stderr) = start_with(&cluster, &|command| {
-        _ = command.args(["--initial-cluster-token", "other"])
+        _ = command.args(["--initial-cluster-token", "other"]);
     });
     assert_eq!(code, Some(65), "{stderr}");
     wording(error(&stderr));
@@ -145,13 +145,13 @@ fn a_directory_of_another_server_is_refused() {
     wording(error(&stderr));
     let edited = format!("n1={},n2={}", cluster.peers[0], cluster.peers[1]);
     let (code, stderr) = start_with(&cluster, &|command| {
-        _ = command.args(["--initial-cluster", &edited])
+        _ = command.args(["--initial-cluster", &edited]);
     });
     assert_eq!(code, Some(65), "{stderr}");
     wording(error(&stderr));
     std::fs::write(cluster.dir.join("file"), "").unwrap();
     let (code, stderr) = start_with(&cluster, &|command| {
-        _ = command.arg("--wal-dir").arg(&cluster.dir)
+        _ = command.arg("--wal-dir").arg(&cluster.dir);
     });
     assert_eq!(code, Some(65), "{stderr}");
     wording(error(&stderr));
@@ -287,6 +287,7 @@ fn a_cluster_serves_clients_while_leaders_are_killed() {
 fn a_server_joins_becomes_leader_and_is_removed() {
     let mut cluster = Cluster::start("join", &[]);
     cluster.request("/v1/kv", r#"{"op":"put","key":"k","value":"v"}"#);
+
     cluster.peers.push(free_udp());
     cluster.http.push(free_tcp());
     let mut new_server = cluster.command(3);
@@ -298,6 +299,7 @@ fn a_server_joins_becomes_leader_and_is_removed() {
         (&members["quorum"], &members["members"][3]["standing"]),
         (&json!(2), &json!("learner"))
     );
+
     let leader = cluster.wait_for_leader();
     let again = cluster
         .post(leader, "/v1/members", &add.to_string())
@@ -308,11 +310,13 @@ fn a_server_joins_becomes_leader_and_is_removed() {
         "{}",
         again.body
     );
+
     let members = cluster.request("/v1/members", r#"{"op":"promote","server":"n4"}"#);
     assert_eq!(
         (&members["quorum"], &members["tolerates"]),
         (&json!(3), &json!(1))
     );
+
     assert_eq!(
         cluster
             .post(leader, "/v1/members", r#"{"op":"move-leader","to":"n9"}"#)
@@ -325,6 +329,7 @@ fn a_server_joins_becomes_leader_and_is_removed() {
         cluster.leader().filter(|leader| *leader == 3)
     });
     assert_eq!(value(&cluster, "k"), "v");
+
     cluster.request("/v1/members", r#"{"op":"remove","server":"n4"}"#);
     wait_for("another leader", || {
         cluster.leader().filter(|leader| *leader != 3)
@@ -533,6 +538,7 @@ fn metrics_have_the_same_names_as_in_etcd() {
         .get(cluster.wait_for_leader(), "/metrics")
         .unwrap()
         .body;
+
     for name in [
         "raftlab_has_leader 1",
         "raftlab_is_leader 1",

@@ -31,6 +31,7 @@ fn no_refusal_changes_the_replicated_state() {
     let cluster = Cluster::start("refusals", &["--election-timeout", "2s"]);
     let add = |server: &str, peer| json!({"op": "add-learner", "server": server, "peer": peer});
     let change = |op: &str, server: &str| json!({"op": op, "server": server});
+
     // n4 is a learner that never starts. n5 was removed.
     let learner = free_udp();
     for request in [
@@ -40,8 +41,10 @@ fn no_refusal_changes_the_replicated_state() {
     ] {
         cluster.request(MEMBERS, &request.to_string());
     }
+
     let leader = cluster.wait_for_leader();
-    let (follower, own) = ((leader + 1) % 3, format!("n{}", leader + 1));
+    let follower = (leader + 1) % 3;
+    let own = format!("n{}", leader + 1);
     let put = |more: Value| {
         let mut put = json!({"op": "put", "key": "k", "value": "v"});
         put.as_object_mut()
@@ -89,6 +92,7 @@ fn no_refusal_changes_the_replicated_state() {
         (leader, "/v1/chaos", json!({"fault": "heal"})),
         (leader, "/v1/nothing", put(json!({}))),
     ];
+
     let before = state(&cluster, leader);
     let mut statuses = BTreeSet::new();
     for (at, path, body) in refusals {
@@ -99,6 +103,7 @@ fn no_refusal_changes_the_replicated_state() {
         assert_eq!(state(&cluster, leader), before, "{body}");
         statuses.insert(error.code.status());
     }
+
     let expected = [
         Code::Malformed,
         Code::NoChaos,
@@ -108,12 +113,14 @@ fn no_refusal_changes_the_replicated_state() {
         Code::NotLeader,
     ];
     assert_eq!(statuses, expected.map(Code::status).into());
+
     // A transfer to the leader itself succeeds, and changes nothing either.
     cluster.request(
         MEMBERS,
         &json!({"op": "move-leader", "to": own}).to_string(),
     );
     assert_eq!(state(&cluster, leader), before);
+
     // The name that was refused so often is still free.
     cluster.request(MEMBERS, &add("n6", free_udp()).to_string());
 }

@@ -85,7 +85,8 @@ pub fn node() -> Command {
 
 /// Runs a command to its end. Returns its exit code and stderr.
 pub fn run_to_end(command: &mut Command) -> (Option<i32>, String) {
-    let (mut child, began) = (command.spawn().unwrap(), Instant::now());
+    let mut child = command.spawn().unwrap();
+    let began = Instant::now();
     while child.try_wait().unwrap().is_none() && began.elapsed() < TIMEOUT {
         std::thread::sleep(Duration::from_millis(5));
     }
@@ -106,10 +107,8 @@ impl Cluster {
     /// Prepares three servers without starting them.
     pub fn stopped(name: &str, flags: &[&str]) -> Cluster {
         let flags = flags.iter().map(ToString::to_string).collect();
-        let (peers, http) = (
-            (0..3).map(|_| free_udp()).collect(),
-            (0..3).map(|_| free_tcp()).collect(),
-        );
+        let peers = (0..3).map(|_| free_udp()).collect();
+        let http = (0..3).map(|_| free_tcp()).collect();
         Cluster {
             dir: fresh_dir(name),
             peers,

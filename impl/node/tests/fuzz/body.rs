@@ -49,6 +49,7 @@ pub fn run(input: &[u8], reached: &mut Reached) {
     if serde_json::from_str::<serde_json::Value>(&text).is_ok() {
         reached.note("JSON");
     }
+
     let read = [
         is_valid::<KvRequest>(&text).then_some("requests to the store"),
         (is_valid::<Swapped>(&text) | is_valid::<Written>(&text) | is_valid::<Value>(&text))
@@ -64,6 +65,7 @@ pub fn run(input: &[u8], reached: &mut Reached) {
         reached.note("bodies");
         reached.note(what);
     }
+
     if let Ok(peers) = text.parse::<Peers>() {
         reached.note("lists of servers");
         assert_eq!(peers.to_string().parse(), Ok(peers));

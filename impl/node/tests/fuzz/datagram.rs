@@ -48,12 +48,14 @@ const TIMERS: [Timer; 7] = {
 pub fn run(input: &[u8], reached: &mut Reached) {
     let mut source = Source::new(input);
     let codec = codec(OWN, 9);
-    let (mut arrivals, mut round_trip) = (Arrivals::default(), RoundTrip::default());
-    let mut servers: Vec<Server> = servers()
+    let mut arrivals = Arrivals::default();
+    let mut round_trip = RoundTrip::default();
+    let mut servers: Vec<Replica> = servers()
         .iter()
         .filter(|_| source.coin())
         .cloned()
         .collect();
+
     for _ in 0..=source.below(DATAGRAMS_MAX) {
         let bytes = datagram(&mut source);
         reached.note("datagrams");
@@ -68,11 +70,10 @@ pub fn run(input: &[u8], reached: &mut Reached) {
                         .is_first(),
                     "a duplicate datagram was accepted"
                 );
+
                 let now = source.number();
-                let _ = (
-                    round_trip.receive(now, header.stamps),
-                    round_trip.stamps(now),
-                );
+                let _ = round_trip.receive(now, header.stamps);
+                let _ = round_trip.stamps(now);
                 for (server, message) in servers.iter_mut().zip(received.message.iter().cycle()) {
                     server.receive(received.from, message, &mut source, reached);
                 }
@@ -94,9 +95,11 @@ fn datagram(source: &mut Source) -> Vec<u8> {
         let count = source.below(200);
         return source.bytes(count).to_vec();
     }
+
     let from = NodeId(2 + u64::from(source.byte() % 4));
     let incarnation = source.number();
-    let (receiver_incarnation, sequence) = (source.number(), source.number());
+    let receiver_incarnation = source.number();
+    let sequence = source.number();
     let mut bytes = Vec::new();
     let stamp = |source: &mut Source| u32::try_from(source.number()).unwrap_or(u32::MAX);
     let stamps = Stamps {
@@ -106,6 +109,7 @@ fn datagram(source: &mut Source) -> Vec<u8> {
     };
     let message = message(source);
     let mut content = postcard::to_stdvec(&message).expect("a message has an encoding");
+
     let mut write = || WriteId {
         incarnation: source.number(),
         number: source.number(),
@@ -124,6 +128,7 @@ fn datagram(source: &mut Source) -> Vec<u8> {
     };
     let sent = codec(from, incarnation).encode(OWN, header, Some(&message), &mut bytes);
     assert!(sent.is_some(), "the message fits into a datagram");
+
     match kind {
         // Unchanged.
         1..=8 => {}
@@ -164,8 +169,9 @@ fn message(source: &mut Source) -> Message {
             granted: source.coin(),
         },
         4..=8 => {
-            let (prev, commit, round) =
-                (id(source), Index(source.number()), Round(source.number()));
+            let prev = id(source);
+            let commit = Index(source.number());
+            let round = Round(source.number());
             Body::AppendEntries {
                 prev,
                 entries: entries(source, prev),
@@ -212,7 +218,8 @@ fn id(source: &mut Source) -> LogId {
 
 /// Returns log entries, which usually fit after `prev`.
 fn entries(source: &mut Source, prev: LogId) -> Vec<Entry> {
-    let (count, follows) = (source.below(5), !source.byte().is_multiple_of(8));
+    let count = source.below(5);
+    let follows = !source.byte().is_multiple_of(8);
     let mut last = prev;
     let mut next = |source: &mut Source| {
         let term = Term(
@@ -244,7 +251,8 @@ fn payload(source: &mut Source) -> Payload {
 }
 
 fn membership(source: &mut Source) -> Arc<Membership> {
-    let (voters, learners) = (source.byte(), source.byte());
+    let voters = source.byte();
+    let learners = source.byte();
     let named = |bits: u8| {
         (0..8)
             .filter(move |at| bits >> at & 1 == 1)
@@ -255,7 +263,8 @@ fn membership(source: &mut Source) -> Arc<Membership> {
 
 /// Returns a snapshot chunk, often with the whole snapshot.
 fn chunk(source: &mut Source) -> Body {
-    let (count, is_whole) = (source.below(30), source.coin());
+    let count = source.below(30);
+    let is_whole = source.coin();
     let data = source.bytes(count);
     let (offset, length) = if is_whole {
         (0, data.len() as u64)
@@ -273,13 +282,13 @@ fn chunk(source: &mut Source) -> Body {
 
 /// A server and its disk.
 #[derive(Clone, Debug)]
-struct Server {
+struct Replica {
     raft: Raft,
     durable: Durable,
     now: Time,
 }
 
-impl Server {
+impl Replica {
     fn receive(
         &mut self,
         from: NodeId,
@@ -293,13 +302,10 @@ impl Server {
             raftlab_core::Role::Candidate { .. } => "steps of a candidate",
             raftlab_core::Role::Leader { .. } => "steps of a leader",
         });
-        self.step(
-            Input::Receive {
-                from,
-                message: message.clone(),
-            },
-            reached,
-        );
+
+        let message = message.clone();
+        self.step(Input::Receive { from, message }, reached);
+
         // Timeouts and client requests can reveal what an invalid message has damaged.
         match source.byte() % 16 {
             0 => self.step(Input::Timeout(*source.one_of(&TIMERS)), reached),
@@ -321,17 +327,18 @@ impl Server {
     /// Processes one input and writes to disk at once.
     fn step(&mut self, input: Input, reached: &mut Reached) {
         self.now = self.now.after(Span(1000));
-        let (term, commit, vote) = (self.raft.term(), self.raft.commit(), self.raft.voted_for());
+        let term = self.raft.term();
+        let commit = self.raft.commit();
+        let vote = self.raft.voted_for();
         let mut effects = self.raft.step(self.now, input);
         let chunks = std::mem::take(&mut effects.chunks_to_store);
         let data = |length| vec![7; usize::try_from(length).expect("a chunk is short")].into();
-        self.assert_decodable(
-            effects
-                .chunks_to_send
-                .iter()
-                .map(|it| (it.to, it.message(data(it.length))))
-                .collect(),
-        );
+        let chunk_messages = effects
+            .chunks_to_send
+            .iter()
+            .map(|chunk| (chunk.to, chunk.message(data(chunk.length))));
+        self.assert_decodable(chunk_messages.collect());
+
         let outbox = effects.persist(|writes| {
             reached.note("steps with writes");
             for write in writes {
@@ -340,6 +347,7 @@ impl Server {
             Ok::<(), ()>(())
         });
         let outbox = outbox.expect("this disk does not fail");
+
         assert!(
             self.raft.term() >= term,
             "{:?}: the term decreased from {term}",
@@ -350,6 +358,7 @@ impl Server {
             "{:?}: commitIndex decreased from {commit}",
             self.raft
         );
+
         let votes = (vote, self.raft.voted_for());
         let is_kept = votes.0.is_none() || votes.0 == votes.1;
         assert!(
@@ -359,6 +368,7 @@ impl Server {
         );
         self.assert_durable();
         self.assert_decodable(outbox.messages);
+
         if outbox.restored.is_some() {
             reached.note("installed snapshots");
         }
@@ -368,24 +378,24 @@ impl Server {
                 let _ = kv::Command::decode(&command);
             }
         }
+
         if let Some(persisted) = outbox.persisted {
             self.step(Input::Persisted(persisted), reached);
         }
         for chunk in chunks {
-            self.step(
-                if chunk.is_last() {
-                    chunk.completed([].into())
-                } else {
-                    chunk.stored()
-                },
-                reached,
-            );
+            let stored = if chunk.is_last() {
+                chunk.completed([].into())
+            } else {
+                chunk.stored()
+            };
+            self.step(stored, reached);
         }
     }
 
     /// Asserts that other servers can decode these messages.
     fn assert_decodable(&self, messages: Vec<(NodeId, Message)>) {
-        let (own, mut bytes) = (codec(OWN, 9), Vec::new());
+        let own = codec(OWN, 9);
+        let mut bytes = Vec::new();
         for (to, message) in messages.into_iter().filter(|(to, _)| *to != OWN) {
             let sent = own.encode(to, Header::default(), Some(&message), &mut bytes);
             let read = codec(to, 9).decode(&bytes);
@@ -432,8 +442,8 @@ impl Server {
 }
 
 /// Returns servers in every role, with and without optional features, with a log and with a snapshot.
-fn servers() -> &'static [Server] {
-    static SERVERS: OnceLock<Vec<Server>> = OnceLock::new();
+fn servers() -> &'static [Replica] {
+    static SERVERS: OnceLock<Vec<Replica>> = OnceLock::new();
     SERVERS.get_or_init(|| {
         let lease = Lease {
             promise: Span(10_000),
@@ -445,6 +455,7 @@ fn servers() -> &'static [Server] {
             disregard_votes: true,
             reads: ReadMode::Lease(lease),
         };
+
         let logs = [Durable::default(), short_log(), behind_a_snapshot()];
         let mut servers = Vec::new();
         for features in [Features::default(), all] {
@@ -458,11 +469,11 @@ fn servers() -> &'static [Server] {
     })
 }
 
-fn recovered(features: Features, durable: Durable) -> Server {
+fn recovered(features: Features, durable: Durable) -> Replica {
     let config =
         Config::new(OWN, Voters::new([1, 2, 3].map(NodeId))).expect("the server is a voter");
     let (raft, _) = Raft::recover(config.with(features), durable.clone());
-    Server {
+    Replica {
         raft,
         durable,
         now: Time(0),
@@ -497,12 +508,12 @@ fn behind_a_snapshot() -> Durable {
     durable
 }
 
-fn campaigning(mut server: Server) -> Server {
+fn campaigning(mut server: Replica) -> Replica {
     server.step(Input::Timeout(Timer::Election), &mut Reached::default());
     server
 }
 
-fn leading(mut server: Server) -> Server {
+fn leading(mut server: Replica) -> Replica {
     let granted = |body, term| Input::Receive {
         from: NodeId(2),
         message: Message { term, body },

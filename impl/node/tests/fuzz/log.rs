@@ -41,6 +41,7 @@ pub fn run(input: &[u8], reached: &mut Reached) {
     let mut source = Source::new(input);
     let files = directory(&mut source);
     let disk = disk_of(&files);
+
     match Wal::open(disk.clone(), OURS, SEGMENT_BYTES) {
         Ok(opened) => {
             reached.note(if opened.recovery.is_new {
@@ -51,11 +52,13 @@ pub fn run(input: &[u8], reached: &mut Reached) {
             if opened.recovery.torn.is_some() {
                 reached.note("opened, without a torn record");
             }
+
             let again = opened_again(&disk);
             assert_eq!(
                 again, opened.durable,
                 "the second start must recover the same state"
             );
+
             let vote = Write::Vote {
                 term: Term(99),
                 voted_for: None,
@@ -134,7 +137,8 @@ fn noise(source: &mut Source) -> Files {
     ];
     let mut files = Files::new();
     for _ in 0..=source.below(3) {
-        let (name, count) = (*source.one_of(&names), source.below(300));
+        let name = *source.one_of(&names);
+        let count = source.below(300);
         let mut bytes = if source.coin() {
             b"raftlog\n\x05\0\0\0".to_vec()
         } else {
@@ -162,7 +166,8 @@ fn move_file(source: &mut Source, files: &mut Files) {
     if names.is_empty() {
         return;
     }
-    let (name, other) = (source.one_of(&names), source.one_of(&names));
+    let name = source.one_of(&names);
+    let other = source.one_of(&names);
     let removed = files.remove(name);
     match (source.byte() % 3, removed) {
         (0, Some(bytes)) => _ = files.insert(other.clone(), bytes),
@@ -180,6 +185,7 @@ fn forge_record(source: &mut Source, files: &mut Files) {
     let Some((at, len)) = records.get(source.below(records.len())).copied() else {
         return;
     };
+
     let mut payload = payload_of(&bytes[at..end_of(at, len)], len);
     if source.coin() {
         source.mutate(&mut payload);
@@ -187,6 +193,7 @@ fn forge_record(source: &mut Source, files: &mut Files) {
         payload = postcard_writes(source);
     }
     let end = end_of(at, payload.len());
+
     // The new record replaces the old one, or the old one and all later ones.
     let old_end = end_of(at, len);
     if end > bytes.len() || payload.is_empty() {
@@ -223,6 +230,7 @@ fn postcard_writes(source: &mut Source) -> Vec<u8> {
             }
         }
     };
+
     let writes: Vec<Write> = (0..source.below(3)).map(|_| write(source)).collect();
     postcard::to_stdvec(&(writes, KnownWrites::default())).unwrap_or_default()
 }
@@ -368,6 +376,7 @@ fn workload() -> Vec<Vec<Write>> {
             entries: (after + 1..).zip(lengths).map(entry).collect(),
         }
     };
+
     vec![
         vec![vote(1), log(1, 0, &[0])],
         vec![log(1, 1, &[30, 700]), log(1, 3, &[5])],

@@ -25,9 +25,9 @@ pub fn run(input: &[u8], reached: &mut Reached) {
         source.mutate(&mut bytes);
     }
     if is_command {
-        command(&bytes, reached)
+        command(&bytes, reached);
     } else {
-        snapshot(&bytes, reached)
+        snapshot(&bytes, reached);
     }
 }
 
@@ -95,6 +95,7 @@ fn all() -> Vec<Command> {
         peer,
         http: Some(http),
     };
+
     vec![
         Command::Open,
         Command::Execute {

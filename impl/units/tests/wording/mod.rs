@@ -22,6 +22,7 @@ pub fn wording(message: impl Display) {
         .expect("the thread of a test")
         .replace("::", ".");
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/wording/{test}.txt"));
+
     let message = message
         .to_string()
         .split_whitespace()
@@ -30,6 +31,7 @@ pub fn wording(message: impl Display) {
         .join(" ");
     // macOS has another number for an address that is in use.
     let message = message.replace("(os error 48)", "(os error 98)");
+
     let messages = MESSAGES.with_borrow_mut(|messages| {
         messages.extend([&message, "\n"]);
         messages.clone()
@@ -39,6 +41,7 @@ pub fn wording(message: impl Display) {
             .and_then(|()| fs::write(&path, &messages))
             .expect("a golden file");
     }
+
     let saved = fs::read_to_string(&path).unwrap_or_default();
     let expected = saved.lines().nth(messages.lines().count() - 1);
     assert_eq!(

@@ -68,11 +68,12 @@ pub fn run(
     expected: &[(&str, u64)],
     target: impl Fn(&[u8], &mut Reached),
 ) {
-    let (mut reached, mut bytes) = (Reached::default(), Vec::new());
+    let mut reached = Reached::default();
+    let mut bytes = Vec::new();
     for number in cases.first..cases.first.saturating_add(cases.count) {
         fill(&mut bytes, number);
-        let one = AssertUnwindSafe(|| target(&bytes, &mut reached));
-        if let Err(panic) = panic::catch_unwind(one) {
+        let case = AssertUnwindSafe(|| target(&bytes, &mut reached));
+        if let Err(panic) = panic::catch_unwind(case) {
             let message = panic.downcast_ref::<String>().map(String::as_str);
             let message = message
                 .or_else(|| panic.downcast_ref::<&str>().copied())
@@ -82,10 +83,12 @@ pub fn run(
             panic::resume_unwind(panic);
         }
     }
+
     println!("{name}: {} cases", cases.count);
     for (what, count) in &reached.0 {
         println!("  {count:>12} {what}");
     }
+
     // With fewer than 1,000 cases, a situation can be too rare by chance, so the minimums are not checked.
     for (what, of_thousand) in expected.iter().filter(|_| cases.count >= 1000) {
         let count = reached.count(what);

@@ -108,7 +108,8 @@ impl<'a> Source<'a> {
         }
         let mut lines: Vec<&str> = text.split('\n').collect();
         for _ in 0..self.changes() {
-            let (at, other) = (self.below(lines.len()), self.below(lines.len()));
+            let at = self.below(lines.len());
+            let other = self.below(lines.len());
             match self.byte() % 4 {
                 _ if lines.is_empty() => break,
                 0 => _ = lines.remove(at),

@@ -1,4 +1,4 @@
-//! The commands of `raftlab`. Most have a module of their name, with their arguments. The other modules are:
+//! The commands of `raftlab`. Most of them have a module of the same name, with their arguments. The other modules are:
 //!
 //! | module | contents |
 //! |---|---|
@@ -18,6 +18,7 @@ mod run;
 pub mod start;
 
 use std::hash::{BuildHasher, RandomState};
+use std::io::{Write, stdout};
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use raftlab_cli::Common;
@@ -29,7 +30,7 @@ use self::start::{BackendKind, RunOptions};
 use crate::random::{self, RandomArgs};
 use crate::serve::{self, ServeArgs};
 
-/// Runs Raft clusters, breaks them, and explains what happened.
+/// Runs Raft clusters, injects faults into them, and explains what happened.
 #[derive(Debug, Parser)]
 #[command(
     name = "raftlab",
@@ -50,38 +51,38 @@ const DIR_HELP: &str =
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Open the web lab: break a simulated cluster by hand
+    /// Open the web lab, where you break a simulated cluster by hand
     Serve(ServeArgs),
     /// Run a scenario, or list the built-in ones
     Run(run::RunArgs),
-    /// Watch real processes survive a minute of faults
+    /// Watch a cluster of real processes survive a minute of faults
     Demo(RunOptions),
-    /// Run two scenarios or settings, and show what differs
+    /// Compare the runs of two scenarios, or of two settings
     Compare(compare::CompareArgs),
-    /// Check a learner's hand-in, or write the complete example
+    /// Check a learner's hand-in, or write a worked example
     Assignment(assignment::AssignmentArgs),
     /// Start a cluster of real processes
     Up(live::UpArgs),
-    /// Carry out one scenario line: a fault, a load, a new server
+    /// Inject a fault, start a load, or add or remove a server
     #[command(after_help = help::lines())]
     Do {
-        /// Line of a scenario. `do` can be left out: raftlab kill leader
+        /// One line of the scenario language. You can leave out `do`, as in `raftlab kill leader`
         #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
         line: Vec<String>,
     },
-    /// Show each server's role, and the faults in force
+    /// Show the role of each server, and the active faults
     Status,
-    /// Stop the cluster, check its run, and write the report
+    /// Stop the cluster, check what it did, and write a report
     Down,
-    /// Read, write and administer any cluster, as etcdctl does
+    /// Read from, write to and administer a cluster, like etcdctl
     Client,
     /// Find the cause of an incident from metrics and logs
     Diagnose(diagnose::DiagnoseArgs),
-    /// Practise on an incident: get its metrics and logs alone
+    /// Practise diagnosing an incident from its metrics and logs
     Drill(drill::DrillArgs),
-    /// Explore every state of small clusters (the model checker)
+    /// Model-check Raft: explore every state of a small cluster
     Check,
-    /// Inject random faults under load, and check the recovery
+    /// Inject random faults under load, and check that Raft recovers
     Random(RandomArgs),
     /// Check a recorded run again, and rewrite its report
     Report(report::ReportArgs),
@@ -111,17 +112,17 @@ pub fn main() -> Result<u8, Failure> {
     let Cli { command, common } =
         Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     console::log_to_stderr(&common);
-    let (common, console) = (&common, &Console::new(&common));
+
+    let common = &common;
+    let console = &Console::new(common);
+
     match command {
         Command::Serve(args) => serve::serve(&args, console),
         Command::Run(args) => run::run(&args, common, console),
-        Command::Demo(options) => Variant {
-            on: BackendKind::Udp,
-            set: Vec::new(),
+        Command::Demo(options) => {
+            let start = Variant::plain(BackendKind::Udp).named("demo", common.seed)?;
+            start.with(&options).run(common, console)
         }
-        .named("demo", common.seed)?
-        .with(&options)
-        .run(common, console),
         Command::Compare(args) => compare::compare(&args, common, console),
         Command::Assignment(args) => assignment::assignment(&args, common, console),
         Command::Up(args) => live::up(&args, common, console),
@@ -139,20 +140,15 @@ pub fn main() -> Result<u8, Failure> {
             "write `check` or `client` before all options",
         )),
         Command::Completions { shell } => {
-            clap_complete::generate(
-                shell,
-                &mut Cli::command(),
-                "raftlab",
-                &mut std::io::stdout(),
-            );
+            clap_complete::generate(shell, &mut Cli::command(), "raftlab", &mut stdout());
             Ok(exit::OK)
         }
         Command::Page => {
-            std::io::Write::write_all(&mut std::io::stdout(), raftlab_web::page().as_bytes())?;
+            stdout().write_all(raftlab_web::page().as_bytes())?;
             Ok(exit::OK)
         }
         Command::Man => {
-            clap_mangen::Man::new(Cli::command()).render(&mut std::io::stdout())?;
+            clap_mangen::Man::new(Cli::command()).render(&mut stdout())?;
             Ok(exit::OK)
         }
     }

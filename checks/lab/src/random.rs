@@ -47,36 +47,59 @@ const CHUNK: usize = 64;
 /// Arguments of `raftlab random`.
 #[derive(Clone, Debug, Args)]
 pub struct RandomArgs {
-    /// Number of seeds, starting with --seed
+    /// Number of seeds to try, counting up from --seed
     #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     pub seeds: u64,
-    /// Duration of the faults in each run
+    /// How long to inject faults in each run
     #[arg(long = "for", value_name = "TIME", default_value = "20s", value_parser = raftlab_units::duration)]
     pub duration: Duration,
-    /// Run only the i-th of n parts of the seeds
-    #[arg(long, value_name = "I/N", value_parser = shard)]
-    pub shard: Option<(u64, u64)>,
+    /// Split the seeds into N parts, and run only part I
+    #[arg(long, value_name = "I/N", value_parser = Shard::parse)]
+    pub shard: Option<Shard>,
     /// Do not shrink a failing run: keep all of its faults, even those that the failure does not depend on
     #[arg(long)]
     pub no_shrink: bool,
-    /// Disable this rule of Raft (or inject this bug) in all servers, and count the seeds until a violation is found;
-    /// `all` tries each in turn, and `procedures` each bug in an operator's procedures; for a single rule, the scenario
-    /// is saved
+    /// Disable this rule of Raft, or inject this bug, in all servers, and count how many seeds it takes to find a
+    /// violation. `all` tries each rule and bug in turn, and `procedures` tries each bug in the operator's procedures. If
+    /// you name only one, the failing scenario is saved
     #[arg(long, value_name = "RULE", num_args = 1..)]
     pub without: Option<Vec<String>>,
-    /// Let an operator work on the cluster in every run: backups, restores, moves, new servers and old machines. By
-    /// default, every fourth seed has such a run besides its ordinary one
+    /// Simulate an operator in every run, who takes and restores backups, moves and adds servers, and brings back old
+    /// machines. By default, only every fourth seed has such a run, in addition to its ordinary one
     #[arg(long)]
     pub procedures: bool,
-    /// Run one cluster of real processes instead, in real time (a soak test)
+    /// Run a soak test instead: a single cluster of real processes, in real time
     #[arg(long, value_enum, default_value_t, value_name = "WHERE", conflicts_with_all = ["seeds", "shard", "no_shrink", "without", "procedures"])]
     pub on: BackendKind,
-    /// With --on: initial number of servers
+    /// With --on, the number of servers to start with
     #[arg(long, value_name = "N", default_value_t = 3, requires = "on", value_parser = clap::value_parser!(u64).range(3..=7))]
     pub nodes: u64,
     /// With --on: options of the run.
     #[command(flatten)]
     pub run: RunOptions,
+}
+
+/// One of several equal parts of the seeds.
+#[derive(Clone, Copy, Debug)]
+pub struct Shard {
+    /// Number of this part, from 1.
+    number: u64,
+    /// Number of parts.
+    count: u64,
+}
+
+/// A plan that has failed, with its problem.
+struct Failed {
+    plan: Plan,
+    problem: Problem,
+}
+
+/// A plan with the result of playing it.
+struct Played {
+    plan: Plan,
+    trial: Trial,
+    /// Whether it was played twice, to compare the results.
+    is_repeated: bool,
 }
 
 /// A disabled rule or an injected bug that a search should notice.
@@ -109,75 +132,88 @@ struct Tally {
 ///
 /// If a rule is not known, or the scenario of a failure cannot be written.
 pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    if args.run.no_record || args.run.keep_data {
-        return Err(Failure::usage(
-            "simulated clusters have no files: add --on udp",
-        ));
-    }
-    let flags: String = args.run.flags.iter().flat_map(|flag| [" ", flag]).collect();
-    spec::settings(&spec::without(&args.run.flags)?.1)?;
-    Scenario::parse("flags", &format!("up 3{flags}"))
-        .map_err(|error| Failure::usage(error.to_string()))?;
+    check_flags(&args.run)?;
     if let Some(rules) = &args.without {
         return table(rules, args, common, console);
     }
-    let (first, began) = (common.seed.unwrap_or_else(random_seed), Instant::now());
-    console.print(&format!("seed    {first}\n"));
-    let (tally, failed) = search(args, first, None, |tally| {
+
+    let first_seed = common.seed.unwrap_or_else(random_seed);
+    let began = Instant::now();
+    console.print(&format!("seed    {first_seed}\n"));
+    let (tally, failed) = search(args, first_seed, None, |tally| {
         if !common.quiet {
             console.note(&tally.line(began));
         }
     });
     let totals = tally.line(began);
-    let (verdict, reason, seeds, seed) = match &failed {
-        None => (
-            Verdict::Verified,
-            ONLY_A_SAMPLE.to_string(),
-            args.seeds,
-            first,
-        ),
-        Some((Plan { seed, .. }, problem)) => (
-            problem.verdict,
-            format!("{} (seed {seed})", problem.property),
-            1,
-            *seed,
-        ),
-    };
-    // After a failure, the counts would only push it off the screen.
-    if let Some(failed) = failed {
-        if failed.1.property == store::PROPERTY {
-            print_mismatch(seed, &failed.1, console);
-        } else {
-            save(failed, args, common, console)?;
-        }
+
+    let Some(failed) = failed else {
         console.print(&format!("{totals}\n"));
+        tally.print_counts(console);
+        let exit = print_verdict(Verdict::Verified, ONLY_A_SAMPLE, console);
+        console.print(&rerun(&args.command_line(first_seed, args.seeds)));
+        return Ok(exit);
+    };
+
+    // The counts are left out, because they would push the failure off the screen.
+    let seed = failed.plan.seed;
+    let verdict = failed.problem.verdict;
+    let reason = format!("{} (seed {seed})", failed.problem.property);
+    if failed.problem.property == store::PROPERTY {
+        print_mismatch(seed, &failed.problem, console);
     } else {
-        let [faults, requests, checked] =
-            [&tally.faults, &tally.requests, &tally.properties].map(counts);
-        console.print(&format!("{totals}\nfaults  {faults}\nAPI     {requests}\n"));
-        if !tally.procedures.is_empty() {
-            console.print(&format!("ops     {}\n", counts(&tally.procedures)));
-        }
-        console.print(&format!("checked {checked}\n"));
+        save(failed, args, common, console)?;
     }
-    let (exit, duration) = (verdict.exit(), Time(args.duration));
+    console.print(&format!("{totals}\n"));
+    let exit = print_verdict(verdict, &reason, console);
+    console.print(&rerun(&args.command_line(seed, 1)));
+    Ok(exit)
+}
+
+/// Checks the options and the servers' flags, so that a mistake is reported before any seed is played.
+fn check_flags(options: &RunOptions) -> Result<(), Failure> {
+    if options.no_record || options.keep_data {
+        return Err(Failure::usage(
+            "simulated clusters have no files: add --on udp",
+        ));
+    }
+
+    let (_, settings) = spec::without(&options.flags)?;
+    spec::settings(&settings)?;
+    Scenario::parse("flags", &format!("up 3{}", spaced(&options.flags)))
+        .map_err(|error| Failure::usage(error.to_string()))?;
+    Ok(())
+}
+
+/// Joins flags, with a space before each.
+fn spaced(flags: &[String]) -> String {
+    flags.iter().flat_map(|flag| [" ", flag]).collect()
+}
+
+/// Prints the line with the verdict, and returns its exit code.
+fn print_verdict(verdict: Verdict, reason: &str, console: &Console) -> u8 {
+    let exit = verdict.exit();
     console.print(&fit(&format!(
         "VERDICT {verdict}  {reason}   exit {exit}\n"
     )));
-    let flags = if flags.is_empty() {
-        flags
-    } else {
-        format!(" --{flags}")
-    };
-    let flags = if args.procedures {
-        format!(" --procedures{flags}")
-    } else {
-        flags
-    };
-    console.print(&rerun(&format!(
-        "raftlab random --seeds {seeds} --for {duration} --seed {seed}{flags}"
-    )));
-    Ok(exit)
+    exit
+}
+
+impl RandomArgs {
+    /// Returns the command that plays this number of seeds again, from `first_seed` on.
+    fn command_line(&self, first_seed: u64, seeds: u64) -> String {
+        let duration = Time(self.duration);
+        let mut command =
+            format!("raftlab random --seeds {seeds} --for {duration} --seed {first_seed}");
+        if self.procedures {
+            command += " --procedures";
+        }
+        if !self.run.flags.is_empty() {
+            command += " --";
+            command += &spaced(&self.run.flags);
+        }
+        command
+    }
 }
 
 /// Plays the seeds from `first` on, with a disabled rule or without, until one fails. Returns the totals up to that seed,
@@ -187,42 +223,66 @@ fn search(
     first: u64,
     without: Option<Planted>,
     progress: impl Fn(&Tally),
-) -> (Tally, Option<(Plan, Problem)>) {
-    let (shard, shards) = args.shard.unwrap_or((1, 1));
-    let ours = (0..args.seeds).filter(|at| at % shards == shard - 1);
-    let seeds: Vec<u64> = ours.map(|at| first.wrapping_add(at)).collect();
-    let play = |seed: &u64| {
-        let mut plans = plans(args, *seed, without);
-        if without.is_none()
-            && let Err(mismatch) = store::check(*seed)
-        {
-            return vec![(Trial::of_store(mismatch), plans.remove(0), false)];
-        }
-        let is_repeated = without.is_none() && seed.is_multiple_of(REPEATED);
-        plans
-            .into_iter()
-            .map(|plan| (Trial::of(&plan, is_repeated), plan, is_repeated))
-            .collect()
-    };
-    let mut tally = Tally::default();
+) -> (Tally, Option<Failed>) {
+    let seeds: Vec<u64> = (0..args.seeds)
+        .filter(|offset| args.shard.is_none_or(|shard| shard.contains(*offset)))
+        .map(|offset| first.wrapping_add(offset))
+        .collect();
     // A disabled rule often shows in the first seeds.
-    for chunk in seeds.chunks(if without.is_some() { CHUNK / 8 } else { CHUNK }) {
+    let chunk_size = if without.is_some() { CHUNK / 8 } else { CHUNK };
+
+    let mut tally = Tally::default();
+    for chunk in seeds.chunks(chunk_size) {
         if tally.runs > 0 {
             progress(&tally);
         }
-        for runs in chunk.par_iter().map(play).collect::<Vec<_>>() {
+
+        // The seeds are played in parallel but counted in order, so the result does not depend on timing.
+        let results: Vec<_> = chunk
+            .par_iter()
+            .map(|seed| play(args, *seed, without))
+            .collect();
+        for runs_of_seed in results {
             tally.seeds += 1;
-            for (trial, plan, is_repeated) in runs {
+            for Played {
+                plan,
+                trial,
+                is_repeated,
+            } in runs_of_seed
+            {
+                let Some(problem) = tally.add(trial, is_repeated) else {
+                    continue;
+                };
                 // Only a violation detects a disabled rule.
-                let counts =
-                    |problem: &Problem| without.is_none() || problem.verdict == Verdict::Violated;
-                if let Some(problem) = tally.add(trial, is_repeated).filter(counts) {
-                    return (tally, Some((plan, problem)));
+                if without.is_none() || problem.verdict == Verdict::Violated {
+                    return (tally, Some(Failed { plan, problem }));
                 }
             }
         }
     }
     (tally, None)
+}
+
+/// Tests the store with a seed, and plays the seed's plans.
+fn play(args: &RandomArgs, seed: u64, without: Option<Planted>) -> Vec<Played> {
+    let mut plans = plans(args, seed, without);
+    if without.is_none()
+        && let Err(mismatch) = store::check(seed)
+    {
+        return vec![Played {
+            plan: plans.remove(0),
+            trial: Trial::of_store(mismatch),
+            is_repeated: false,
+        }];
+    }
+
+    let is_repeated = without.is_none() && seed.is_multiple_of(REPEATED);
+    let played = plans.into_iter().map(|plan| Played {
+        trial: Trial::of(&plan, is_repeated),
+        plan,
+        is_repeated,
+    });
+    played.collect()
 }
 
 /// Returns the plans of a seed. A planted defect is tried only in the kind of run that is made for it.
@@ -234,23 +294,24 @@ fn plans(args: &RandomArgs, seed: u64, without: Option<Planted>) -> Vec<Plan> {
         Some(Planted::OfModel(_)) => (true, false),
         Some(Planted::OfProcedure(_)) => (false, is_operated_seed),
     };
+
     let mut plans = Vec::new();
-    plans.extend(has_ordinary_run.then(|| Plan::simulated(seed, args.duration)));
-    plans.extend(has_operated_run.then(|| Plan::with_procedures(seed, args.duration)));
+    if has_ordinary_run {
+        plans.push(Plan::simulated(seed, args.duration));
+    }
+    if has_operated_run {
+        plans.push(Plan::with_procedures(seed, args.duration));
+    }
 
     for plan in &mut plans {
-        plan.flags
-            .extend(args.run.flags.iter().flat_map(|flag| [" ", flag]));
+        plan.flags += &spaced(&args.run.flags);
         if let Some(planted) = without {
             plan.flags.extend([" --without ", planted.name()]);
         }
         // A host with a bug of the model has no guard against lost data, so a loss would violate a property whatever the
         // bug is. Only one bug is about such a loss.
-        if let Some(Planted::OfModel(Counterexample {
-            weakening: Weakening::HostBug(bug),
-            ..
-        })) = without
-            && *bug != HostBug::WipedServerReturns
+        if let Some(bug) = without.and_then(Planted::host_bug)
+            && bug != HostBug::WipedServerReturns
         {
             plan.loss = None;
         }
@@ -272,32 +333,24 @@ fn print_mismatch(seed: u64, problem: &Problem, console: &Console) {
 
 /// Shrinks a plan that has failed, writes its scenario into a file, and prints the problem.
 fn save(
-    failed: (Plan, Problem),
+    failed: Failed,
     args: &RandomArgs,
     common: &Common,
     console: &Console,
 ) -> Result<(), Failure> {
-    let (
-        plan,
-        Problem {
-            property,
-            message,
-            details,
-            ..
-        },
-    ) = if args.no_shrink {
-        failed
-    } else {
-        shrink(failed.0, failed.1)
-    };
+    let Failed {
+        mut plan,
+        mut problem,
+    } = failed;
+    if !args.no_shrink {
+        (plan, problem) = shrink(plan, problem);
+    }
     let dir = RunDir::create(common.out.as_deref(), "random")?;
     let file = dir.write(&format!("seed-{}.scenario", plan.seed), &plan.text())?;
 
-    console.print(&format!(
-        "✗ {}\n",
-        wrap_words(&format!("{property}: {message}"), 2)
-    ));
-    if let Some(details) = details {
+    let headline = format!("{}: {}", problem.property, problem.message);
+    console.print(&format!("✗ {}\n", wrap_words(&headline, 2)));
+    if let Some(details) = problem.details {
         console.print(&format!("  {}\n", wrap_words(&details, 2)));
     }
     console.print(&format!("\nrepeat  raftlab run {}\n", file.display()));
@@ -312,65 +365,45 @@ fn table(
     common: &Common,
     console: &Console,
 ) -> Result<u8, Failure> {
-    let rows: Vec<_> = if names == ["all"] {
-        gallery::all()
-            .filter(|counterexample| counterexample.name != "figure-8")
-            .map(Planted::OfModel)
-            .collect()
-    } else if names == ["procedures"] {
-        ProcedureBug::ALL
-            .iter()
-            .copied()
-            .map(Planted::OfProcedure)
-            .collect()
-    } else {
-        names
-            .iter()
-            .map(|name| Planted::named(name))
-            .collect::<Result<_, _>>()?
-    };
-    let has_no_guard = |planted: &Planted| {
-        matches!(
-            planted,
-            Planted::OfModel(Counterexample {
-                weakening: Weakening::HostBug(_),
-                ..
-            })
-        )
-    };
-    if let Some(planted) = rows
-        .iter()
-        .find(|planted| args.procedures && has_no_guard(planted))
+    let rows = Planted::all_named(names)?;
+    if args.procedures
+        && let Some(planted) = rows.iter().find(|planted| planted.host_bug().is_some())
     {
         let name = planted.name();
         return Err(Failure::usage(format!(
             "hosts without {name} also have no guard against lost data, which procedures need: leave out --procedures"
         )));
     }
+
     let print = |name: &str, seeds: &str, property: &str| {
         console.print(&fit(&format!("{name:30} {seeds:>6}  {property}\n")));
     };
     print("weakening", "seeds", "violated in the simulator");
-    let (mut found, mut tried) = (0, 0);
+    let first_seed = common.seed.unwrap_or(1);
+    let mut tried = 0;
+    let mut found = 0;
     for planted in &rows {
         let name = planted.name();
-        if matches!(planted, Planted::OfModel(counterexample) if simulated(counterexample).is_err())
+        if let Planted::OfModel(counterexample) = planted
+            && simulated(counterexample).is_err()
         {
             print(name, "–", "not simulated");
             continue;
         }
+
         tried += 1;
-        let (tally, Some(failed)) = search(args, common.seed.unwrap_or(1), Some(*planted), |_| {})
-        else {
+        let (tally, failed) = search(args, first_seed, Some(*planted), |_| {});
+        let Some(failed) = failed else {
             print(name, &format!(">{}", args.seeds), "not found");
             continue;
         };
         found += 1;
-        print(name, &tally.seeds.to_string(), &failed.1.property);
+        print(name, &tally.seeds.to_string(), &failed.problem.property);
         if rows.len() == 1 {
             save(failed, args, common, console)?;
         }
     }
+
     let seeds = args.seeds;
     console.print(&format!(
         "{found} of {tried} weakenings were detected in the simulator, within {seeds} seeds\n"
@@ -383,6 +416,20 @@ fn table(
 }
 
 impl Planted {
+    /// Returns the defects that the values of `--without` stand for.
+    fn all_named(names: &[String]) -> Result<Vec<Planted>, Failure> {
+        if names == ["all"] {
+            let counterexamples =
+                gallery::all().filter(|counterexample| counterexample.name != "figure-8");
+            return Ok(counterexamples.map(Planted::OfModel).collect());
+        }
+        if names == ["procedures"] {
+            let bugs = ProcedureBug::ALL.iter().copied();
+            return Ok(bugs.map(Planted::OfProcedure).collect());
+        }
+        names.iter().map(|name| Planted::named(name)).collect()
+    }
+
     fn named(name: &str) -> Result<Planted, Failure> {
         if let Some(bug) = ProcedureBug::named(name) {
             return Ok(Planted::OfProcedure(bug));
@@ -390,6 +437,17 @@ impl Planted {
         let counterexample = gallery::find(name)?;
         simulated(counterexample)?;
         Ok(Planted::OfModel(counterexample))
+    }
+
+    /// Returns the bug of the host, if the defect is one.
+    fn host_bug(self) -> Option<HostBug> {
+        if let Planted::OfModel(counterexample) = self
+            && let Weakening::HostBug(bug) = counterexample.weakening
+        {
+            Some(bug)
+        } else {
+            None
+        }
     }
 
     fn name(self) -> &'static str {
@@ -407,6 +465,7 @@ impl Tally {
         self.repeated += u64::from(is_repeated);
         self.operations += trial.operations;
         self.passed_us += trial.passed_us;
+
         for (fault, count) in trial.faults {
             *self.faults.entry(fault).or_default() += count;
         }
@@ -422,15 +481,24 @@ impl Tally {
         trial.problem
     }
 
+    /// Prints how often each fault, request, procedure and property occurred.
+    fn print_counts(&self, console: &Console) {
+        console.print(&format!("faults  {}\n", counts(&self.faults)));
+        console.print(&format!("API     {}\n", counts(&self.requests)));
+        if !self.procedures.is_empty() {
+            console.print(&format!("ops     {}\n", counts(&self.procedures)));
+        }
+        console.print(&format!("checked {}\n", counts(&self.properties)));
+    }
+
+    /// Returns the totals in one line.
     fn line(&self, began: Instant) -> String {
-        let [runs, repeated, passed, operations] = [
-            self.runs,
-            self.repeated,
-            self.passed_us / 1_000_000,
-            self.operations,
-        ]
-        .map(grouped);
+        let runs = grouped(self.runs);
+        let repeated = grouped(self.repeated);
+        let passed = grouped(self.passed_us / 1_000_000);
+        let operations = grouped(self.operations);
         let took = began.elapsed().as_secs_f64();
+
         let twice = if self.repeated > 0 {
             format!(", {repeated} of them twice to compare the results")
         } else {
@@ -453,13 +521,22 @@ fn counts(counts: &BTreeMap<String, u64>) -> String {
     wrap_list(&counts.join(" · "), 8)
 }
 
-fn shard(text: &str) -> Result<(u64, u64), String> {
-    let read = || {
-        let (at, of) = text.split_once('/')?;
-        Some((at.parse().ok()?, of.parse().ok()?))
-    };
-    let found = read().filter(|(at, of)| (1..=*of).contains(at));
-    found.ok_or_else(|| {
-        format!("`{text}` is not a part of the seeds: write 2/4 for the second of four")
-    })
+impl Shard {
+    fn parse(text: &str) -> Result<Shard, String> {
+        if let Some((number, count)) = text.split_once('/')
+            && let Ok(number) = number.parse()
+            && let Ok(count) = count.parse()
+            && (1..=count).contains(&number)
+        {
+            return Ok(Shard { number, count });
+        }
+        Err(format!(
+            "`{text}` is not a part of the seeds: write 2/4 for the second of four"
+        ))
+    }
+
+    /// Returns whether the seed at this offset from the first one belongs to the shard.
+    fn contains(self, offset: u64) -> bool {
+        offset % self.count == self.number - 1
+    }
 }

@@ -49,8 +49,8 @@ const ABSENCE: Duration = Duration::from_secs(12);
 /// Maximum number of Explorers. Each has a thread, and a new one replaces the oldest.
 const EXPLORERS_MAX: usize = 8;
 
-/// The Explorers that run, newest first, each with its port.
-static EXPLORERS: Mutex<VecDeque<(Question, u16, CancelOnDrop)>> = Mutex::new(VecDeque::new());
+/// The Explorers that are running, newest first.
+static EXPLORERS: Mutex<VecDeque<RunningExplorer>> = Mutex::new(VecDeque::new());
 
 /// Permits for simulations: one for each core.
 static SIMULATIONS: LazyLock<Semaphore> =
@@ -65,7 +65,7 @@ static STATES: AtomicU64 = AtomicU64::new(0);
 /// Arguments of `raftlab serve`.
 #[derive(Clone, Debug, Args)]
 pub struct ServeArgs {
-    /// Directory of a run to open, or a directory of runs to list
+    /// The directory of a run to open, or a directory of runs to list
     #[arg(default_value = RUNS)]
     pub dir: PathBuf,
     /// Address or port to listen on
@@ -77,6 +77,13 @@ pub struct ServeArgs {
     /// Do not open a browser
     #[arg(long)]
     pub no_open: bool,
+}
+
+/// An Explorer on a thread of its own. It stops when this value is dropped.
+struct RunningExplorer {
+    question: Question,
+    port: u16,
+    _stop: CancelOnDrop,
 }
 
 /// A flag that is set when this value is dropped.
@@ -106,6 +113,7 @@ pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
             args.dir.display()
         )));
     }
+
     let listener = TcpListener::bind(args.addr).map_err(|error| {
         let next = SocketAddr::new(args.addr.ip(), args.addr.port().wrapping_add(1));
         Failure::io(format!(
@@ -124,18 +132,14 @@ pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
     if !args.no_open {
         raftlab_cli::console::open_in_browser(url);
     }
+
     // stateright would take the files of a directory `ui` for the page of its Explorer.
     std::env::set_current_dir("/")?;
-    listen(
-        listener,
-        router(
-            dir,
-            Access {
-                hosts: args.host_whitelist.clone(),
-                ..Access::default()
-            },
-        ),
-    )?;
+    let access = Access {
+        hosts: args.host_whitelist.clone(),
+        ..Access::default()
+    };
+    listen(listener, router(dir, access))?;
     Ok(0)
 }
 
@@ -151,43 +155,39 @@ pub(crate) fn in_background(dir: &Path) -> std::io::Result<String> {
 fn listen(listener: TcpListener, router: axum::Router) -> std::io::Result<()> {
     listener.set_nonblocking(true)?;
     let runtime = tokio::runtime::Runtime::new()?;
-    runtime
-        .block_on(async { axum::serve(tokio::net::TcpListener::from_std(listener)?, router).await })
+    runtime.block_on(async {
+        let listener = tokio::net::TcpListener::from_std(listener)?;
+        axum::serve(listener, router).await
+    })
 }
 
 /// Parses an address, or a port of this machine.
 fn address(text: &str) -> Result<SocketAddr, AddrParseError> {
-    text.parse::<u16>().map_or_else(
-        |_| text.parse(),
-        |port| Ok((Ipv4Addr::LOCALHOST, port).into()),
-    )
+    match text.parse::<u16>() {
+        Ok(port) => Ok((Ipv4Addr::LOCALHOST, port).into()),
+        Err(_) => text.parse(),
+    }
 }
 
 fn router(dir: PathBuf, access: Access) -> axum::Router {
     let page = async || {
-        (
-            [(X_FRAME_OPTIONS, "DENY")],
-            text(("text/html", raftlab_web::page())),
-        )
+        let headers = [(X_FRAME_OPTIONS, "DENY")];
+        (headers, text("text/html", raftlab_web::page()))
     };
+    let explore =
+        async |Json(question)| compute(&SIMULATIONS, |cancel| explorer(question, cancel)).await;
+    let list = async |State(dir): State<PathBuf>| Json(runs::list(&dir));
+    let progress = async || Json(STATES.load(Ordering::Relaxed));
     let run = async |State(dir): State<PathBuf>, Segment(name): Segment<String>| {
         compute(&SIMULATIONS, move |_| runs::open(&dir, &name)).await
     };
+
     axum::Router::new()
         .route("/api/{call}", post(call))
-        .route(
-            "/api/explorer",
-            post(async |Json(asked)| compute(&SIMULATIONS, |cancel| explorer(asked, cancel)).await),
-        )
-        .route(
-            "/api/runs",
-            get(async |State(dir): State<PathBuf>| Json(runs::list(&dir))),
-        )
+        .route("/api/explorer", post(explore))
+        .route("/api/runs", get(list))
         .route("/api/runs/{name}", get(run))
-        .route(
-            "/api/progress",
-            get(async || Json(STATES.load(Ordering::Relaxed))),
-        )
+        .route("/api/progress", get(progress))
         .route("/", get(page))
         .layer(middleware::from_fn_with_state(
             Arc::new(access),
@@ -207,15 +207,13 @@ async fn admit_links(mut request: Request) -> Request {
 }
 
 /// Returns a response with this media type and this text.
-fn text((kind, body): (&str, impl IntoResponse)) -> Response {
-    (
-        [
-            (CONTENT_TYPE, &*format!("{kind}; charset=utf-8")),
-            (CACHE_CONTROL, "no-cache"),
-        ],
-        body,
-    )
-        .into_response()
+fn text(media_type: &str, body: impl IntoResponse) -> Response {
+    let content_type = format!("{media_type}; charset=utf-8");
+    let headers = [
+        (CONTENT_TYPE, content_type.as_str()),
+        (CACHE_CONTROL, "no-cache"),
+    ];
+    (headers, body).into_response()
 }
 
 async fn call(Segment(call): Segment<Call>, Json(question): Json<Question>) -> Response {
@@ -226,10 +224,8 @@ async fn call(Segment(call): Segment<Call>, Json(question): Json<Question>) -> R
     };
     compute(permits, move |cancel| {
         let progress = |states| STATES.store(states, Ordering::Relaxed);
-        Ok(text((
-            "application/json",
-            raftlab_web::answer(call, &question, cancel, &progress)?,
-        )))
+        let answer = raftlab_web::answer(call, &question, cancel, &progress)?;
+        Ok(text("application/json", answer))
     })
     .await
 }
@@ -240,10 +236,15 @@ async fn compute(
     permits: &'static Semaphore,
     work: impl FnOnce(&Cancel) -> Result<Response, Refused> + Send + 'static,
 ) -> Response {
-    let (permit, guard) = (permits.acquire().await, CancelOnDrop::default());
+    let permit = permits.acquire().await;
+    let guard = CancelOnDrop::default();
     let cancel = guard.0.clone();
-    // The thread holds the permit, because it needs a moment to notice that it is cancelled.
-    let thread = tokio::task::spawn_blocking(move || (work(&cancel), permit).0);
+    let thread = tokio::task::spawn_blocking(move || {
+        // The thread holds the permit, because it needs a moment to notice that it is cancelled.
+        let _permit = permit;
+        work(&cancel)
+    });
+
     let result = match tokio::time::timeout(DURATION_MAX, thread).await {
         Ok(joined) => joined.unwrap_or_else(|panic| Err(Refused::new(panic))),
         Err(_) => Err(Refused::too_large()),
@@ -253,36 +254,45 @@ async fn compute(
 
 /// Responds with the port of the Explorer for a question. Starts one if there is none yet.
 fn explorer(question: Question, cancel: &Cancel) -> Result<Response, Refused> {
-    if let Some((_, port, _)) = EXPLORERS
+    if let Some(running) = EXPLORERS
         .lock()
         .iter()
-        .find(|(known, ..)| *known == question)
+        .find(|running| running.question == question)
     {
-        return Ok(Json(port).into_response());
+        return Ok(Json(running.port).into_response());
     }
+
     let model = search::model(&question.scenario, &question.rule, cancel)?;
     let limits = Limits {
         time: search::DURATION_MAX,
         bytes: search::bytes_max(model.setup()),
         absence: ABSENCE,
     };
-    let (mut explorer, guard) = (Explorer::bind("127.0.0.1:0")?, CancelOnDrop::default());
+    let mut explorer = Explorer::bind("127.0.0.1:0")?;
     explorer.commands = Some(Commands {
         stream: |execution, violated| {
-            let mut stream = Execution {
+            let described = Execution {
                 describe: describe_command,
                 ..execution.clone()
-            }
-            .stream("", violated);
+            };
+            let mut stream = described.stream("", violated);
             decode_commands(&mut stream);
             stream
         },
         text: readable,
     });
-    let (port, stop) = (explorer.address().port(), guard.0.clone());
+
+    let port = explorer.address().port();
+    let guard = CancelOnDrop::default();
+    let stop = guard.0.clone();
     std::thread::spawn(move || explorer.serve(&model, limits, &stop));
+
     let mut running = EXPLORERS.lock();
     running.truncate(EXPLORERS_MAX - 1);
-    running.push_front((question, port, guard));
+    running.push_front(RunningExplorer {
+        question,
+        port,
+        _stop: guard,
+    });
     Ok(Json(port).into_response())
 }

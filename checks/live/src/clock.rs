@@ -1,6 +1,5 @@
 //! The two clocks of this machine. A run uses the monotonic one; servers log the time of the wall clock.
 
-use std::iter;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use raftlab_node::clock::monotonic_micros;
@@ -27,23 +26,23 @@ impl Moment {
     /// The clocks are read one after the other. If the thread is interrupted in between, they are read again: otherwise
     /// [`at`](Moment::at) would be wrong by that time.
     pub fn now() -> Moment {
-        let unix_us = || {
-            micros(
-                SystemTime::now()
-                    .duration_since(UNIX_EPOCH)
-                    .unwrap_or_default(),
-            )
-        };
-        let read = || Moment {
-            at_us: monotonic_micros(),
-            unix_us: unix_us(),
-        };
-        let is_uninterrupted =
-            |moment: &Moment| monotonic_micros().saturating_sub(moment.at_us) <= TOGETHER_US;
-        iter::repeat_with(read)
-            .take(READINGS_MAX)
-            .find(is_uninterrupted)
-            .unwrap_or_else(read)
+        for _ in 0..READINGS_MAX {
+            let moment = Moment::read();
+            let took_us = monotonic_micros().saturating_sub(moment.at_us);
+            if took_us <= TOGETHER_US {
+                return moment;
+            }
+        }
+        Moment::read()
+    }
+
+    fn read() -> Moment {
+        let at_us = monotonic_micros();
+        let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
+        Moment {
+            at_us,
+            unix_us: micros(since_1970.unwrap_or_default()),
+        }
     }
 
     /// Converts a wall-clock time to the monotonic clock. Wrong if the wall clock was set in between.

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use tokio::net::UnixListener;
 
 pub use self::server::{ControlContext, serve};
-use crate::directory::PAGE;
+use crate::directory::{PAGE, entries};
 use raftlab_runner::{Report, Verdict};
 use raftlab_scenario::Command;
 
@@ -146,26 +146,10 @@ impl Connection {
     ///
     /// If no cluster is running there (exit code 69).
     pub fn open(dir: Option<&Path>) -> Result<Connection, Failure> {
-        let connect = |dir: &Path| {
-            let socket = BufReader::new(at_socket(dir, UnixStream::connect)?);
-            io::Result::Ok(Connection {
-                dir: dir.into(),
-                socket,
-            })
-        };
         let Some(dir) = dir else {
-            let runs = fs_err::read_dir("runs").into_iter().flatten().flatten();
-            let mut runs: Vec<_> = runs.map(|entry| entry.path()).collect();
-            // Names start with a timestamp, so this sorts by age. `latest` sorts last, but may not be running.
-            runs.sort();
-            let message = "no cluster is running in ./runs: start one with `raftlab up`, or give its directory with --dir";
-            return runs
-                .iter()
-                .rev()
-                .find_map(|dir| connect(dir).ok())
-                .ok_or_else(|| unreachable(message));
+            return Connection::to_newest_run();
         };
-        connect(dir).map_err(|error| {
+        Connection::to_run(dir).map_err(|error| {
             let why = match error.kind() {
                 ErrorKind::NotFound => "it is not the directory of a run".to_string(),
                 ErrorKind::ConnectionRefused => "its run has ended".to_string(),
@@ -173,6 +157,30 @@ impl Connection {
             };
             unreachable(format!("no cluster is running in {}: {why}", dir.display()))
         })
+    }
+
+    fn to_run(dir: &Path) -> io::Result<Connection> {
+        let socket = at_socket(dir, UnixStream::connect)?;
+        Ok(Connection {
+            dir: dir.into(),
+            socket: BufReader::new(socket),
+        })
+    }
+
+    fn to_newest_run() -> Result<Connection, Failure> {
+        let mut runs: Vec<_> = entries(Path::new("runs"))
+            .map(|entry| entry.path())
+            .collect();
+        // Names start with a timestamp, so this sorts by age. `latest` sorts last, but may not be running.
+        runs.sort();
+        for dir in runs.iter().rev() {
+            if let Ok(connection) = Connection::to_run(dir) {
+                return Ok(connection);
+            }
+        }
+        Err(unreachable(
+            "no cluster is running in ./runs: start one with `raftlab up`, or give its directory with --dir",
+        ))
     }
 
     /// Sends a request, and returns its first reply.
@@ -193,14 +201,14 @@ impl Connection {
     /// If the run has ended.
     pub fn receive(&mut self) -> Result<Reply, Failure> {
         let mut line = String::new();
-        let reply = self
-            .socket
-            .read_line(&mut line)
-            .ok()
-            .and_then(|_| serde_json::from_str(&line).ok());
-        reply.ok_or_else(|| {
-            unreachable("the run ended before it replied: the command may have been carried out")
-        })
+        if self.socket.read_line(&mut line).is_ok()
+            && let Ok(reply) = serde_json::from_str(&line)
+        {
+            return Ok(reply);
+        }
+        Err(unreachable(
+            "the run ended before it replied: the command may have been carried out",
+        ))
     }
 }
 
@@ -216,6 +224,7 @@ pub fn listen(dir: &Path) -> Result<UnixListener, Failure> {
             dir.display()
         )));
     }
+
     // If an old socket stays, `bind` reports that.
     let _ = fs_err::remove_file(dir.join(SOCKET));
     at_socket(dir, UnixListener::bind).map_err(|error| Failure::at(&dir.join(SOCKET), &error))

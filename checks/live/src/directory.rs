@@ -13,7 +13,7 @@ use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use fs_err::{self as fs, File};
+use fs_err::{self as fs, DirEntry, File};
 use parking_lot::Mutex;
 use raftlab_judge::journals;
 use raftlab_node::event::Event;
@@ -48,7 +48,25 @@ const JOURNAL_BYTES_MAX: u64 = 4_000_000;
 
 /// The file of a record. All clones append to it.
 #[derive(Clone, Debug)]
-pub struct RecordFile(Arc<Mutex<(BufWriter<File>, io::Result<()>)>>);
+pub struct RecordFile(Arc<Mutex<RecordWriter>>);
+
+#[derive(Debug)]
+struct RecordWriter {
+    file: BufWriter<File>,
+    /// The first error. Nothing is written after it.
+    error: Option<io::Error>,
+}
+
+impl RecordWriter {
+    fn write(&mut self, entry: &Entry) -> io::Result<()> {
+        let line = entry.to_json() + "\n";
+        self.file.write_all(line.as_bytes())?;
+        if !matches!(entry.fact, Fact::Operation(_)) {
+            self.file.flush()?;
+        }
+        Ok(())
+    }
+}
 
 impl RecordFile {
     /// Creates the file in an existing directory.
@@ -57,21 +75,17 @@ impl RecordFile {
     ///
     /// If it cannot be created.
     pub fn create(dir: &Path) -> Result<RecordFile, Failure> {
-        Ok(RecordFile(Arc::new(Mutex::new((
-            BufWriter::new(File::create(dir.join(RECORD))?),
-            Ok(()),
-        )))))
+        let file = BufWriter::new(File::create(dir.join(RECORD))?);
+        let writer = RecordWriter { file, error: None };
+        Ok(RecordFile(Arc::new(Mutex::new(writer))))
     }
 
     /// Appends an entry. All but operations are written at once, so that a crash loses none. After the first error
     /// nothing more is written.
     pub fn append(&self, entry: &Entry) {
-        let (file, result) = &mut *self.0.lock();
-        if result.is_ok() {
-            *result = file.write_all((entry.to_json() + "\n").as_bytes());
-        }
-        if result.is_ok() && !matches!(entry.fact, Fact::Operation(_)) {
-            *result = file.flush();
+        let mut writer = self.0.lock();
+        if writer.error.is_none() {
+            writer.error = writer.write(entry).err();
         }
     }
 
@@ -81,12 +95,19 @@ impl RecordFile {
     ///
     /// The first error, with the name of the file.
     pub fn check(&self) -> Result<(), Failure> {
-        self.0
-            .lock()
-            .1
-            .as_ref()
-            .map_or_else(|error| Err(Failure::io(error.to_string())), |()| Ok(()))
+        match &self.0.lock().error {
+            Some(error) => Err(Failure::io(error.to_string())),
+            None => Ok(()),
+        }
     }
+}
+
+/// Returns the entries of a directory that can be read. A missing directory has none.
+pub fn entries(dir: &Path) -> impl Iterator<Item = DirEntry> + use<> {
+    fs::read_dir(dir.to_path_buf())
+        .into_iter()
+        .flatten()
+        .flatten()
 }
 
 /// Returns whether this is the directory of one run.
@@ -108,38 +129,33 @@ pub fn load(dir: &Path) -> Result<Record, Failure> {
         ))
     };
     let mut file = BufReader::new(File::open(&path).map_err(no_run)?);
-    let (mut record, mut line, mut count) = (None::<Record>, Vec::new(), 0);
     let damaged = |line, why: &str| Failure::data(format!("{}:{line}: {why}", path.display()));
+
+    let mut record: Option<Record> = None;
+    let mut line = Vec::new();
+    let mut line_number = 0;
     // A last line without a line break is still being written. The record has no end then.
     while file.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
-        count += 1;
+        line_number += 1;
         let entry = Entry::from_json(&line)
-            .map_err(|error| damaged(count, &format!("not an entry: {error}")))?;
-        match (&mut record, entry) {
-            (
-                None,
-                Entry {
-                    at_us,
-                    fact: Fact::Start(setup),
-                },
-            ) => record = Some(Record::new(*setup, at_us)),
-            (None, _) => break,
-            (
-                Some(record),
-                Entry {
-                    fact: Fact::End { operations, .. },
-                    ..
-                },
-            ) if operations != record.history.len() => {
-                return Err(damaged(
-                    count,
-                    &format!("the run had {operations} operations, but lines are missing"),
-                ));
+            .map_err(|error| damaged(line_number, &format!("not an entry: {error}")))?;
+
+        if let Some(record) = &mut record {
+            if let Fact::End { operations, .. } = entry.fact
+                && operations != record.history.len()
+            {
+                let why = format!("the run had {operations} operations, but lines are missing");
+                return Err(damaged(line_number, &why));
             }
-            (Some(record), entry) => record.add(entry),
+            record.add(entry);
+        } else if let Fact::Start(setup) = entry.fact {
+            record = Some(Record::new(*setup, entry.at_us));
+        } else {
+            break;
         }
         line.clear();
     }
+
     let mut record = record.ok_or_else(|| damaged(1, "the start of the run is missing"))?;
     record.sort();
     Ok(record)
@@ -158,16 +174,20 @@ pub fn journals(dir: &Path, record: &Record) -> Result<Journals, Failure> {
             dir.display()
         )));
     }
+    if !record.setup.is_recorded {
+        return Ok(Journals::None);
+    }
+
     let dir = dir.join(JOURNALS);
     let clusters = record.clusters().len();
-    Ok(match record.setup.system {
-        _ if !record.setup.is_recorded => Journals::None,
-        Some(_) => Journals::Disks(disk_logs(&dir)?),
-        None if clusters > 1 => {
-            Journals::Clusters((0..clusters).map(|index| of_cluster(&dir, index)).collect())
-        }
-        None => Journals::Inputs(journals::Journals::Directory(dir)),
-    })
+    if record.setup.system.is_some() {
+        Ok(Journals::Disks(disk_logs(&dir)?))
+    } else if clusters > 1 {
+        let all = (0..clusters).map(|index| of_cluster(&dir, index));
+        Ok(Journals::Clusters(all.collect()))
+    } else {
+        Ok(Journals::Inputs(journals::Journals::Directory(dir)))
+    }
 }
 
 /// Returns the directory for the journals of one of several clusters. `index` counts from 0.
@@ -187,29 +207,22 @@ fn of_cluster(journals: &Path, index: usize) -> journals::Journals {
 
 /// Reads the writes of another system's servers: `n1.jsonl` and so on. Files of other kinds are skipped.
 pub(crate) fn disk_logs(dir: &Path) -> Result<Logs, Failure> {
-    let mut all = Logs::new();
-    for path in fs::read_dir(dir)
-        .into_iter()
-        .flatten()
-        .flatten()
-        .map(|file| file.path())
-    {
-        let Some(server) = path
-            .file_name()
-            .and_then(|name| name.to_str()?.strip_suffix(".jsonl"))
-        else {
+    let mut logs = Logs::new();
+    for file in entries(dir) {
+        let name = file.file_name();
+        let Some(server) = name.to_str().and_then(|name| name.strip_suffix(".jsonl")) else {
             continue;
         };
+
+        let path = file.path();
         let writes = fs::read_to_string(&path)?
             .lines()
             .map(serde_json::from_str)
-            .collect::<Result<_, _>>();
-        all.insert(
-            server.into(),
-            writes.map_err(|error| Failure::data(format!("{}: {error}", path.display())))?,
-        );
+            .collect::<Result<_, _>>()
+            .map_err(|error| Failure::data(format!("{}: {error}", path.display())))?;
+        logs.insert(server.into(), writes);
     }
-    Ok(all)
+    Ok(logs)
 }
 
 /// Judges the run in a directory again.
@@ -228,39 +241,29 @@ pub fn judge(dir: &Path) -> Result<Report, Failure> {
 /// # Errors
 ///
 /// If a file cannot be written.
-pub fn save(
-    dir: &Path,
-    Run {
-        record,
-        journals,
-        metrics,
-        ..
-    }: &Run,
-) -> Result<(), Failure> {
-    fs::write(dir.join("metrics.prom"), metrics::together(metrics))?;
-    if record.setup.is_simulated() {
-        for server in record.server_names() {
-            fs::write(
-                dir.join(format!("{server}.log")),
-                simulated_log(record, &server),
-            )?;
-        }
-        let without = replay::options(record).without;
-        match journals {
-            Journals::Inputs(inputs) => {
-                inputs.save(&dir.join(JOURNALS), simulated::CLUSTER, without)?
+pub fn save(dir: &Path, run: &Run) -> Result<(), Failure> {
+    let record = &run.record;
+    fs::write(dir.join("metrics.prom"), metrics::together(&run.metrics))?;
+    // Real servers have written their logs and journals themselves.
+    if !record.setup.is_simulated() {
+        return Ok(());
+    }
+
+    for server in record.server_names() {
+        let log = simulated_log(record, &server);
+        fs::write(dir.join(format!("{server}.log")), log)?;
+    }
+
+    let journals = dir.join(JOURNALS);
+    let without = replay::options(record).without;
+    match &run.journals {
+        Journals::Inputs(inputs) => inputs.save(&journals, simulated::CLUSTER, without)?,
+        Journals::Clusters(clusters) => {
+            for (index, inputs) in clusters.iter().enumerate() {
+                inputs.save(&cluster_dir(&journals, index), simulated::CLUSTER, without)?;
             }
-            Journals::Clusters(all) => {
-                for (index, inputs) in all.iter().enumerate() {
-                    inputs.save(
-                        &cluster_dir(&dir.join(JOURNALS), index),
-                        simulated::CLUSTER,
-                        without,
-                    )?;
-                }
-            }
-            Journals::None | Journals::Disks(_) => {}
         }
+        Journals::None | Journals::Disks(_) => {}
     }
     Ok(())
 }
@@ -293,10 +296,9 @@ pub fn save_report(dir: &Path, report: &Report) -> Result<(), Failure> {
     for name in [REPORT, PAGE] {
         let _ = fs::remove_file(dir.join(name));
     }
-    fs::write(
-        dir.join(PAGE),
-        printable(&raftlab_viewer::page(&report.stream())),
-    )?;
+
+    let page = raftlab_viewer::page(&report.stream());
+    fs::write(dir.join(PAGE), printable(&page))?;
     Ok(fs::write(dir.join(REPORT), printable(&report.json()))?)
 }
 
@@ -307,21 +309,16 @@ pub fn save_report(dir: &Path, report: &Report) -> Result<(), Failure> {
 /// If the record cannot be written.
 pub fn trim(dir: &Path, record: &Record) -> Result<(), Failure> {
     let _ = fs::remove_dir_all(dir.join(JOURNALS));
+
     let file = RecordFile::create(dir)?;
-    for entry in record.entries() {
-        match entry.fact {
-            Fact::Operation(_) => {}
-            Fact::End { fired, .. } => {
-                file.append(&Entry {
-                    fact: Fact::End {
-                        fired,
-                        operations: 0,
-                    },
-                    ..entry
-                });
-            }
-            _ => file.append(&entry),
+    for mut entry in record.entries() {
+        match &mut entry.fact {
+            Fact::Operation(_) => continue,
+            // Otherwise `load` would report the operations as missing.
+            Fact::End { operations, .. } => *operations = 0,
+            _ => {}
         }
+        file.append(&entry);
     }
     file.append(&Entry {
         at_us: record.end_us,
@@ -333,31 +330,40 @@ pub fn trim(dir: &Path, record: &Record) -> Result<(), Failure> {
 /// Saves space in the directory of a finished run: compresses long journals, and deletes the servers' data directories,
 /// or if `keeps_data` frees the space that their logs have only reserved. After an error, files only take more space.
 pub fn tidy(dir: &Path, keeps_data: bool) {
-    let files = fs::read_dir(dir.join(JOURNALS))
-        .into_iter()
-        .flatten()
-        .flatten();
-    let files = files.filter(|file| {
-        file.file_name()
-            .to_string_lossy()
-            .ends_with(journal::SUFFIX)
-    });
-    let files: Vec<_> = files
-        .filter_map(|file| Some((file.path(), file.metadata().ok()?.len())))
-        .collect();
-    if files.iter().map(|(_, bytes)| bytes).sum::<u64>() > JOURNAL_BYTES_MAX {
-        files
-            .par_iter()
-            .for_each(|(path, _)| _ = journal::compress(path));
-    }
-    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
-    for server in entries.filter(|entry| server_name(&entry.file_name().to_string_lossy()).is_ok())
-    {
-        let _ = if keeps_data {
-            free_zeros(&server.path())
+    compress_journals(&dir.join(JOURNALS));
+
+    for entry in entries(dir) {
+        let is_data_dir = server_name(&entry.file_name().to_string_lossy()).is_ok();
+        if !is_data_dir {
+            continue;
+        }
+        if keeps_data {
+            let _ = free_zeros(&entry.path());
         } else {
-            fs::remove_dir_all(server.path())
-        };
+            let _ = fs::remove_dir_all(entry.path());
+        }
+    }
+}
+
+/// Compresses the journals in a directory, if they are large.
+fn compress_journals(dir: &Path) {
+    let mut paths = Vec::new();
+    let mut total_bytes = 0;
+    for file in entries(dir) {
+        let is_journal = file
+            .file_name()
+            .to_string_lossy()
+            .ends_with(journal::SUFFIX);
+        if is_journal && let Ok(metadata) = file.metadata() {
+            paths.push(file.path());
+            total_bytes += metadata.len();
+        }
+    }
+
+    if total_bytes > JOURNAL_BYTES_MAX {
+        paths
+            .par_iter()
+            .for_each(|path| _ = journal::compress(path));
     }
 }
 
@@ -370,14 +376,17 @@ fn free_zeros(path: &Path) -> io::Result<()> {
     if path.extension().is_some_and(|extension| extension == "tmp") {
         return fs::remove_file(path);
     }
+
     let bytes = fs::read(path)?;
     // etcd reserves 128 MB, which is too much to look at byte by byte.
     let zeros = [0; 4096];
-    let end = bytes
+    let last_used_block = bytes
         .chunks(zeros.len())
         .rposition(|block| block != &zeros[..block.len()]);
-    let end = end.map_or(0, |last| (last + 1) * zeros.len());
+    let used_bytes = last_used_block.map_or(0, |index| (index + 1) * zeros.len());
+
+    // When a file grows back to its length, the new part is a hole.
     let file = File::options().write(true).open(path)?;
-    file.set_len(end as u64)?;
+    file.set_len(used_bytes as u64)?;
     file.set_len(bytes.len() as u64)
 }

@@ -54,7 +54,7 @@ use self::nemesis::Nemesis;
 use self::ports::Ports;
 use self::system::System;
 use crate::clock::Moment;
-use crate::directory::JOURNALS;
+use crate::directory::{JOURNALS, entries};
 
 /// Timeout of a request that this process sends to a server.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(1);
@@ -82,12 +82,12 @@ pub struct Shared<S> {
     /// Value of `--initial-cluster-token`, which distinguishes this cluster from all others.
     token: String,
     flags: Mutex<Vec<String>>,
-    servers: Mutex<BTreeMap<NodeId, Server>>,
+    servers: Mutex<BTreeMap<NodeId, ManagedServer>>,
     ports: Mutex<Ports>,
     /// Faults that the servers do not inject themselves.
     nemesis: Nemesis,
-    /// Last leader that was seen, and its term. Clients try it first.
-    leader: Mutex<(u64, Option<NodeId>)>,
+    /// Last leader that was seen. Clients try it first.
+    leader: Mutex<LastLeader>,
     /// Whether clients should stop.
     stops_clients: watch::Sender<bool>,
     /// Whether samples and events should no longer be recorded.
@@ -96,9 +96,16 @@ pub struct Shared<S> {
     turn: tokio::sync::Mutex<()>,
 }
 
+/// The leader with the highest term that was seen, if any.
+#[derive(Debug, Default)]
+struct LastLeader {
+    term: u64,
+    server: Option<NodeId>,
+}
+
 /// A server, running or not.
 #[derive(Clone, Debug)]
-pub struct Server {
+pub struct ManagedServer {
     /// Address at which other servers reach this one.
     peer: SocketAddr,
     /// Address on which it listens for them. It differs from `peer` if a proxy is between them.
@@ -138,16 +145,16 @@ impl<S: System> Processes<S> {
         self.system.version().is_some()
     }
 
-    fn servers(&self) -> MutexGuard<'_, BTreeMap<NodeId, Server>> {
+    fn servers(&self) -> MutexGuard<'_, BTreeMap<NodeId, ManagedServer>> {
         self.servers.lock()
     }
 
-    fn server(&self, name: NodeId) -> Result<Server, Failure> {
+    fn server(&self, name: NodeId) -> Result<ManagedServer, Failure> {
         let known = self.servers().get(&name).cloned();
         known.ok_or_else(|| Failure::internal(format!("{name} was never added")))
     }
 
-    fn update(&self, name: NodeId, change: impl FnOnce(&mut Server)) {
+    fn update(&self, name: NodeId, change: impl FnOnce(&mut ManagedServer)) {
         self.servers().entry(name).and_modify(change);
     }
 
@@ -157,13 +164,31 @@ impl<S: System> Processes<S> {
             .and_then(|server| server.incarnation.clone())
     }
 
+    /// Returns the process of a server, unless it has ended.
+    fn running_process_of(&self, name: NodeId) -> Option<Arc<Incarnation>> {
+        self.process_of(name)
+            .filter(|process| process.exit_status().is_none())
+    }
+
+    /// Returns the first server whose address for other servers satisfies `predicate`.
+    fn find_by_peer(&self, predicate: impl Fn(SocketAddr) -> bool) -> Option<NodeId> {
+        let servers = self.servers();
+        let (name, _) = servers.iter().find(|(_, server)| predicate(server.peer))?;
+        Some(*name)
+    }
+
+    fn last_leader(&self) -> Option<NodeId> {
+        self.leader.lock().server
+    }
+
     fn connect(&self, name: NodeId) -> Result<Connection, Failure> {
         Ok(Connection::new(self.server(name)?.http, ANSWERS_WITHIN))
     }
 
     /// Returns the addresses at which clients reach the servers of the cluster, that of the leader first.
     fn endpoints(&self) -> Vec<SocketAddr> {
-        let (members, (_, leader)) = (self.run.servers(), *self.leader.lock());
+        let members = self.run.servers();
+        let leader = self.last_leader();
         let servers = self.servers();
         let mut servers: Vec<_> = servers
             .iter()
@@ -177,16 +202,19 @@ impl<S: System> Processes<S> {
     async fn observe(&self, name: NodeId, connection: &mut Connection) -> Option<StatusDocument> {
         let status = S::status(self, name, connection).await?;
         let mut leader = self.leader.lock();
-        if status.role == Role::Leader && status.term >= leader.0 {
-            *leader = (status.term, Some(name));
+        if status.role == Role::Leader && status.term >= leader.term {
+            *leader = LastLeader {
+                term: status.term,
+                server: Some(name),
+            };
         }
         Some(status)
     }
 
     /// Returns the log of a server so far.
     fn log(&self, name: NodeId) -> String {
-        String::from_utf8_lossy(&fs::read(self.dir.join(format!("{name}.log"))).unwrap_or_default())
-            .into_owned()
+        let bytes = fs::read(self.dir.join(format!("{name}.log"))).unwrap_or_default();
+        String::from_utf8_lossy(&bytes).into_owned()
     }
 
     /// Returns the last line of a server's log. If raftlab's own server has failed, that is its error.
@@ -195,7 +223,35 @@ impl<S: System> Processes<S> {
         let Some(last) = log.lines().rfind(|line| !line.trim().is_empty()) else {
             return format!("{name}.log is empty");
         };
-        Event::from_log_line(last).map_or_else(|| last.to_string(), |event| event.to_string())
+        match Event::from_log_line(last) {
+            Some(event) => event.to_string(),
+            None => last.to_string(),
+        }
+    }
+
+    /// Checks that a server that has not answered yet may still do so.
+    fn check_still_starting(&self, name: NodeId, deadline: Instant) -> Result<(), Failure> {
+        if let Some(process) = self.process_of(name)
+            && let Some(status) = process.exit_status()
+        {
+            let how = incarnation::describe(status);
+            let last_words = self.last_words(name);
+            return Err(Failure {
+                exit: incarnation::exit_code(status),
+                message: format!("{name} ended during its start ({how}): {last_words}"),
+            });
+        }
+
+        if Instant::now() >= deadline {
+            let seconds = STARTS_WITHIN.as_secs();
+            let message =
+                format!("{name} is running, but has not answered for {seconds} s: see {name}.log");
+            return Err(Failure {
+                exit: exit::UNREACHABLE,
+                message,
+            });
+        }
+        Ok(())
     }
 }
 
@@ -251,12 +307,14 @@ impl<S: System> Launcher for Live<S> {
             ..setup
         };
         let run = Arc::new(Recording::new(setup, Box::new(monotonic_micros), listener));
+
+        let program = std::env::current_exe()
+            .map_err(|error| Failure::io(format!("cannot locate this program: {error}")))?;
         let processes = Processes(Arc::new(Shared {
             run: Arc::clone(&run),
             dir: dir.into(),
             system,
-            program: std::env::current_exe()
-                .map_err(|error| Failure::io(format!("cannot locate this program: {error}")))?,
+            program,
             token: format!("lab-{:x}-{:x}", Moment::now().unix_us, std::process::id()),
             flags: Mutex::default(),
             servers: Mutex::default(),
@@ -272,7 +330,7 @@ impl<S: System> Launcher for Live<S> {
     }
 }
 
-impl Server {
+impl ManagedServer {
     /// Returns the directory of the log: where it was moved to, or else `default` inside the data directory.
     fn log_dir(&self, default: &str) -> PathBuf {
         self.wal_dir
@@ -306,21 +364,21 @@ impl<S: System> Backend for Processes<S> {
 
     fn add(&self, server: NodeId, join: JoinMode) -> Result<Option<SocketAddr>, Failure> {
         let take = || self.ports.lock().take();
-        let (peer, http) = (take()?, take()?);
+        let peer = take()?;
+        let http = take()?;
+        // The servers of other systems listen behind a proxy, which injects the faults of their links.
         let listens = if self.is_foreign() { take()? } else { peer };
+
         let (knows, is_initial_voter) = match join {
             JoinMode::InitialVoters(voters) => (voters, true),
-            JoinMode::Joining => (
-                self.run
-                    .servers()
-                    .into_iter()
-                    .filter(|other| *other != server)
-                    .collect(),
-                false,
-            ),
+            JoinMode::Joining => {
+                let mut others = self.run.servers();
+                others.remove(&server);
+                (others.into_iter().collect(), false)
+            }
         };
         let data_dir = self.dir.join(server.to_string());
-        let new = Server {
+        let new = ManagedServer {
             peer,
             listens,
             http,
@@ -333,6 +391,7 @@ impl<S: System> Backend for Processes<S> {
             sampling: Arc::default(),
         };
         self.servers().insert(server, new);
+
         if self.is_foreign() {
             nemesis::listen(self, server, listens)?;
         }
@@ -344,9 +403,11 @@ impl<S: System> Backend for Processes<S> {
             server.is_edited = true;
             if self.is_foreign() {
                 // Other systems read their initial voters only if they have no data.
-                (server.data_dir, server.wal_dir) = (server.data_dir.join("edited"), None);
+                server.data_dir.push("edited");
+                server.wal_dir = None;
             }
-            (server.is_initial_voter, server.knows) = (true, voters);
+            server.is_initial_voter = true;
+            server.knows = voters;
         });
     }
 
@@ -357,16 +418,12 @@ impl<S: System> Backend for Processes<S> {
     }
 
     fn is_up(&self, server: NodeId) -> bool {
-        self.process_of(server)
-            .is_some_and(|process| process.exit_status().is_none())
+        self.running_process_of(server).is_some()
     }
 
     fn incarnation(&self, server: NodeId) -> Option<u64> {
         // Count journals if there are any: a process may have ended before it opened one.
-        let files = fs::read_dir(self.dir.join(JOURNALS))
-            .into_iter()
-            .flatten()
-            .flatten();
+        let files = entries(&self.dir.join(JOURNALS));
         let journals = files.filter_map(|file| journal::named(file.file_name().to_str()?));
         let last = journals
             .filter(|(name, _)| *name == server)
@@ -381,14 +438,16 @@ impl<S: System> Backend for Processes<S> {
             .incarnation
             .as_ref()
             .map_or(1, |process| process.number() + 1);
+
         let log = self.dir.join(format!("{name}.log"));
         let arguments = S::arguments(self, name, &server)?;
-        let process = Incarnation::start(&self.program, &arguments, &log, number);
-        let process =
-            Arc::new(process.map_err(|error| Failure::io(format!("starting {name}: {error}")))?);
+        let process = Incarnation::start(&self.program, &arguments, &log, number)
+            .map_err(|error| Failure::io(format!("starting {name}: {error}")))?;
+        let process = Arc::new(process);
         self.update(name, |server| {
-            server.incarnation = Some(Arc::clone(&process))
+            server.incarnation = Some(Arc::clone(&process));
         });
+
         tokio::spawn(follow::report_end(self.clone(), name, process));
         if number == 1 {
             follow::follow(self, name);
@@ -401,32 +460,10 @@ impl<S: System> Backend for Processes<S> {
             let deadline = Instant::now() + STARTS_WITHIN;
             let mut connection = self.connect(name)?;
             while self.observe(name, &mut connection).await.is_none() {
-                if let Some(status) = self
-                    .process_of(name)
-                    .and_then(|process| process.exit_status())
-                {
-                    let how = incarnation::describe(status);
-                    let message = format!(
-                        "{name} ended during its start ({how}): {}",
-                        self.last_words(name)
-                    );
-                    return Err(Failure {
-                        exit: incarnation::exit_code(status),
-                        message,
-                    });
-                }
-                if Instant::now() >= deadline {
-                    let seconds = STARTS_WITHIN.as_secs();
-                    let message = format!(
-                        "{name} is running, but has not answered for {seconds} s: see {name}.log"
-                    );
-                    return Err(Failure {
-                        exit: exit::UNREACHABLE,
-                        message,
-                    });
-                }
+                self.check_still_starting(name, deadline)?;
                 tokio::time::sleep(LOOKS_EVERY).await;
             }
+
             if self.run.setup.samples != Samples::Scrapes {
                 // A server may fail before the next regular sample. Without any, there would be nothing to check.
                 follow::take_sample(self, name, &mut connection).await;
@@ -451,36 +488,32 @@ impl<S: System> Backend for Processes<S> {
 
     fn status(&self, server: NodeId, timeout: Duration) -> Pending<'_, Option<StatusDocument>> {
         Box::pin(async move {
-            tokio::time::timeout(
-                timeout,
-                self.observe(server, &mut self.connect(server).ok()?),
-            )
-            .await
-            .ok()?
+            let mut connection = self.connect(server).ok()?;
+            let status = self.observe(server, &mut connection);
+            tokio::time::timeout(timeout, status).await.ok()?
         })
     }
 
     fn has_repaired(&self, server: NodeId, repair: LogRepair) -> Pending<'_, bool> {
         Box::pin(async move {
             self.read_metrics(server).await;
+            let name = server.to_string();
             if !self.is_foreign() {
                 return self
                     .run
                     .pages()
-                    .get(&server.to_string())
+                    .get(&name)
                     .is_some_and(|page| repair.is_counted_in(page));
             }
+
+            // Other systems have no such counter, so look at the events of the current process.
             let started_us = self
                 .process_of(server)
                 .map_or(u64::MAX, |process| process.started_us);
             let record = self.run.record();
-            let since = record
-                .monitoring
-                .events
-                .iter()
-                .filter(|line| line.at_us >= started_us);
-            since
-                .filter(|line| line.event.server == server.to_string())
+            let lines = record.monitoring.events.iter();
+            lines
+                .filter(|line| line.at_us >= started_us && line.event.server == name)
                 .any(|line| match line.event.kind {
                     EventKind::Truncated { .. } => repair == LogRepair::Truncated,
                     EventKind::Restored { .. } => repair == LogRepair::Installed,
@@ -508,10 +541,7 @@ impl<S: System> Backend for Processes<S> {
 
     fn process(&self, server: NodeId) -> Pending<'_, Process> {
         Box::pin(async move {
-            let process = self
-                .process_of(server)
-                .filter(|process| process.exit_status().is_none());
-            let Some(process) = process else {
+            let Some(process) = self.running_process_of(server) else {
                 return Process::default();
             };
             Process {
@@ -552,10 +582,9 @@ impl<S: System> Backend for Processes<S> {
     }
 
     fn cannot_measure(&self) -> Option<String> {
-        let (system, flags) = (self.system.version()?, self.flags.lock());
-        let (_, mode) = etcd::pairs(&flags)
-            .into_iter()
-            .rfind(|(flag, _)| *flag == "--read-mode")?;
+        let system = self.system.version()?;
+        let flags = self.flags.lock();
+        let mode = etcd::last_value(&flags, "--read-mode")?;
         (mode != "index")
             .then(|| format!("{system} has no --read-mode {mode}: its reads always ask a majority"))
     }
@@ -571,16 +600,15 @@ impl<S: System> Backend for Processes<S> {
     fn finish(&self) -> Result<Journals, Failure> {
         for server in self.servers().keys() {
             for (number, line) in (1..).zip(self.log(*server).lines()) {
-                if let Some(Event {
-                    kind: EventKind::Panicked { message },
-                    ..
-                }) = Event::from_log_line(line)
+                if let Some(event) = Event::from_log_line(line)
+                    && let EventKind::Panicked { message } = event.kind
                 {
-                    self.run
-                        .add(Fact::Panic(format!("{server}.log:{number}: {message}")));
+                    let place = format!("{server}.log:{number}");
+                    self.run.add(Fact::Panic(format!("{place}: {message}")));
                 }
             }
         }
+
         if self.run.setup.is_recorded {
             S::journals(self)
         } else {

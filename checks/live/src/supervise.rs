@@ -53,64 +53,81 @@ pub fn run(
     listener: Listener,
     on_leader: &dyn Fn(&Cluster),
 ) -> Result<Report, Failure> {
-    Builder::new_multi_thread()
+    let runtime = Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
-        .build()?
-        .block_on(async {
-            let (socket, file) = (control::listen(dir)?, RecordFile::create(dir)?);
-            let cluster = Arc::new(launcher.launch(dir, setup, saving(&file, listener))?);
-            let ((down, mut is_down), (ends, ended)) = (mpsc::channel(1), watch::channel(None));
-            let context = ControlContext {
-                dir: dir.into(),
-                cluster: Arc::clone(&cluster),
-                down,
-                ended,
-            };
-            let serving = tokio::spawn(control::serve(socket, context));
-            let has_scenario = cluster.run.setup.scenario.is_some();
-            let work = async {
-                cluster.bootstrap().await?;
-                on_leader(&cluster);
-                if has_scenario {
-                    play(&cluster).await;
-                } else {
-                    std::future::pending::<()>().await;
-                }
-                Ok::<_, Failure>(())
-            };
-            let finished = tokio::select! {
-                done = work => Some(done),
-                () = interrupt() => None,
-                Some(()) = is_down.recv() => None,
-            };
-            tokio::spawn(async {
-                interrupt().await;
-                std::process::exit(INTERRUPTED);
-            });
-            if finished.is_none() && has_scenario {
-                let message = "the scenario was interrupted".to_string();
-                cluster.run.add(Fact::Stopped(Failure {
-                    exit: exit::INCOMPLETE,
-                    message,
-                }));
-            }
-            let run = cluster.shut_down().await;
-            let see_logs = |Failure { exit, message }| Failure {
+        .build()?;
+    runtime.block_on(async {
+        let socket = control::listen(dir)?;
+        let file = RecordFile::create(dir)?;
+        let cluster = Arc::new(launcher.launch(dir, setup, saving(&file, listener))?);
+
+        // Other commands can reach the cluster from now on.
+        let (down, mut down_requests) = mpsc::channel(1);
+        let (publish_end, ended) = watch::channel(None);
+        let context = ControlContext {
+            dir: dir.into(),
+            cluster: Arc::clone(&cluster),
+            down,
+            ended,
+        };
+        let serving = tokio::spawn(control::serve(socket, context));
+
+        let operated = operate(&cluster, on_leader, &mut down_requests).await;
+        let run = cluster.shut_down().await;
+        let result = match operated {
+            Ok(()) => run.and_then(|run| conclude(dir, &file, run)),
+            Err(Failure { exit, message }) => Err(Failure {
                 exit,
                 message: format!("{message}; see the logs in {}", dir.display()),
-            };
-            let result = finished
-                .unwrap_or(Ok(()))
-                .map_err(see_logs)
-                .and(run)
-                .and_then(|run| conclude(dir, &file, run));
-            ends.send_replace(Some(Ended::new(result.as_ref(), dir)));
-            // Give waiting commands, such as `raftlab down`, time to read the result before exiting.
-            let _ = tokio::time::timeout(READS_WITHIN, serving).await;
-            let _ = fs_err::remove_file(dir.join(SOCKET));
-            result
-        })
+            }),
+        };
+
+        // Give waiting commands, such as `raftlab down`, time to read the result before exiting.
+        publish_end.send_replace(Some(Ended::new(result.as_ref(), dir)));
+        let _ = tokio::time::timeout(READS_WITHIN, serving).await;
+        let _ = fs_err::remove_file(dir.join(SOCKET));
+        result
+    })
+}
+
+/// Starts the cluster, and plays its scenario if it has one. Returns when the scenario has ended, or the user ends the run.
+async fn operate(
+    cluster: &Arc<Cluster>,
+    on_leader: &dyn Fn(&Cluster),
+    down_requests: &mut mpsc::Receiver<()>,
+) -> Result<(), Failure> {
+    let has_scenario = cluster.run.setup.scenario.is_some();
+    let work = async {
+        cluster.bootstrap().await?;
+        on_leader(cluster);
+        if has_scenario {
+            play(cluster).await;
+        } else {
+            std::future::pending::<()>().await;
+        }
+        Ok::<_, Failure>(())
+    };
+    let finished = tokio::select! {
+        done = work => Some(done),
+        () = interrupt() => None,
+        Some(()) = down_requests.recv() => None,
+    };
+
+    // While the run is ending, Ctrl-C ends the program at once.
+    tokio::spawn(async {
+        interrupt().await;
+        std::process::exit(INTERRUPTED);
+    });
+
+    if finished.is_none() && has_scenario {
+        let message = "the scenario was interrupted".to_string();
+        cluster.run.add(Fact::Stopped(Failure {
+            exit: exit::INCOMPLETE,
+            message,
+        }));
+    }
+    finished.unwrap_or(Ok(()))
 }
 
 /// Returns a listener that also appends each entry to the file.

@@ -22,13 +22,16 @@ fn main() -> ExitCode {
         Some("client") => {
             raftlab_client::commands::run(renamed(arguments), commands::live::endpoints)
         }
-        _ => ExitCode::from(commands::main().unwrap_or_else(|failure| {
-            console::print_error(&failure.message);
-            if failure.exit == exit::USAGE {
-                eprintln!("\nFor more information, try '--help'.");
+        _ => match commands::main() {
+            Ok(exit) => ExitCode::from(exit),
+            Err(failure) => {
+                console::print_error(&failure.message);
+                if failure.exit == exit::USAGE {
+                    eprintln!("\nFor more information, try '--help'.");
+                }
+                ExitCode::from(failure.exit)
             }
-            failure.exit
-        })),
+        },
     }
 }
 

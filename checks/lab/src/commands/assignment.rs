@@ -18,7 +18,7 @@ use raftlab_web::{Cancel, hand_in};
 
 use self::page::{BEHAVIOURS, Runs, page};
 use super::run::Variant;
-use super::start::{self, BackendKind, Start, is_good, print_verdict};
+use super::start::{self, BackendKind, is_good, print_verdict};
 
 /// The scenario that measures latencies. It runs alone, and its journals need five times the space of all others.
 const READS: &str = "reads";
@@ -26,13 +26,14 @@ const READS: &str = "reads";
 /// Arguments of `raftlab assignment`.
 #[derive(Clone, Debug, Args)]
 pub struct AssignmentArgs {
-    /// New directory for the complete example. With --check, the file that a learner saved under “Hand-in” in the web lab
+    /// A new directory for the worked example. With --check, the file that a learner saved under “Hand-in” in the web lab
     #[arg(value_name = "PATH")]
     home: PathBuf,
-    /// Repeat the sessions in a hand-in, and say which behaviours they show. Prose is ignored. In a directory, repeat the example's simulated runs
+    /// Replay the sessions in a hand-in, and report which behaviours they show. The learner's prose is not checked. If
+    /// PATH is the directory of a worked example, repeat its simulated runs instead
     #[arg(long, conflicts_with = "on")]
     check: bool,
-    /// Systems whose evidence is shown side by side: sim,etcd,hashicorp
+    /// Systems to run the example on. Their evidence is shown side by side, as with sim,etcd,hashicorp
     #[arg(
         long,
         value_enum,
@@ -49,54 +50,58 @@ pub fn assignment(
     common: &Common,
     console: &Console,
 ) -> Result<u8, Failure> {
-    if args.check {
-        return if args.home.is_dir() {
-            check_example(&args.home, common.seed, console)
-        } else {
-            check(&args.home, console)
-        };
+    if !args.check {
+        write_example(args, common, console)
+    } else if args.home.is_dir() {
+        check_example(&args.home, common.seed, console)
+    } else {
+        check_hand_in(&args.home, console)
     }
+}
+
+/// Runs every scenario of the example on each system, and writes the page about them.
+fn write_example(args: &AssignmentArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+    // Fail early if a program is not installed: `slow-disk` needs all that any scenario needs.
     let systems: BTreeSet<_> = args.on.iter().copied().collect();
-    for on in &systems {
-        // Fail early if a program is not installed: `slow-disk` needs all that any scenario needs.
-        start(*on, "slow-disk", None)?.check()?;
+    for &on in &systems {
+        Variant::plain(on).named("slow-disk", None)?.check()?;
     }
-    let dir = &start::directory(
-        &Common {
-            out: Some(args.home.clone()),
-            ..common.clone()
-        },
-        "assignment",
-    )?;
-    let others = || {
-        scenarios()
-            .into_iter()
-            .filter(|scenario| *scenario != READS)
+
+    let in_home = Common {
+        out: Some(args.home.clone()),
+        ..common.clone()
     };
-    let mut runs = BTreeMap::new();
+    let dir = &start::directory(&in_home, "assignment")?;
+
     // Runs on real systems mostly wait, so the systems run in parallel.
+    let mut runs = BTreeMap::new();
     std::thread::scope(|scope| {
-        let spawn = |&on| {
-            (
+        let mut threads = Vec::new();
+        for &on in &systems {
+            let mut scenarios = scenarios();
+            scenarios.remove(READS);
+            threads.push((
                 on,
-                scope.spawn(move || play(on, others(), dir, common.seed)),
-            )
-        };
-        for (on, thread) in systems.iter().map(spawn).collect::<Vec<_>>() {
+                scope.spawn(move || play(on, scenarios, dir, common.seed)),
+            ));
+        }
+        for (on, thread) in threads {
             runs.insert(on, thread.join().expect("errors are returned")?);
         }
         Ok::<_, Failure>(())
     })?;
+
+    // Latencies are measured while nothing else runs.
     for (on, runs) in &mut runs {
         runs.extend(play(*on, [READS], dir, common.seed)?);
     }
+
     fs::write(dir.join(PAGE), page(&runs))?;
     console.print(&format!("page    {}\n", dir.join(PAGE).display()));
+
     let reports = runs.values().flat_map(Runs::values).flatten();
-    Ok(reports
-        .map(|report| report.verdict.verdict)
-        .fold(Verdict::Verified, Verdict::worse)
-        .exit())
+    let verdicts = reports.map(|report| report.verdict.verdict);
+    Ok(verdicts.fold(Verdict::Verified, Verdict::worse).exit())
 }
 
 fn scenarios() -> BTreeSet<&'static str> {
@@ -104,14 +109,6 @@ fn scenarios() -> BTreeSet<&'static str> {
         .iter()
         .map(|behaviour| behaviour.scenario)
         .collect()
-}
-
-fn start(on: BackendKind, scenario: &str, seed: Option<u64>) -> Result<Start, Failure> {
-    Variant {
-        on,
-        set: Vec::new(),
-    }
-    .named(scenario, seed)
 }
 
 /// Returns the directory of a run, relative to the page.
@@ -132,11 +129,13 @@ fn play(
 ) -> Result<Runs, Failure> {
     let mut runs = Runs::new();
     for scenario in scenarios {
-        let (start, dir) = (start(on, scenario, seed)?, dir.join(path(on, scenario)));
+        let start = Variant::plain(on).named(scenario, seed)?;
         if let Some(why) = start.why_unsupported() {
             runs.insert(scenario, Err(why));
             continue;
         }
+
+        let dir = dir.join(path(on, scenario));
         let report = start.run_in(&dir)?;
         let verdict = report.verdict.verdict;
         // A failed run on a real system is shown on the page. Stop only if it was simulated or interrupted.
@@ -146,7 +145,8 @@ fn play(
                 message: format!("{scenario}: {}", report.verdict.summary()),
             });
         }
-        if (on, scenario) == (BackendKind::Sim, READS) {
+
+        if on == BackendKind::Sim && scenario == READS {
             fs::remove_dir_all(dir.join(JOURNALS))?;
         }
         runs.insert(scenario, Ok(report));
@@ -155,114 +155,120 @@ fn play(
 }
 
 /// Repeats the sessions of a hand-in, and prints what each one shows.
-fn check(file: &Path, console: &Console) -> Result<u8, Failure> {
+fn check_hand_in(file: &Path, console: &Console) -> Result<u8, Failure> {
     let page = fs::read(file)?;
-    let solutions =
-        hand_in::solutions(&String::from_utf8_lossy(&page)).filter(|all| !all.is_empty());
-    let solutions = solutions.ok_or_else(|| {
+    let solutions = hand_in::solutions(&String::from_utf8_lossy(&page)).unwrap_or_default();
+    if solutions.is_empty() {
         let advice = "pass the HTML file that “Hand-in” in the web lab saves";
-        Failure::data(format!(
+        return Err(Failure::data(format!(
             "{} has no sessions, or they are damaged: {advice}",
             file.display()
-        ))
-    })?;
-    let (mut missing, mut failed) = (COURSE.iter().map(|(name, _)| *name).collect::<Vec<_>>(), 0);
+        )));
+    }
+
+    let mut unsolved_tasks: Vec<_> = COURSE.iter().map(|(name, _)| *name).collect();
+    let mut solved_sessions = 0;
     for (number, solution) in (1..).zip(&solutions) {
         let repeated = solution.repeat(&Cancel::default());
         let is_solved = repeated.as_ref().is_ok_and(hand_in::Repeated::is_solved);
-        failed += usize::from(!is_solved);
-        missing.retain(|name| !is_solved || *name != solution.lesson);
+        if is_solved {
+            solved_sessions += 1;
+            unsolved_tasks.retain(|name| *name != solution.lesson);
+        }
+
         let is_of_course = COURSE.iter().any(|(name, _)| *name == solution.lesson);
         let text = match repeated {
-            Ok(repeated) => {
-                let hand_in::Repeated {
-                    lesson, servers, ..
-                } = &repeated;
-                let origin = if is_of_course {
-                    ""
-                } else {
-                    "Not of the course, with its own goals: "
-                };
-                let evidence = repeated.evidence().collect::<Vec<_>>().join("\n    ");
-                format!(
-                    "{origin}{} ({servers} servers): {}\n    {evidence}",
-                    lesson.title,
-                    lesson.guarantees.join(", ")
-                )
-            }
+            Ok(repeated) => describe_session(&repeated, is_of_course),
             Err(refused) => format!("Session {number} cannot be repeated: {}", refused.error),
         };
+        let mark = if is_solved { '✔' } else { '✗' };
+        console.print(&fit(&format!("{mark} {text}\n")));
+    }
+    if !unsolved_tasks.is_empty() {
         console.print(&fit(&format!(
-            "{} {text}\n",
-            if is_solved { '✔' } else { '✗' }
+            "· Not shown: {}\n",
+            unsolved_tasks.join(", ")
         )));
     }
-    if !missing.is_empty() {
-        console.print(&fit(&format!("· Not shown: {}\n", missing.join(", "))));
-    }
-    let shown = format!(
-        "{} of {} sessions hold; {} of the course's {} tasks",
-        solutions.len() - failed,
+
+    let summary = format!(
+        "{solved_sessions} of {} sessions hold; {} of the course's {} tasks",
         solutions.len(),
-        COURSE.len() - missing.len(),
+        COURSE.len() - unsolved_tasks.len(),
         COURSE.len()
     );
-    Ok(print_verdict(
-        if failed == 0 {
-            Verdict::Verified
-        } else {
-            Verdict::Unexpected
-        },
-        &shown,
-        console,
-    ))
+    let verdict = if solved_sessions == solutions.len() {
+        Verdict::Verified
+    } else {
+        Verdict::Unexpected
+    };
+    Ok(print_verdict(verdict, &summary, console))
+}
+
+/// Describes a session that was repeated: its lesson, the guarantees that it is about, and its evidence.
+fn describe_session(repeated: &hand_in::Repeated, is_of_course: bool) -> String {
+    let hand_in::Repeated {
+        lesson, servers, ..
+    } = repeated;
+    let origin = if is_of_course {
+        ""
+    } else {
+        "Not of the course, with its own goals: "
+    };
+    let title = &lesson.title;
+    let guarantees = lesson.guarantees.join(", ");
+    let evidence = repeated.evidence().collect::<Vec<_>>().join("\n    ");
+    format!("{origin}{title} ({servers} servers): {guarantees}\n    {evidence}")
 }
 
 /// Repeats the simulated runs of the complete example, and compares their files. Its page may be changed.
 fn check_example(dir: &Path, seed: Option<u64>, console: &Console) -> Result<u8, Failure> {
-    if !scenarios()
-        .iter()
-        .any(|scenario| dir.join(scenario).exists())
-    {
+    let has_run = |scenario: &str| dir.join(scenario).exists();
+    if !scenarios().into_iter().any(has_run) {
         let advice = "pass a learner's hand-in.html, or an example that was written with --on sim";
         return Err(Failure::data(format!(
             "{} has no simulated runs: {advice}",
             dir.display()
         )));
     }
-    let (repeated, mut is_same) = (tempfile::tempdir()?, true);
+
+    let repeated = tempfile::tempdir()?;
     play(BackendKind::Sim, scenarios(), repeated.path(), seed)?;
-    for page::Behaviour {
-        title, scenario, ..
-    } in BEHAVIOURS
-    {
-        let file = difference(repeated.path(), dir, Path::new(scenario));
-        is_same &= file.is_none();
-        console.print(&fit(&match file {
-            Some(file) => format!("✗ {title}: {} is missing or changed\n", file.display()),
+
+    let mut is_same = true;
+    for behaviour in BEHAVIOURS {
+        let title = behaviour.title;
+        let line = match difference(repeated.path(), dir, Path::new(behaviour.scenario)) {
+            Some(file) => {
+                is_same = false;
+                format!("✗ {title}: {} is missing or changed\n", file.display())
+            }
             None => format!("✔ {title}\n"),
-        }));
+        };
+        console.print(&fit(&line));
     }
-    Ok(if is_same {
-        print_verdict(
+
+    let (verdict, explanation) = if is_same {
+        (
             Verdict::Verified,
             "every simulated run gives the same evidence again",
-            console,
         )
     } else {
-        print_verdict(
+        (
             Verdict::Unexpected,
             "the files are not those of the repeated runs",
-            console,
         )
-    })
+    };
+    Ok(print_verdict(verdict, explanation, console))
 }
 
 /// Returns the first file at or below `name` in `original` that is missing or different in `copy`.
 fn difference(original: &Path, copy: &Path, name: &Path) -> Option<PathBuf> {
     let Ok(entries) = fs::read_dir(original.join(name)) else {
-        return (fs::read(original.join(name)).ok() != fs::read(copy.join(name)).ok())
-            .then(|| name.into());
+        // It is a file, not a directory.
+        let expected = fs::read(original.join(name)).ok();
+        let actual = fs::read(copy.join(name)).ok();
+        return (actual != expected).then(|| name.into());
     };
     entries
         .flatten()

@@ -6,17 +6,17 @@ use std::path::Path;
 use clap::Args;
 use fs_err as fs;
 use raftlab_cli::console::Console;
-use raftlab_live::directory::REPORT;
+use raftlab_live::directory::{REPORT, entries};
 use raftlab_units::{Failure, exit, format};
 use rustix::process::{Pid, test_kill_process};
 
 /// Arguments of `raftlab clean`.
 #[derive(Clone, Debug, Args)]
 pub struct CleanArgs {
-    /// Number of runs to keep, the newest ones
+    /// Keep this many of the newest runs
     #[arg(long, value_name = "N", default_value_t = 1)]
     keep: usize,
-    /// List the runs, and delete none
+    /// List the runs that would be deleted, but do not delete them
     #[arg(long)]
     dry_run: bool,
 }
@@ -24,20 +24,15 @@ pub struct CleanArgs {
 /// Deletes all runs in `runs/` except the newest ones. Runs that have not ended stay, and so do directories that a person
 /// named with `--dir`.
 pub fn clean(args: &CleanArgs, console: &Console) -> Result<u8, Failure> {
-    let paths = fs::read_dir("runs")
-        .into_iter()
-        .flatten()
-        .flatten()
-        .map(|entry| entry.path());
+    let paths = entries(Path::new("runs")).map(|entry| entry.path());
     let mut runs: Vec<_> = paths
         .filter(|path| !path.is_symlink() && process(path).is_some())
         .collect();
     // The names start with the time.
     runs.sort();
     runs.truncate(runs.len().saturating_sub(args.keep));
-    runs.retain(|run| {
-        run.join(REPORT).exists() || process(run).is_none_or(|id| test_kill_process(id).is_err())
-    });
+    runs.retain(|run| has_ended(run));
+
     let mut total = 0;
     for run in &runs {
         let bytes = size(run);
@@ -47,20 +42,24 @@ pub fn clean(args: &CleanArgs, console: &Console) -> Result<u8, Failure> {
             fs::remove_dir_all(run)?;
         }
     }
-    let (count, done) = (
-        runs.len(),
-        if args.dry_run {
-            "would be deleted"
-        } else {
-            "deleted"
-        },
-    );
+
+    let count = runs.len();
+    let noun = if count == 1 { "run" } else { "runs" };
+    let outcome = if args.dry_run {
+        "would be deleted"
+    } else {
+        "deleted"
+    };
     console.print(&format!(
-        "{count} run{} {done}, {}\n",
-        if count == 1 { "" } else { "s" },
+        "{count} {noun} {outcome}, {}\n",
         format::size(total)
     ));
     Ok(exit::OK)
+}
+
+/// Returns whether a run has written its report, or its process is gone.
+fn has_ended(run: &Path) -> bool {
+    run.join(REPORT).exists() || process(run).is_none_or(|pid| test_kill_process(pid).is_err())
 }
 
 /// Returns the process that created a run, from the name of its directory, such as `20261231T235959Z-election-4711`.
@@ -73,8 +72,7 @@ fn process(run: &Path) -> Option<Pid> {
 
 /// Returns the total size of all files in a directory, in bytes.
 pub fn size(dir: &Path) -> u64 {
-    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
-    let sizes = entries.map(|entry| match entry.metadata() {
+    let sizes = entries(dir).map(|entry| match entry.metadata() {
         Ok(data) if data.is_dir() => size(&entry.path()),
         // The servers' logs are sparse files: count only the allocated blocks.
         Ok(data) => data.len().min(data.blocks() * 512),

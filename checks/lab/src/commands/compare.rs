@@ -9,28 +9,29 @@ use raftlab_cli::Common;
 use raftlab_cli::console::{Console, columns, rerun, wrap_words};
 use raftlab_live::directory::PAGE;
 use raftlab_live::supervise;
-use raftlab_runner::Report;
+use raftlab_runner::{Report, Verdict};
 use raftlab_units::{Failure, exit};
 use raftlab_viewer::overview::{self, Part, Row};
 
 use self::figures::{capitalized, figures};
 use super::run::{Variant, options};
-use super::start::{self, is_good};
+use super::start::{self, Start, is_good};
 
 /// Arguments of `raftlab compare`.
 #[derive(Clone, Debug, Args)]
 #[command(
-    after_help = "≠ marks what differs by more than noise: facts always, numbers of operations by more than 10 % and at \
-                  least 5, times by more than 10 % and at least 1 ms, percentages by at least 5."
+    after_help = "In the table, ≠ marks the rows that differ by more than noise. Any difference in what happened \
+                  counts. Numbers of operations must differ by more than 10 % and by at least 5, times by more than \
+                  10 % and by at least 1 ms, and percentages by at least 5 points."
 )]
 pub struct CompareArgs {
-    /// File, or name of a built-in scenario
+    /// A scenario file, or the name of a built-in scenario
     scenario: String,
-    /// Second scenario [default: the first one again]
+    /// The scenario of the second run [default: the same as that of the first]
     other: Option<String>,
     #[command(flatten)]
     variant: Variant,
-    /// Like --set, which changes the first run, for the second run
+    /// Change a setting of the second run, as --set does for the first
     #[arg(long, value_name = "KEY=VALUE")]
     vs: Vec<String>,
 }
@@ -46,32 +47,27 @@ struct Side {
 
 /// Runs two scenarios, and prints a table that compares the runs.
 pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    let CompareArgs {
-        scenario,
-        other,
-        variant,
-        vs,
-    } = args;
-    let (second, seed) = (other.as_ref().unwrap_or(scenario), common.seed.unwrap_or(1));
-    if second == scenario && variant.set == *vs {
+    let first = &args.scenario;
+    let second = args.other.as_ref().unwrap_or(first);
+    let seed = common.seed.unwrap_or(1);
+    if second == first && args.variant.set == args.vs {
         return Err(Failure::usage(
             "the two runs would be the same: give another scenario, or a difference, as in \
              `raftlab compare rejoin --set pre-vote=off --vs pre-vote=on`",
         ));
     }
+
     // Mistakes are reported before a directory is created.
-    let first_run = variant.named(scenario, Some(seed))?;
-    let second_run = Variant {
-        on: variant.on,
-        set: vs.clone(),
-    }
-    .named(second, Some(seed))?;
-    let (dir, interrupted) = (
-        start::directory(common, "compare")?,
-        supervise::interrupted()?,
-    );
-    let mut sides = Vec::new();
-    for (start, set, name) in [(first_run, &variant.set, "a"), (second_run, vs, "b")] {
+    let second_variant = Variant {
+        on: args.variant.on,
+        set: args.vs.clone(),
+    };
+    let first_run = args.variant.named(first, Some(seed))?;
+    let second_run = second_variant.named(second, Some(seed))?;
+    let dir = start::directory(common, "compare")?;
+
+    let interrupted = supervise::interrupted()?;
+    let run = |start: Start, set: &[String], name: &str| {
         let report = start.run_in(&dir.join(name))?;
         if interrupted.load(Ordering::Relaxed) {
             return Err(Failure {
@@ -80,58 +76,58 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
             });
         }
         start.trim(&dir.join(name), &report);
-        sides.push(Side::new(report, set, second == scenario));
-    }
-    let sides @ [a, b] = [&sides[0], &sides[1]];
-    let (conclusion, table) = (conclusion(sides), rows(sides));
+        Ok(Side::new(report, set, second == first))
+    };
+    let a = run(first_run, &args.variant.set, "a")?;
+    let b = run(second_run, &args.vs, "b")?;
+
+    let conclusion = conclusion(&a, &b);
+    let table = rows(&a, &b);
     console.print(&format!(
         "{}\n\n{}\n",
         wrap_words(&conclusion, 0),
         columns(table.iter().map(cells))
     ));
-    let title = match other {
+
+    let title = match args.other {
         Some(_) => format!("{} and {}", a.label, b.label),
-        None => format!("{scenario}: {} or {}", a.label, b.label),
+        None => format!("{first}: {} or {}", a.label, b.label),
     };
-    let parts = [
-        a.part("a"),
-        b.part("b"),
-        Part {
-            title: "In figures".into(),
-            table,
-            ..Part::default()
-        },
-    ];
-    fs_err::write(
-        dir.join(PAGE),
-        overview::page(&title, &[conclusion], &parts),
-    )?;
-    let other = other
-        .as_ref()
-        .map_or(String::new(), |other| format!(" {other}"));
-    let settings = options("--set", &variant.set) + &options("--vs", vs) + &variant.on.option();
-    let page = dir.join(PAGE).display().to_string();
-    console.print(&format!("page    {page}\n"));
-    console.print(&rerun(&format!(
-        "raftlab compare {scenario}{other}{settings} --seed {seed}"
-    )));
-    Ok(a.report
-        .verdict
-        .verdict
-        .worse(b.report.verdict.verdict)
-        .exit())
+    let in_figures = Part {
+        title: "In figures".into(),
+        table,
+        ..Part::default()
+    };
+    let parts = [a.part("a"), b.part("b"), in_figures];
+    let page = dir.join(PAGE);
+    fs_err::write(&page, overview::page(&title, &[conclusion], &parts))?;
+
+    console.print(&format!("page    {}\n", page.display()));
+    console.print(&rerun(&args.command_line(seed)));
+    Ok(a.verdict().worse(b.verdict()).exit())
+}
+
+impl CompareArgs {
+    /// Returns the command that repeats this comparison.
+    fn command_line(&self, seed: u64) -> String {
+        let scenarios = match &self.other {
+            Some(other) => format!("{} {other}", self.scenario),
+            None => self.scenario.clone(),
+        };
+        let set = options("--set", &self.variant.set);
+        let vs = options("--vs", &self.vs);
+        let on = self.variant.on.option();
+        format!("raftlab compare {scenarios}{set}{vs}{on} --seed {seed}")
+    }
 }
 
 impl Side {
     fn new(report: Report, set: &[String], is_same_scenario: bool) -> Side {
-        let scenario = report
-            .record
-            .setup
-            .scenario
-            .as_ref()
-            .map_or("", |scenario| &scenario.name);
+        let scenario = report.record.setup.scenario.as_ref();
+        let scenario = scenario.map_or("", |scenario| &scenario.name);
         let set = set.join(" ");
         let named = format!("{scenario} {set}").trim_end().to_string();
+
         let (place, label) = match (is_same_scenario, set.is_empty()) {
             (true, true) => ("as written".into(), "as written".into()),
             (true, false) => (format!("with {set}"), set),
@@ -144,68 +140,75 @@ impl Side {
         }
     }
 
+    fn verdict(&self) -> Verdict {
+        self.report.verdict.verdict
+    }
+
     fn part(&self, dir: &str) -> Part {
         Part::of_run(
             dir,
             &self.label,
-            self.report.verdict.verdict,
+            self.verdict(),
             &self.report.verdict.summary(),
         )
     }
 }
 
 /// Returns the differences that matter, in a few sentences.
-fn conclusion(sides: [&Side; 2]) -> String {
-    let failure = |side: &Side| {
-        format!(
-            "{}, the run fails: {}.",
-            capitalized(&side.place),
-            side.report.verdict.summary()
-        )
-    };
-    let failures: Vec<_> = sides
-        .into_iter()
-        .filter(|side| !is_good(&side.report))
-        .map(failure)
-        .collect();
-    if failures.is_empty() {
-        figures::conclusion(
-            &sides.map(|side| figures(&side.report)),
-            sides.map(|side| side.place.as_str()),
-        )
-    } else {
-        failures.join(" ") + " The figures of a failed run end there."
+fn conclusion(a: &Side, b: &Side) -> String {
+    let mut failures = Vec::new();
+    for side in [a, b] {
+        if !is_good(&side.report) {
+            let place = capitalized(&side.place);
+            let summary = side.report.verdict.summary();
+            failures.push(format!("{place}, the run fails: {summary}."));
+        }
     }
+    if !failures.is_empty() {
+        return failures.join(" ") + " The figures of a failed run end there.";
+    }
+
+    figures::conclusion(
+        &[figures(&a.report), figures(&b.report)],
+        [&a.place, &b.place],
+    )
 }
 
 /// Returns the rows of the table: the settings, the verdicts, and each figure that one of the runs has.
-fn rows([a, b]: [&Side; 2]) -> Vec<Row> {
+fn rows(a: &Side, b: &Side) -> Vec<Row> {
     let head = Row {
         cells: [String::new(), a.label.clone(), b.label.clone()],
         differs: false,
     };
-    let [one, two] = [a, b].map(|side| side.report.verdict.verdict);
-    let verdict = Row {
-        cells: ["verdict".into(), one.to_string(), two.to_string()],
-        differs: one != two,
+    let verdicts = Row {
+        cells: [
+            "verdict".into(),
+            a.verdict().to_string(),
+            b.verdict().to_string(),
+        ],
+        differs: a.verdict() != b.verdict(),
     };
-    let both = figures(&a.report).into_iter().zip(figures(&b.report));
-    let rows = both
-        .filter(|(a, b)| !(a.value.is_nothing() && b.value.is_nothing()))
-        .map(|(a, b)| Row {
-            cells: [a.name.to_string(), a.value.to_string(), b.value.to_string()],
-            differs: a.value.differs(&b.value),
+
+    let mut rows = vec![head, verdicts];
+    for (first, second) in figures(&a.report).into_iter().zip(figures(&b.report)) {
+        if first.value.is_nothing() && second.value.is_nothing() {
+            continue;
+        }
+        rows.push(Row {
+            cells: [
+                first.name.to_string(),
+                first.value.to_string(),
+                second.value.to_string(),
+            ],
+            differs: first.value.differs(&second.value),
         });
-    [head, verdict].into_iter().chain(rows).collect()
+    }
+    rows
 }
 
-fn cells(
-    Row {
-        cells: [name, a, b],
-        differs,
-    }: &Row,
-) -> Vec<String> {
-    [name.as_str(), if *differs { "≠" } else { "" }, a, b]
-        .map(String::from)
-        .into()
+/// Returns the cells of a row for the terminal, where a column of its own marks a difference.
+fn cells(row: &Row) -> Vec<String> {
+    let [name, a, b] = row.cells.clone();
+    let mark = if row.differs { "≠" } else { "" };
+    vec![name, mark.into(), a, b]
 }

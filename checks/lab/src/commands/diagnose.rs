@@ -16,27 +16,29 @@ pub struct DiagnoseArgs {
     /// Sources: servers, files, directories, or Prometheus servers.
     #[arg(
         value_name = "SERVER|FILE|DIR|-",
-        help = "One server of a cluster as host:port or URL; logs or metrics as files, a directory, or - for standard \
-                input; or a Prometheus server. Without any: ETCDCTL_ENDPOINTS, CONSUL_HTTP_ADDR, NOMAD_ADDR or VAULT_ADDR"
+        help = "What to examine: any one server of a cluster (host:port or a URL), files or a directory with logs and \
+                metrics, - for standard input, or a Prometheus server. By default, the address is taken from \
+                ETCDCTL_ENDPOINTS, CONSUL_HTTP_ADDR, NOMAD_ADDR or VAULT_ADDR"
     )]
     what: Vec<String>,
-    /// Time to watch running servers
+    /// How long to watch running servers
     #[arg(long = "for", value_name = "TIME", default_value = "5s", value_parser = raftlab_units::duration)]
     duration: Duration,
-    /// Do not compare the data of etcd's members. To hash it, each member reads its whole database
+    /// Do not compare the data of etcd's members. The comparison makes each member read and hash its whole database
     #[arg(long)]
     no_hashes: bool,
-    /// Unit of systemd that runs the servers, if the diagnosis does not find it
+    /// The systemd unit that runs the servers. Only needed if the diagnosis cannot find it
     #[arg(
         long,
         value_name = "NAME",
         help_heading = "For the commands of a repair"
     )]
     unit: Option<String>,
-    /// Data directory of the affected server on its machine, if the diagnosis does not find it
+    /// The data directory on the affected server's machine. Only needed if the diagnosis cannot find it
     #[arg(long, value_name = "DIR", value_parser = absolute_path, help_heading = "For the commands of a repair")]
     data_dir: Option<String>,
-    /// Authority that signs the servers' certificates. The variables of etcdctl, consul, nomad and vault work, too
+    /// Certificate of the authority that signed the servers' certificates. The environment variables of etcdctl, consul,
+    /// nomad and vault work too
     #[arg(long, value_name = "FILE", help_heading = "Access")]
     cacert: Option<PathBuf>,
     /// Client certificate
@@ -45,49 +47,42 @@ pub struct DiagnoseArgs {
     /// Key of the client certificate
     #[arg(long, value_name = "FILE", help_heading = "Access")]
     key: Option<PathBuf>,
-    /// Name that the servers' certificates have, if not the host of their address
+    /// The name in the servers' certificates, if it differs from the host in their address
     #[arg(long, value_name = "NAME", help_heading = "Access")]
     tls_server_name: Option<String>,
-    /// Token of Consul, Nomad, Vault or Prometheus. Other users can see it here, but not in CONSUL_HTTP_TOKEN and the like
+    /// Token for Consul, Nomad, Vault or Prometheus. Other users of this machine can see a command line, so prefer a
+    /// variable such as CONSUL_HTTP_TOKEN
     #[expect(clippy::doc_markdown, reason = "this is the text of --help")]
     #[arg(long, help_heading = "Access")]
     token: Option<String>,
-    /// User of etcd
+    /// User name and password for etcd
     #[arg(long, value_name = "NAME:PASSWORD", help_heading = "Access")]
     user: Option<String>,
-    /// Print Prometheus alerts for the same causes instead
+    /// Instead of a diagnosis, print Prometheus alerting rules that detect the same causes
     #[arg(long, value_name = "SYSTEM", value_parser = raftlab_diagnose::SYSTEMS_WITH_ALERTS, conflicts_with = "what")]
     alerts: Option<String>,
 }
 
 impl DiagnoseArgs {
     fn options(&self) -> Options {
-        let DiagnoseArgs {
-            duration,
-            cacert,
-            cert,
-            key,
-            tls_server_name,
-            token,
-            user,
-            ..
-        } = self.clone();
-        let variables = std::env::vars_os()
-            .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
         let credentials = Credentials {
-            cacert,
-            cert,
-            key,
-            server_name: tls_server_name,
-            token,
-            user,
+            cacert: self.cacert.clone(),
+            cert: self.cert.clone(),
+            key: self.key.clone(),
+            server_name: self.tls_server_name.clone(),
+            token: self.token.clone(),
+            user: self.user.clone(),
         };
         let site = Site {
             unit: self.unit.clone(),
             data_dir: self.data_dir.clone(),
         };
+
+        // `std::env::vars` would panic on a variable that is not Unicode.
+        let variables = std::env::vars_os()
+            .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
         Options {
-            watch: duration,
+            watch: self.duration,
             credentials,
             variables: variables.collect(),
             skips_hashes: self.no_hashes,
@@ -114,29 +109,33 @@ pub(super) fn diagnose(
         console.print(&raftlab_diagnose::alerts(system));
         return Ok(exit::OK);
     }
+
     let input = match args.what.as_slice() {
         [dir] if directory::is_run(Path::new(dir)) => of_run(Path::new(dir))?,
         sources => Input::gather(sources, &args.options(), |note| console.note(note))?,
     };
     let diagnosis = Diagnosis::of(input);
+
     let page = Page {
         width: text_width(),
         fit,
     };
-    console.print(&match common.write_out {
+    let text = match common.write_out {
         WriteOut::Json => serde_json::to_string_pretty(&diagnosis).unwrap_or_default() + "\n",
         WriteOut::Simple => format!("{}\n", diagnosis.conclusion),
         WriteOut::Table if common.verbose > 0 => diagnosis.report(page),
         WriteOut::Table => diagnosis.summary(page),
-    });
+    };
+    console.print(&text);
     Ok(diagnosis.health.exit_code())
 }
 
-/// Reads of a run only what an operator would have: its monitoring and the servers' logs.
+/// Reads only those parts of a run that an operator would have: its monitoring and the servers' logs.
 ///
 /// # Errors
 ///
 /// Returns an error if the run's files are missing or damaged.
 pub fn of_run(dir: &Path) -> Result<Input, Failure> {
-    Ok(Input::recorded(directory::load(dir)?.monitoring.without_faults())?.with_logs(dir))
+    let monitoring = directory::load(dir)?.monitoring.without_faults();
+    Ok(Input::recorded(monitoring)?.with_logs(dir))
 }

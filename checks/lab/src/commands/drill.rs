@@ -21,9 +21,9 @@ use super::start::{self, BackendKind, Start, is_good};
 /// Arguments of `raftlab drill`.
 #[derive(Clone, Debug, Args)]
 pub struct DrillArgs {
-    /// Number of the incident; without it, all are listed. etcd and hashicorp have a list of their own
+    /// Number of the incident. Leave it out to list the incidents; etcd and hashicorp have a list of their own
     number: Option<usize>,
-    /// Reveal the cause
+    /// Reveal the cause of the incident
     #[arg(long, requires = "number")]
     answer: bool,
     #[command(flatten)]
@@ -34,47 +34,57 @@ pub struct DrillArgs {
 #[derive(Clone, Copy)]
 struct Drill {
     /// Message that reports the incident to the engineer on call.
-    page: &'static str,
+    alert: &'static str,
     /// Scenario that causes it: its name for the simulator, or a template of its text.
     scenario: &'static str,
     /// Cause, as `raftlab diagnose` names it.
     cause: &'static str,
 }
 
+/// An incident whose files have been written.
+struct Incident {
+    /// Description of the files with its metrics.
+    files: String,
+    /// The cause, and where to see what happened.
+    answer: String,
+    /// Command or page that reveals the answer.
+    way_to_answer: String,
+}
+
 /// The drills in the simulator.
 const SIMULATED: &[Drill] = &[
     Drill {
-        page: "Some clients of the key-value store get no answer for seconds, others do not notice anything.",
+        alert: "Some clients of the key-value store get no answer for seconds, others do not notice anything.",
         scenario: "minority",
         cause: "leader-cut-off",
     },
     Drill {
-        page: "The leader changes every few seconds, and writes take long or fail. Nothing was deployed.",
+        alert: "The leader changes every few seconds, and writes take long or fail. Nothing was deployed.",
         scenario: "flapping",
         cause: "slow-shared-storage",
     },
     Drill {
-        page: "For over a second nobody could write, just when the network team had finished its work.",
+        alert: "For over a second nobody could write, just when the network team had finished its work.",
         scenario: "rejoin-disruptive",
         cause: "rejoin-disruptive",
     },
     Drill {
-        page: "Two services read different values under one key, and each swears that its write was acknowledged.",
+        alert: "Two services read different values under one key, and each swears that its write was acknowledged.",
         scenario: "bypassed",
         cause: "membership-bypassed",
     },
     Drill {
-        page: "Leadership moved once, writes were slow before, and are fine since.",
+        alert: "Leadership moved once, writes were slow before, and are fine since.",
         scenario: "slow-disk",
         cause: "slow-disk",
     },
     Drill {
-        page: "Writes stopped for a moment. The process that led is still up, and answers its health checks.",
+        alert: "Writes stopped for a moment. The process that led is still up, and answers its health checks.",
         scenario: "stalled-disk",
         cause: "stalled-disk",
     },
     Drill {
-        page: "Each new leader is deposed after a few seconds, and is healthy again as a follower.",
+        alert: "Each new leader is deposed after a few seconds, and is healthy again as a follower.",
         scenario: "flapping-follows",
         cause: "slow-disk-of-leader",
     },
@@ -91,78 +101,107 @@ const ANSWER: &str = "answer";
 
 /// Lists the incidents, or creates the files of one.
 pub fn drill(args: &DrillArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    let (drills, on) = (drills(args.variant.on)?, args.variant.on.option());
+    let on = args.variant.on;
+    let drills = drills(on)?;
     let Some(number) = args.number else {
-        (1..).zip(drills).for_each(|(number, drill)| {
-            console.print(&fit(&format!("{number:<2}  {}\n", drill.page)))
-        });
-        console.print(&format!("begin   raftlab drill 1{on}\n"));
+        for (number, drill) in (1..).zip(drills) {
+            console.print(&fit(&format!("{number:<2}  {}\n", drill.alert)));
+        }
+        console.print(&format!("begin   raftlab drill 1{}\n", on.option()));
         return Ok(exit::OK);
     };
-    let unknown = || {
-        Failure::usage(format!(
+    let Some(drill) = drills.get(number.wrapping_sub(1)) else {
+        return Err(Failure::usage(format!(
             "there is no drill {number}: they are numbered from 1 to {}",
             drills.len()
-        ))
+        )));
     };
-    let drill = drills.get(number.wrapping_sub(1)).ok_or_else(unknown)?;
+
     let dir = start::directory(common, "drill")?;
-    console.print(&fit(&format!("alert   {}\n", drill.page)));
-    let (files, answer, way_to_answer) = if args.variant.on == BackendKind::Sim {
-        let Record { setup, .. } = simulate_incident(drill, &args.variant, common.seed, &dir)?;
-        let about = wrap_paragraphs(
-            setup
-                .scenario
-                .as_ref()
-                .map_or("", |scenario| &scenario.about),
-            8,
-        );
-        let answer = format!(
-            "{}\nwas     {}\n        {about}",
-            drill.cause,
-            setup.rerun()
-        );
-        let files = format!("{MONITORING}: metrics and client results");
-        (
-            files,
-            answer,
-            format!("raftlab drill {number} --seed {} --answer", setup.seed),
-        )
+    console.print(&fit(&format!("alert   {}\n", drill.alert)));
+    let Incident {
+        files,
+        answer,
+        way_to_answer,
+    } = if on == BackendKind::Sim {
+        simulated_incident(drill, number, &args.variant, common.seed, &dir)?
     } else {
-        let seed = common.seed.unwrap_or_else(super::random_seed);
-        let filled = fill(&format!("{}\n{}", drill.cause, drill.scenario), seed);
-        let (cause, script) = filled.split_once('\n').unwrap_or_default();
-        let scenario = Scenario::parse("drill", script)
-            .map_err(|error| Failure::internal(error.to_string()))?;
-        capture(
-            args.variant
-                .start(scenario, format!("raftlab drill {number}{on}"), Some(seed))?,
-            &dir,
-        )?;
-        let page = dir.join(ANSWER).join(PAGE).display().to_string();
-        (
-            "n*.prom: metrics, once a second".into(),
-            format!("{cause}\nwas     {page}"),
-            page,
-        )
+        real_incident(drill, number, &args.variant, common.seed, &dir)?
     };
+
     let dir = dir.display();
     console.print(&format!(
         "have    {dir}\n        {files} · n*.log: server logs\n"
     ));
-    console.print(&if args.answer {
-        format!("cause   {answer}\n")
+    if args.answer {
+        console.print(&format!("cause   {answer}\n"));
     } else {
-        format!("ask     raftlab diagnose {dir}\nanswer  {way_to_answer}\n")
-    });
+        console.print(&format!(
+            "ask     raftlab diagnose {dir}\nanswer  {way_to_answer}\n"
+        ));
+    }
     Ok(exit::OK)
+}
+
+/// Causes the incident of a drill in the simulator, and writes its files to `dir`.
+fn simulated_incident(
+    drill: &Drill,
+    number: usize,
+    variant: &Variant,
+    seed: Option<u64>,
+    dir: &Path,
+) -> Result<Incident, Failure> {
+    let record = simulate_until_incident(drill, variant, seed)?;
+    let record = save_evidence(record, dir)?;
+
+    let setup = &record.setup;
+    let about = setup
+        .scenario
+        .as_ref()
+        .map_or("", |scenario| &scenario.about);
+    let about = wrap_paragraphs(about, 8);
+    Ok(Incident {
+        files: format!("{MONITORING}: metrics and client results"),
+        answer: format!(
+            "{}\nwas     {}\n        {about}",
+            drill.cause,
+            setup.rerun()
+        ),
+        way_to_answer: format!("raftlab drill {number} --seed {} --answer", setup.seed),
+    })
+}
+
+/// Causes the incident of a drill on etcd or hashicorp/raft, and writes its files to `dir`.
+fn real_incident(
+    drill: &Drill,
+    number: usize,
+    variant: &Variant,
+    seed: Option<u64>,
+    dir: &Path,
+) -> Result<Incident, Failure> {
+    // The cause and the script are filled in together, so that they make the same random choices.
+    let seed = seed.unwrap_or_else(super::random_seed);
+    let filled = fill(&format!("{}\n{}", drill.cause, drill.scenario), seed);
+    let (cause, script) = filled.split_once('\n').unwrap_or_default();
+    let scenario =
+        Scenario::parse("drill", script).map_err(|error| Failure::internal(error.to_string()))?;
+
+    let command = format!("raftlab drill {number}{}", variant.on.option());
+    capture(variant.start(scenario, command, Some(seed))?, dir)?;
+
+    let page = dir.join(ANSWER).join(PAGE).display().to_string();
+    Ok(Incident {
+        files: "n*.prom: metrics, once a second".into(),
+        answer: format!("{cause}\nwas     {page}"),
+        way_to_answer: page,
+    })
 }
 
 fn drills(on: BackendKind) -> Result<Vec<Drill>, Failure> {
     let parse = |text: &'static str| {
         let mut parts = text.splitn(3, '\n');
         Some(Drill {
-            page: parts.next()?,
+            alert: parts.next()?,
             cause: parts.next()?,
             scenario: parts.next()?,
         })
@@ -178,35 +217,20 @@ fn drills(on: BackendKind) -> Result<Vec<Drill>, Failure> {
     }
 }
 
-/// Simulates a drill with new seeds until its incident occurs, and writes what an operator would have to `dir`.
-fn simulate_incident(
+/// Simulates a drill with new seeds until its incident occurs. If a seed is given, only that one is tried.
+fn simulate_until_incident(
     drill: &Drill,
     variant: &Variant,
     seed: Option<u64>,
-    dir: &Path,
 ) -> Result<Record, Failure> {
-    for _ in 0..if seed.is_some() { 1 } else { TRIES } {
-        let run = simulate(
-            variant
-                .named(drill.scenario, seed.or_else(|| Some(super::random_seed())))?
-                .setup,
-        )?;
+    let tries = if seed.is_some() { 1 } else { TRIES };
+    for _ in 0..tries {
+        let seed = seed.unwrap_or_else(super::random_seed);
+        let start = variant.named(drill.scenario, Some(seed))?;
+        let run = simulate(start.setup)?;
         let report = Report::new(run.record, &run.journals);
         if is_good(&report) {
-            let mut record = report.record;
-            // The servers' events about injected faults would give away the answer.
-            record.monitoring = record.monitoring.without_faults();
-            fs::write(
-                dir.join(MONITORING),
-                serde_json::json!(record.monitoring).to_string(),
-            )?;
-            for server in record.server_names() {
-                fs::write(
-                    dir.join(format!("{server}.log")),
-                    directory::simulated_log(&record, &server),
-                )?;
-            }
-            return Ok(record);
+            return Ok(report.record);
         }
     }
     Err(Failure::data(
@@ -214,21 +238,35 @@ fn simulate_incident(
     ))
 }
 
+/// Writes what an operator would have of a simulated run to `dir`. Returns the record without its faults.
+fn save_evidence(mut record: Record, dir: &Path) -> Result<Record, Failure> {
+    // The servers' events about injected faults would give away the answer.
+    record.monitoring = record.monitoring.without_faults();
+
+    let monitoring = serde_json::json!(record.monitoring).to_string();
+    fs::write(dir.join(MONITORING), monitoring)?;
+    for server in record.server_names() {
+        let log = directory::simulated_log(&record, &server);
+        fs::write(dir.join(format!("{server}.log")), log)?;
+    }
+    Ok(record)
+}
+
 /// Runs a drill on a real system, and moves the servers' metrics pages and logs to `dir`.
 fn capture(mut start: Start, dir: &Path) -> Result<(), Failure> {
-    (start.setup.samples, start.setup.is_recorded) = (Samples::Scrapes, false);
+    start.setup.samples = Samples::Scrapes;
+    start.setup.is_recorded = false;
     let answer = dir.join(ANSWER);
-    let Record {
-        stopped,
-        fired,
-        expectations,
-        ..
-    } = start.run_in(&answer)?.record;
+    let record = start.run_in(&answer)?.record;
     directory::tidy(&answer, false);
+
     // The verdict needs journals, which a drill does not record. Check only that the incident happened as scripted.
-    let has_fired = fired.iter().flatten().all(|count| count.fired > 0);
-    if stopped.is_some() || !has_fired || expectations.iter().any(|expectation| !expectation.holds)
-    {
+    let all_fired = record.fired.iter().flatten().all(|count| count.fired > 0);
+    let all_hold = record
+        .expectations
+        .iter()
+        .all(|expectation| expectation.holds);
+    if record.stopped.is_some() || !all_fired || !all_hold {
         let message = format!(
             "the incident did not happen: see {}, and try again",
             answer.join(PAGE).display()
@@ -238,6 +276,7 @@ fn capture(mut start: Start, dir: &Path) -> Result<(), Failure> {
             message,
         });
     }
+
     for file in fs::read_dir(answer.join(SCRAPES))?.flatten() {
         fs::rename(file.path(), dir.join(file.file_name()))?;
     }
@@ -249,18 +288,25 @@ fn capture(mut start: Start, dir: &Path) -> Result<(), Failure> {
 fn fill(template: &str, seed: u64) -> String {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let position = rng.next_u32() as usize;
-    let range = |part: &str| -> Option<(u32, u32)> {
-        let (from, to) = part.split_once("..")?;
-        from.parse().ok().zip(to.parse().ok())
-    };
-    let choose = |(at, part): (usize, &str)| match range(part) {
-        _ if at % 2 == 0 => part.to_string(),
-        Some((from, to)) => (from + rng.next_u32() % (to - from + 1)).to_string(),
-        None => part
-            .split('|')
-            .nth(position % part.split('|').count())
-            .unwrap_or_default()
-            .to_string(),
-    };
-    template.split(['{', '}']).enumerate().map(choose).collect()
+
+    // The pieces alternate between plain text and the contents of braces.
+    let mut filled = String::new();
+    for (index, piece) in template.split(['{', '}']).enumerate() {
+        if index % 2 == 0 {
+            filled += piece;
+        } else if let Some((low, high)) = parse_range(piece) {
+            let number = low + rng.next_u32() % (high - low + 1);
+            filled += &number.to_string();
+        } else {
+            let alternatives: Vec<_> = piece.split('|').collect();
+            filled += alternatives[position % alternatives.len()];
+        }
+    }
+    filled
+}
+
+/// Parses the bounds of a range such as `1..9`.
+fn parse_range(text: &str) -> Option<(u32, u32)> {
+    let (low, high) = text.split_once("..")?;
+    Some((low.parse().ok()?, high.parse().ok()?))
 }

@@ -20,20 +20,21 @@ const EXAMPLES: &str = "\
 Examples:
   raftlab serve                        Break a cluster in your browser
   raftlab run truncated                See a leader lose an uncommitted entry
-  raftlab up                           Start three servers; in another terminal:
+  raftlab up                           Start three servers. In another terminal:
   raftlab put greeting hello             write a value
-  raftlab kill leader                    `do` can be left out
-  raftlab diagnose 10.0.0.1:2379       Find out what ails an etcd cluster
-  raftlab check weaken persist-vote    Disable a rule of Raft, see what breaks
+  raftlab kill leader                    crash the leader (`do` is optional)
+  raftlab diagnose 10.0.0.1:2379       Find out what is wrong with your etcd
+  raftlab check weaken persist-vote    Disable a rule of Raft to see what breaks
 
 Exit codes:
-   0  VERIFIED, or done               20  UNEXPECTED: an `expect` line failed
+   0  VERIFIED, or success            20  UNEXPECTED: an `expect` line failed
    2  Wrong arguments                 65  Invalid input
    3  INCOMPLETE: undecided           69  No cluster is running, or no leader
-  12  VIOLATED: a property is broken  70  ERROR: the run could not go on
+  12  VIOLATED: a property is broken  70  ERROR: the run could not continue
   15  VACUOUS: too little happened    74  File or network error
 
-For your shell: `raftlab completions bash`, `raftlab man`.";
+`raftlab completions bash` prints a completion script for your shell, and
+`raftlab man` prints the manual page.";
 
 /// Words that people try, and the command that does what they mean.
 const HINTS: [(&[&str], &str); 10] = [
@@ -57,10 +58,10 @@ pub fn grouped(program: clap::Command) -> clap::Command {
     let mut groups = String::new();
     for (heading, names) in GROUPS {
         let _ = writeln!(groups, "\n{heading}:");
-        for command in names
+        let commands = names
             .iter()
-            .filter_map(|name| program.find_subcommand(name))
-        {
+            .filter_map(|name| program.find_subcommand(name));
+        for command in commands {
             let about = command.get_about().unwrap_or_default();
             let _ = writeln!(groups, "  {:12}{about}", command.get_name());
         }
@@ -73,36 +74,32 @@ pub fn grouped(program: clap::Command) -> clap::Command {
 /// Returns the help text of the language, with a line for each form.
 pub fn lines() -> String {
     const WIDTH: usize = 36;
-    let line = |(usage, about): Syntax| {
-        let break_line = if usage.len() > WIDTH {
-            format!("\n  {:WIDTH$}", "")
-        } else {
-            String::new()
-        };
-        format!(
-            "  {usage:WIDTH$}{break_line}  {}\n",
-            wrap_words(about, WIDTH + 4)
-        )
-    };
-    let section = |(heading, forms): (&str, Vec<Syntax>)| {
-        format!(
-            "\n{heading}:\n{}",
-            forms.into_iter().map(line).collect::<String>()
-        )
-    };
-    "SERVER is n1, `leader`, or `follower`: the first running server that is not the leader.\n"
-        .to_string()
-        + &syntax().map(section).concat()
+
+    let mut text = String::from(
+        "SERVER is a name such as n1, or `leader`, or `follower` for the first running server that is not the leader.\n",
+    );
+    for (heading, forms) in syntax() {
+        let _ = writeln!(text, "\n{heading}:");
+        for (usage, about) in forms {
+            let _ = write!(text, "  {usage:WIDTH$}");
+            // A long form has its description on the next line.
+            if usage.len() > WIDTH {
+                let _ = write!(text, "\n  {:WIDTH$}", "");
+            }
+            let _ = writeln!(text, "  {}", wrap_words(about, WIDTH + 4));
+        }
+    }
+    text
 }
 
 /// Returns the forms of commands and faults, each with its first word.
 fn forms() -> Vec<(&'static str, Syntax)> {
     let [(_, commands), (_, faults), ..] = syntax();
-    commands
-        .into_iter()
-        .chain(faults)
-        .map(|form| (form.0.split(' ').next().unwrap_or_default(), form))
-        .collect()
+    let with_verb = |(usage, about): Syntax| {
+        let verb = usage.split(' ').next().unwrap_or_default();
+        (verb, (usage, about))
+    };
+    commands.into_iter().chain(faults).map(with_verb).collect()
 }
 
 /// Returns the help text that a scenario line asks for with `--help`, or `None` if the line is to be carried out.
@@ -122,6 +119,7 @@ pub fn of_line(line: &[String]) -> Result<Option<String>, Failure> {
             suggestion(first)
         )));
     };
+
     let is_asked = line.iter().any(|word| word == "--help" || word == "-h");
     Ok(is_asked.then(|| fit(&format!("Usage: raftlab {usage}\n\n  {about}\n"))))
 }
@@ -134,9 +132,11 @@ fn suggestion(word: &str) -> String {
     if library::SCENARIOS.iter().any(|(name, _)| *name == word) {
         return format!("; try `raftlab run {word}`");
     }
+
     let commands = GROUPS.iter().flat_map(|(_, names)| names.iter().copied());
     let similar = similar(word, commands.chain(forms().iter().map(|(verb, _)| *verb)));
-    similar.first().map_or(String::new(), |name| {
-        format!("; did you mean `raftlab {name}`?")
-    })
+    match similar.first() {
+        Some(name) => format!("; did you mean `raftlab {name}`?"),
+        None => String::new(),
+    }
 }

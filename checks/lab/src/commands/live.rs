@@ -12,7 +12,7 @@ use raftlab_node::chaos::FaultCount;
 use raftlab_runner::Setup;
 use raftlab_runner::cluster::Cluster;
 use raftlab_scenario::plan::Plan;
-use raftlab_scenario::{Command, Fault, Member, Target, Time};
+use raftlab_scenario::{Command, Fault, Member, Time};
 use raftlab_units::{Failure, exit};
 
 use super::start::{BackendKind, RunOptions, Start};
@@ -21,7 +21,7 @@ use crate::random::RandomArgs;
 /// Arguments of `raftlab up`.
 #[derive(Clone, Debug, Args)]
 pub(super) struct UpArgs {
-    /// Initial number of servers
+    /// Number of servers to start with
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=9))]
     nodes: u64,
     #[command(flatten)]
@@ -34,12 +34,15 @@ pub(super) fn up(
     common: &Common,
     console: &Console,
 ) -> Result<u8, Failure> {
-    if let (None, Ok(Connection { dir, .. })) = (&common.out, Connection::open(None)) {
+    if common.out.is_none()
+        && let Ok(Connection { dir, .. }) = Connection::open(None)
+    {
         return Err(Failure::data(format!(
             "a cluster is already running in {}: stop it with `raftlab down`, or start this one with --dir DIR",
             dir.display()
         )));
     }
+
     let setup = Setup {
         command: format!("raftlab up --nodes {nodes}"),
         ..Setup::by_hand(*nodes)
@@ -51,28 +54,30 @@ pub(super) fn up(
 
 /// Returns what a person can do with a cluster that has just started.
 pub(super) fn first_steps(cluster: &Cluster, dir: &Path) -> String {
-    let endpoints: Vec<_> = cluster
-        .run
-        .record()
-        .servers
+    let addresses = cluster.run.record().servers.clone();
+    let endpoints: Vec<_> = addresses
         .values()
         .flatten()
         .map(ToString::to_string)
         .collect();
     let page =
         crate::serve::in_background(dir).unwrap_or_else(|error| format!("no web page: {error}"));
-    let (dir, first, all, next) = (
-        dir.display(),
-        &endpoints[0],
-        endpoints.join(","),
-        cluster.run.next_name(),
-    );
-    format!(
-        "run     {dir}\nwatch   {page}\nlook    http://{first}/status\nclients {all}\ntry     raftlab put greeting hello\n        \
-         raftlab status\n        raftlab load 8 clients for 10s\n        raftlab kill leader\n        \
-         raftlab start all\n        raftlab add {next}\n        raftlab do --help\n\
-         end     raftlab down, or Ctrl-C: then the run is checked",
-    )
+
+    let lines: [&str; _] = [
+        &format!("run     {}", dir.display()),
+        &format!("watch   {page}"),
+        &format!("look    http://{}/status", endpoints[0]),
+        &format!("clients {}", endpoints.join(",")),
+        "try     raftlab put greeting hello",
+        "        raftlab status",
+        "        raftlab load 8 clients for 10s",
+        "        raftlab kill leader",
+        "        raftlab start all",
+        &format!("        raftlab add {}", cluster.run.next_name()),
+        "        raftlab do --help",
+        "end     raftlab down, or Ctrl-C: then the run is checked",
+    ];
+    lines.join("\n")
 }
 
 /// `raftlab random --on WHERE`: random faults under load, on real processes.
@@ -85,13 +90,15 @@ pub(super) fn soak(args: &RandomArgs, common: &Common, console: &Console) -> Res
         ..
     } = args;
     let seed = common.seed.unwrap_or_else(super::random_seed);
+
     let command = format!(
         "raftlab random --on {on} --for {} --nodes {nodes}",
         Time(*duration)
     );
+    let plan = Plan::real(seed, *duration, *nodes);
     let setup = Setup {
         command,
-        ..Setup::new(Plan::real(seed, *duration, *nodes).scenario())
+        ..Setup::new(plan.scenario())
     };
     Start::new(*on, setup, Some(seed))
         .with(run)
@@ -104,6 +111,7 @@ pub(super) fn execute(words: &[String], common: &Common, console: &Console) -> R
         console.print(&help);
         return Ok(exit::OK);
     }
+
     let line = &words.join(" ");
     // A mistake is reported even if no cluster is running.
     if let Err(mistake) = Command::parse_line(line) {
@@ -125,13 +133,13 @@ pub(super) fn send(line: &str, common: &Common, console: &Console) -> Result<u8,
     let mut connection = Connection::open(common.out.as_deref())?;
     let mut reply = connection.send(line)?;
     loop {
-        console.print(&match &reply {
-            reply if common.write_out == WriteOut::Json => {
-                format!("{}\n", serde_json::json!(reply))
-            }
-            Reply::Done { .. } if common.quiet => String::new(),
-            reply => text(reply),
-        });
+        let is_silent = common.quiet && matches!(reply, Reply::Done { .. });
+        if common.write_out == WriteOut::Json {
+            console.print(&format!("{}\n", serde_json::json!(reply)));
+        } else if !is_silent {
+            console.print(&text(&reply));
+        }
+
         match reply {
             Reply::Second(_) => reply = connection.receive()?,
             Reply::Refused { exit, message } => return Err(Failure { exit, message }),
@@ -160,42 +168,32 @@ pub fn text(reply: &Reply) -> String {
 
 /// Describes what a command has done, such as "killed n2 (the leader)".
 fn describe(command: &Command, leader: Option<NodeId>) -> String {
-    let done = |verb: &str, server: &Target| {
-        format!(
-            "{verb} {server}{}",
-            if leader.is_some() {
-                " (the leader)"
-            } else {
-                ""
-            }
-        )
+    let role = if leader.is_some() {
+        " (the leader)"
+    } else {
+        ""
     };
     match command {
-        Command::Fault(Fault::Kill(server)) => done("killed", server),
-        Command::Fault(Fault::Stop(server)) => done("stopped", server),
-        Command::Fault(Fault::Isolate(server)) => done("isolated", server),
+        Command::Fault(Fault::Kill(server)) => format!("killed {server}{role}"),
+        Command::Fault(Fault::Stop(server)) => format!("stopped {server}{role}"),
+        Command::Fault(Fault::Isolate(server)) => format!("isolated {server}{role}"),
         Command::Fault(Fault::Start(Some(server))) => format!("started {server}"),
         Command::Fault(Fault::Start(None)) => "started all stopped servers".into(),
         Command::Fault(Fault::Heal) => "healed all links, disks and clocks".into(),
         Command::Member(Member::Add(server)) => format!("added {server} as a voter"),
-        Command::Member(Member::Remove(server)) => done("removed", server),
+        Command::Member(Member::Remove(server)) => format!("removed {server}{role}"),
         Command::Member(Member::MoveLeader(server)) => format!("{server} is the leader now"),
-        _ => {
-            format!("done: {command}")
-                + &leader.map_or(String::new(), |leader| format!(" (leader: {leader})"))
-        }
+        // Any other command is repeated in the words of the scenario language.
+        _ => match leader {
+            Some(leader) => format!("done: {command} (leader: {leader})"),
+            None => format!("done: {command}"),
+        },
     }
 }
 
-fn status_text(
-    RunStatus {
-        dir,
-        servers,
-        done,
-        declared,
-    }: &RunStatus,
-) -> String {
-    let mut text = format!("run  {}\n", dir.display());
+fn status_text(status: &RunStatus) -> String {
+    let mut text = format!("run  {}\n", status.dir.display());
+
     for ServerStatus {
         server,
         http,
@@ -203,7 +201,7 @@ fn status_text(
         role,
         commit,
         faults,
-    } in servers
+    } in &status.servers
     {
         let pid = pid.map_or("-".to_string(), |pid| pid.to_string());
         let commit = commit.map_or("-".to_string(), |commit| commit.to_string());
@@ -211,25 +209,27 @@ fn status_text(
             text,
             "  {server:3} {role:24} commit {commit:6} pid {pid:7}  http://{http}"
         );
-        text.extend(faults.iter().map(|fault| format!("         {fault}\n")));
+        for fault in faults {
+            let _ = writeln!(text, "         {fault}");
+        }
     }
-    for FaultCount { fault, fired } in declared {
+
+    for FaultCount { fault, fired } in &status.declared {
         let _ = writeln!(text, "  injected: {fault}: took effect {fired} times");
     }
-    text + &format!("clients: {done} successful operations\n")
+    text + &format!("clients: {} successful operations\n", status.done)
 }
 
 /// Returns the running cluster's addresses for clients, separated by commas.
 pub fn endpoints() -> Option<String> {
-    let Reply::Status(status) = Connection::open(None).ok()?.send(STATUS).ok()? else {
+    let mut connection = Connection::open(None).ok()?;
+    let Ok(Reply::Status(status)) = connection.send(STATUS) else {
         return None;
     };
-    Some(
-        status
-            .servers
-            .iter()
-            .map(|server| server.http.to_string())
-            .collect::<Vec<_>>()
-            .join(","),
-    )
+    let addresses: Vec<_> = status
+        .servers
+        .iter()
+        .map(|server| server.http.to_string())
+        .collect();
+    Some(addresses.join(","))
 }

@@ -14,35 +14,29 @@ use super::start::{is_good, print_verdict};
 /// Arguments of `raftlab report`.
 #[derive(Clone, Debug, Args)]
 pub struct ReportArgs {
-    /// Directory of a run, or one with the journals of all servers (`raftlab-server --record DIR`)
+    /// The directory of a run, or a directory with the journals of all servers (see `raftlab-server --record DIR`)
     dir: PathBuf,
-    /// For journals alone: a process that was killed, so its journal may end abruptly. `n1-2` is the second start of n1
+    /// Name a process that was killed, so that its journal may end abruptly. For example, `n1-2` is the second start of
+    /// n1. Only for journals that are not part of a run
     #[arg(long, value_name = "INCARNATION", value_parser = incarnation)]
     killed: Vec<IncarnationId>,
 }
 
 /// Checks a run, or the journals of servers that were started by hand.
 pub fn report(ReportArgs { dir, killed }: ReportArgs, console: &Console) -> Result<u8, Failure> {
-    let mut files = fs_err::read_dir(&dir).into_iter().flatten().flatten();
-    if files.any(|file| file.file_name().to_str().and_then(journal::named).is_some()) {
-        let options = Options {
-            killed: killed.into_iter().collect(),
-            ..Options::default()
-        };
-        let replayed = journals::judge(&Journals::Directory(dir), &options);
-        replayed
-            .findings
-            .iter()
-            .for_each(|finding| console.print(&fit(&format!("✗ {finding}\n"))));
-        return Ok(print_verdict(replayed.verdict, replayed.summary(), console));
+    let is_journal = |name: &str| journal::named(name).is_some();
+    if directory::entries(&dir).any(|file| file.file_name().to_str().is_some_and(is_journal)) {
+        return Ok(check_journals(dir, killed, console));
     }
     if !killed.is_empty() {
         return Err(Failure::usage(
             "a run knows which processes it killed: leave out --killed",
         ));
     }
+
     let report = directory::judge(&dir)?;
     directory::save_report(&dir, &report)?;
+
     if !is_good(&report) {
         // The text is long, and what is wrong must not hide at its end.
         console.print(&format!(
@@ -60,6 +54,19 @@ pub fn report(ReportArgs { dir, killed }: ReportArgs, console: &Console) -> Resu
         &report.verdict.summary(),
         console,
     ))
+}
+
+/// Checks the journals of servers that were started by hand. Returns the exit code.
+fn check_journals(dir: PathBuf, killed: Vec<IncarnationId>, console: &Console) -> u8 {
+    let options = Options {
+        killed: killed.into_iter().collect(),
+        ..Options::default()
+    };
+    let replayed = journals::judge(&Journals::Directory(dir), &options);
+    for finding in &replayed.findings {
+        console.print(&fit(&format!("✗ {finding}\n")));
+    }
+    print_verdict(replayed.verdict, replayed.summary(), console)
 }
 
 fn incarnation(text: &str) -> Result<IncarnationId, String> {

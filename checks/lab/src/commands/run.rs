@@ -1,12 +1,13 @@
 //! `raftlab run`: runs one scenario or all of them, in the simulator or on processes.
 
-use std::sync::atomic::Ordering;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::{Args, CommandFactory};
 use raftlab_cli::Common;
 use raftlab_cli::console::{Console, fit, wrap_words};
 use raftlab_live::directory::PAGE;
-use raftlab_live::processes::{etcd, hashicorp};
+use raftlab_live::processes::{Launcher, etcd, hashicorp};
 use raftlab_live::supervise;
 use raftlab_runner::{Setup, Verdict};
 use raftlab_scenario::{Command, Scenario};
@@ -29,11 +30,12 @@ const MEASURING: [&str; 2] = ["failover", "reads"];
 #[derive(Clone, Debug, Args)]
 #[command(after_long_help = super::help::lines())]
 pub struct RunArgs {
-    /// File, name of a built-in scenario, or `all` of them; without it, they are listed
+    /// A scenario file, the name of a built-in scenario, or `all` to run every built-in one. Leave it out to list them
     scenario: Option<String>,
     #[command(flatten)]
     variant: Variant,
-    /// With `all`: number of scenarios at the same time [default: one per processor; 4 with --on udp, 1 with --on etcd or hashicorp]
+    /// With `all`, the number of scenarios to run at the same time [default: one per processor in the simulator, 4 on
+    /// udp, 1 on etcd and hashicorp]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=16))]
     jobs: Option<u8>,
     #[command(flatten)]
@@ -46,7 +48,7 @@ pub struct Variant {
     /// Where the servers run
     #[arg(long, value_enum, default_value_t, value_name = "WHERE")]
     pub on: BackendKind,
-    /// Change the scenario: servers=5, etcd=PATH, or a flag of `raftlab server`, such as pre-vote=off
+    /// Change a setting of the scenario: servers=5, etcd=PATH, or any flag of `raftlab server`, such as pre-vote=off
     #[arg(long, value_name = "KEY=VALUE")]
     pub set: Vec<String>,
 }
@@ -55,18 +57,14 @@ pub struct Variant {
 pub fn run(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     match args.scenario.as_deref() {
         Some("all") => all(args, common, console),
-        Some(name) => args
-            .variant
-            .named(name, common.seed)?
-            .with(&args.options)
-            .run(common, console),
+        Some(name) => {
+            let start = args.variant.named(name, common.seed)?;
+            start.with(&args.options).run(common, console)
+        }
         None => {
             for (name, _) in SCENARIOS {
-                console.print(&fit(&format!(
-                    "{}  {}\n",
-                    padded(name),
-                    library::find(name)?.title()
-                )));
+                let scenario = library::find(name)?;
+                console.print(&fit(&format!("{}  {}\n", padded(name), scenario.title())));
             }
             console.note("\nRun one: raftlab run truncated");
             Ok(exit::OK)
@@ -76,76 +74,30 @@ pub fn run(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Fai
 
 /// Runs all scenarios, and prints a line for each when it ends. The exit code is that of the worst verdict.
 fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    let prepare = |(name, _): &(&'static str, _)| {
-        Ok((
-            *name,
-            args.variant.named(name, common.seed)?.with(&args.options),
-        ))
-    };
-    let starts = SCENARIOS
-        .iter()
-        .map(prepare)
-        .collect::<Result<Vec<_>, Failure>>()?;
-    let (parent, interrupted) = (
-        start::directory(common, "run-all")?,
-        supervise::interrupted()?,
-    );
-    let run = |(name, start): &(&str, Start)| {
-        let padded = padded(name);
-        let print = |mark, text: &str| {
-            console.print(&format!(
-                "{mark} {padded}  {}\n",
-                wrap_words(text, padded.len() + 4)
-            ));
-        };
-        if let Some(why) = start.why_unsupported() {
-            print('·', &why);
-            return None;
-        }
-        let dir = parent.join(name);
-        let result = (!interrupted.load(Ordering::Relaxed)).then(|| start.run_in(&dir));
-        let (verdict, summary) = match result {
-            Some(Ok(report)) => {
-                start.trim(&dir, &report);
-                (report.verdict.verdict, report.verdict.summary())
-            }
-            Some(Err(failure)) => (Verdict::Error, failure.message),
-            None => (Verdict::Incomplete, "not run: interrupted".into()),
-        };
-        let prefix = if verdict == Verdict::Verified {
-            String::new()
+    // Mistakes are reported before a directory is created.
+    let mut together = Vec::new();
+    let mut alone = Vec::new();
+    for (name, _) in SCENARIOS.iter().copied() {
+        let start = args.variant.named(name, common.seed)?.with(&args.options);
+        if MEASURING.contains(&name) {
+            alone.push((name, start));
         } else {
-            format!("{verdict}: ")
-        };
-        print(
-            if verdict.exit() == exit::OK {
-                '✔'
-            } else {
-                '✗'
-            },
-            &(prefix + &summary),
-        );
-        let title = start.setup.scenario.as_ref().map_or("", Scenario::title);
-        Some(Part::of_run(
-            name,
-            &format!("`{name}` {title}"),
-            verdict,
-            &summary,
-        ))
-    };
-    // For rayon, 0 is a thread for each processor.
-    let jobs = args.jobs.map(usize::from).or(args
-        .variant
-        .on
-        .launcher()
-        .map(raftlab_live::processes::Launcher::jobs));
+            together.push((name, start));
+        }
+    }
+    let parent = start::directory(common, "run-all")?;
+    let interrupted = supervise::interrupted()?;
+
+    let default_jobs = args.variant.on.launcher().map(Launcher::jobs);
+    let jobs = args.jobs.map(usize::from).or(default_jobs);
+    // For rayon, 0 means a thread for each processor.
     let pool = rayon::ThreadPoolBuilder::new()
         .num_threads(jobs.unwrap_or(0))
-        .build();
-    let pool = pool.map_err(|error| Failure::io(error.to_string()))?;
-    let (alone, together): (Vec<_>, Vec<_>) = starts
-        .into_iter()
-        .partition(|(name, _)| MEASURING.contains(name));
+        .build()
+        .map_err(|error| Failure::io(error.to_string()))?;
+
+    let run =
+        |(name, start): &(&str, Start)| run_one_of_all(name, start, &parent, &interrupted, console);
     let mut parts: Vec<_> = pool.install(|| {
         together
             .par_iter()
@@ -154,32 +106,83 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
             .collect()
     });
     parts.extend(alone.iter().filter_map(run));
+
     let intro = "Each scenario breaks a cluster in one way. Open its story to see every step with its reason.";
+    let page = parent.join(PAGE);
     fs_err::write(
-        parent.join(PAGE),
+        &page,
         overview::page("All scenarios", &[intro.into()], &parts),
     )?;
-    console.print(&format!("page    {}\n", parent.join(PAGE).display()));
-    Ok(parts
-        .iter()
-        .filter_map(|part| part.verdict)
-        .fold(Verdict::Verified, Verdict::worse)
-        .exit())
+    console.print(&format!("page    {}\n", page.display()));
+
+    let verdicts = parts.iter().filter_map(|part| part.verdict);
+    Ok(verdicts.fold(Verdict::Verified, Verdict::worse).exit())
 }
 
-/// Returns a name with spaces up to the length of the longest name of a scenario.
+/// Runs one scenario of `run all` in a directory below `parent`, and prints its line. Returns its part of the page, or
+/// `None` if the servers do not support the scenario.
+fn run_one_of_all(
+    name: &str,
+    start: &Start,
+    parent: &Path,
+    interrupted: &AtomicBool,
+    console: &Console,
+) -> Option<Part> {
+    let padded = padded(name);
+    let print = |mark, text: &str| {
+        let text = wrap_words(text, padded.len() + 4);
+        console.print(&format!("{mark} {padded}  {text}\n"));
+    };
+    if let Some(why) = start.why_unsupported() {
+        print('·', &why);
+        return None;
+    }
+
+    let dir = parent.join(name);
+    let (verdict, summary) = if interrupted.load(Ordering::Relaxed) {
+        (Verdict::Incomplete, "not run: interrupted".into())
+    } else {
+        match start.run_in(&dir) {
+            Ok(report) => {
+                start.trim(&dir, &report);
+                (report.verdict.verdict, report.verdict.summary())
+            }
+            Err(failure) => (Verdict::Error, failure.message),
+        }
+    };
+
+    let mark = if verdict.exit() == exit::OK {
+        '✔'
+    } else {
+        '✗'
+    };
+    if verdict == Verdict::Verified {
+        print(mark, &summary);
+    } else {
+        print(mark, &format!("{verdict}: {summary}"));
+    }
+
+    let title = start.setup.scenario.as_ref().map_or("", Scenario::title);
+    let heading = format!("`{name}` {title}");
+    Some(Part::of_run(name, &heading, verdict, &summary))
+}
+
+/// Pads a name with spaces to the length of the longest name of a scenario.
 fn padded(name: &str) -> String {
-    format!(
-        "{name:0$}",
-        SCENARIOS
-            .iter()
-            .map(|(name, _)| name.len())
-            .max()
-            .unwrap_or(0)
-    )
+    let lengths = SCENARIOS.iter().map(|(name, _)| name.len());
+    let width = lengths.max().unwrap_or(0);
+    format!("{name:width$}")
 }
 
 impl Variant {
+    /// Returns the variant that changes no setting.
+    pub fn plain(on: BackendKind) -> Variant {
+        Variant {
+            on,
+            set: Vec::new(),
+        }
+    }
+
     /// Prepares the run of a built-in scenario, or of a file.
     pub fn named(&self, name: &str, seed: Option<u64>) -> Result<Start, Failure> {
         let command = format!(
@@ -197,21 +200,19 @@ impl Variant {
         command: String,
         seed: Option<u64>,
     ) -> Result<Start, Failure> {
-        if let Some(Command::Up { servers, flags }) =
-            scenario.steps.first_mut().map(|step| &mut step.command)
+        if let Some(first) = scenario.steps.first_mut()
+            && let Command::Up { servers, flags } = &mut first.command
         {
-            self.set
-                .iter()
-                .try_for_each(|setting| apply(setting, servers, flags))?;
+            for setting in &self.set {
+                apply(setting, servers, flags)?;
+            }
         }
-        Ok(Start::new(
-            self.on,
-            Setup {
-                command,
-                ..Setup::new(scenario)
-            },
-            seed,
-        ))
+
+        let setup = Setup {
+            command,
+            ..Setup::new(scenario)
+        };
+        Ok(Start::new(self.on, setup, seed))
     }
 }
 
@@ -225,22 +226,25 @@ pub fn options(option: &str, values: &[String]) -> String {
 
 /// Applies a value of `--set` to the line `up` of a scenario.
 fn apply(setting: &str, servers: &mut u64, flags: &mut Vec<String>) -> Result<(), Failure> {
-    let no_value = || Failure::usage(format!("`--set {setting}` has no value: write KEY=VALUE"));
-    let (key, value) = setting.split_once('=').ok_or_else(no_value)?;
+    let Some((key, value)) = setting.split_once('=') else {
+        return Err(Failure::usage(format!(
+            "`--set {setting}` has no value: write KEY=VALUE"
+        )));
+    };
+
     if key == "servers" {
-        let number = value
-            .parse()
-            .ok()
-            .filter(|number| (1..=SERVERS_MAX).contains(number));
-        let invalid = || {
-            Failure::usage(format!(
+        let Ok(number @ 1..=SERVERS_MAX) = value.parse() else {
+            return Err(Failure::usage(format!(
                 "`{value}` is not a number of servers from 1 to {SERVERS_MAX}"
-            ))
+            )));
         };
-        *servers = number.ok_or_else(invalid)?;
+        *servers = number;
         return Ok(());
     }
-    let (key, server) = (key.replace('_', "-"), Flags::command());
+
+    // Any other key is a flag of the server, or chooses the program of another system.
+    let key = key.replace('_', "-");
+    let server = Flags::command();
     let mut known: Vec<_> = server
         .get_arguments()
         .filter_map(clap::Arg::get_long)
@@ -251,6 +255,7 @@ fn apply(setting: &str, servers: &mut u64, flags: &mut Vec<String>) -> Result<()
     if !known.contains(&key.as_str()) {
         return Err(Failure::usage(unknown("key of --set", &key, known)));
     }
+
     let value = match value {
         "on" => "true",
         "off" => "false",

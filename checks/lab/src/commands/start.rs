@@ -1,5 +1,6 @@
 //! Starts a run on any backend, and prints it as it happens. All commands with a cluster of their own share this.
 
+use std::io::{Write, stdout};
 use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
 
@@ -15,7 +16,7 @@ use raftlab_live::supervise;
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::record::Entry;
 use raftlab_runner::recording::Listener;
-use raftlab_runner::transcript::{INDENT, Line, Narrator};
+use raftlab_runner::transcript::{INDENT, Narrator};
 use raftlab_runner::{Report, Setup, Verdict};
 use raftlab_units::Failure;
 
@@ -30,29 +31,30 @@ const RUN_BYTES_MAX: u64 = 20_000_000;
 )]
 #[strum(serialize_all = "lowercase")]
 pub enum BackendKind {
-    /// Simulator, in virtual time
+    /// In the simulator, in virtual time
     #[default]
     Sim,
-    /// Processes on this machine, over UDP
+    /// As processes on this machine that talk over UDP
     Udp,
-    /// etcd on this machine
+    /// As etcd processes on this machine
     Etcd,
-    /// hashicorp/raft, the library of Consul, on this machine
+    /// As processes on this machine that use hashicorp/raft, the library of Consul
     Hashicorp,
 }
 
 /// Options that `up`, `run`, `demo` and `random` share.
 #[derive(Clone, Debug, Default, Args)]
 pub struct RunOptions {
-    /// Do not record the servers' inputs (journals): saves disk space, but they cannot be replayed and checked
+    /// Do not record the servers' inputs in journals. This saves disk space, but the run cannot be replayed and checked
     #[arg(long)]
     pub no_record: bool,
     /// Keep the servers' data directories, and recordings above 20 MB, even if nothing went wrong
     #[arg(long)]
     pub keep_data: bool,
-    /// Additional flags for each server, such as `-- --read-mode lease`: see `raftlab server --help`. The simulator also
-    /// takes `--link-latency 1ms..5ms`, `--sync-latency 1ms..5ms` and `--buggify 20s`. `--buggify` makes rare delays and failures
-    /// inside the servers frequent for that long, so an expectation with a time limit may fail
+    /// Additional flags for each server, such as `-- --read-mode lease` (see `raftlab server --help`). The simulator also
+    /// accepts `--link-latency 1ms..5ms`, `--sync-latency 1ms..5ms` and `--buggify 20s`. For the given time, `--buggify`
+    /// makes delays and failures inside the servers frequent that are otherwise rare, so an expectation with a time limit
+    /// may fail
     #[arg(last = true, value_name = "SERVER FLAGS")]
     pub flags: Vec<String>,
 }
@@ -127,9 +129,9 @@ impl Start {
 
     /// Returns why the servers cannot run the scenario, such as a fault that cannot be injected. `None` if they can.
     pub fn why_unsupported(&self) -> Option<String> {
-        self.on
-            .launcher()?
-            .why_unsupported(self.setup.scenario.as_ref()?, &self.setup.flags)
+        let launcher = self.on.launcher()?;
+        let scenario = self.setup.scenario.as_ref()?;
+        launcher.why_unsupported(scenario, &self.setup.flags)
     }
 
     /// Checks that this machine has everything that the run needs.
@@ -140,12 +142,13 @@ impl Start {
                 message,
             });
         }
-        let Setup {
-            scenario, flags, ..
-        } = &self.setup;
-        self.on.launcher().map_or(Ok(()), |launcher| {
-            launcher.check_machine(scenario.as_ref(), flags)
-        })
+
+        match self.on.launcher() {
+            Some(launcher) => {
+                launcher.check_machine(self.setup.scenario.as_ref(), &self.setup.flags)
+            }
+            None => Ok(()),
+        }
     }
 
     /// Carries out the run, and prints its transcript and its verdict. Returns the exit code.
@@ -154,54 +157,39 @@ impl Start {
             return Ok(print_verdict(Verdict::Incomplete, &why, console));
         }
         self.check()?;
+
         let scenario = self.setup.scenario.as_ref();
         let dir = directory(common, scenario.map_or("up", |scenario| &scenario.name))?;
-        let (print, mut narrator) = (printer(common), Narrator::default());
+        let print = printer(common);
         if let Some(scenario) = scenario {
             let marks = "» line of the scenario · ✔ as expected · ✗ fault · + other change";
             let about = wrap_paragraphs(&scenario.about, 0);
-            print(
-                fit(&format!(
-                    "{about}\n\nrun     {}\nmarks   {marks}",
-                    dir.display()
-                ))
-                .trim_start(),
-            );
+            let heading = format!("{about}\n\nrun     {}\nmarks   {marks}", dir.display());
+            print(fit(&heading).trim_start());
         }
-        let listener = move |entry: &Entry| {
-            for line in narrator.tell(entry) {
-                // In a pipe, each fact stays on one line.
-                let text = if known_width().is_some() {
-                    wrap_words(&line.text, INDENT)
-                } else {
-                    line.text
-                };
-                print(&Line { text, ..line }.to_string());
-            }
-        };
+
+        // A cluster without a scenario is controlled by hand, so its user is told how.
         let greet = |cluster: &Cluster| {
             if cluster.run.setup.scenario.is_none() {
                 print(&super::live::first_steps(cluster, &dir));
             }
         };
-        let report = self.carry_out(&dir, Box::new(listener), &greet)?;
+        let report = self.carry_out(&dir, transcript_printer(print), &greet)?;
         self.trim(&dir, &report);
+
         if common.write_out == WriteOut::Json {
             console.print(&report.json());
             return Ok(report.verdict.verdict.exit());
         }
-        report
-            .record
-            .measured
-            .table(text_width())
-            .iter()
-            .for_each(|line| print(line));
-        report
-            .verdict
-            .checks
-            .iter()
-            .filter(|check| !check.is_good())
-            .for_each(|check| print(&fit(&format!("  {check}"))));
+
+        for line in report.record.measured.table(text_width()) {
+            print(&line);
+        }
+        for check in &report.verdict.checks {
+            if !check.is_good() {
+                print(&fit(&format!("  {check}")));
+            }
+        }
         console.print(&format!("report  {}\n", dir.join(PAGE).display()));
         let exit = print_verdict(report.verdict.verdict, &report.verdict.summary(), console);
         console.print(&rerun(&self.setup.rerun()));
@@ -227,7 +215,10 @@ impl Start {
                 supervise::run(launcher, dir, self.setup.clone(), listener, on_leader)
             }
         };
-        directory::tidy(dir, self.keeps_data || !result.as_ref().is_ok_and(is_good));
+
+        // The servers' data is evidence if anything went wrong.
+        let went_well = result.as_ref().is_ok_and(is_good);
+        directory::tidy(dir, self.keeps_data || !went_well);
         result
     }
 
@@ -257,6 +248,20 @@ pub fn print_verdict(verdict: Verdict, explanation: &str, console: &Console) -> 
     verdict.exit()
 }
 
+/// Returns a listener that prints the transcript of a run as it happens.
+fn transcript_printer(print: fn(&str)) -> Listener {
+    let mut narrator = Narrator::default();
+    Box::new(move |entry: &Entry| {
+        for mut line in narrator.tell(entry) {
+            // In a pipe, each fact stays on one line.
+            if known_width().is_some() {
+                line.text = wrap_words(&line.text, INDENT);
+            }
+            print(&line.to_string());
+        }
+    })
+}
+
 /// Returns the function that prints a line of a run in progress. With JSON, stdout is for the report alone.
 fn printer(common: &Common) -> fn(&str) {
     match common.write_out {
@@ -264,10 +269,8 @@ fn printer(common: &Common) -> fn(&str) {
         WriteOut::Json => |text| eprintln!("{}", for_terminal(text)),
         // A closed pipe must not end the program while it has servers.
         _ => |text| {
-            _ = std::io::Write::write_all(
-                &mut std::io::stdout(),
-                for_terminal(&format!("{text}\n")).as_bytes(),
-            );
+            let line = format!("{text}\n");
+            let _ = stdout().write_all(for_terminal(&line).as_bytes());
         },
     }
 }
@@ -279,12 +282,15 @@ fn printer(common: &Common) -> fn(&str) {
 /// If the directory contains a run already, or cannot be created.
 pub fn directory(common: &Common, name: &str) -> Result<PathBuf, Failure> {
     let given = common.out.as_deref();
-    if let Some(dir) = given.filter(|dir| directory::is_run(dir) || dir.join(PAGE).exists()) {
+    if let Some(dir) = given
+        && (directory::is_run(dir) || dir.join(PAGE).exists())
+    {
         return Err(Failure::data(format!(
             "{} already contains a run: choose another directory",
             dir.display()
         )));
     }
+
     let dir = fs_err::canonicalize(RunDir::create(given, name)?.path())?;
     if given.is_some() {
         rundir::link_latest(&dir);

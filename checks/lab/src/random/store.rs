@@ -13,7 +13,7 @@ use raftlab_core::{Entry, Index, LogId, Payload, Term};
 use raftlab_node::kv::{Applied, Store};
 use raftlab_node::peers::Peers;
 
-use self::load::{Load, SERVERS, Step};
+use self::load::{EntryContents, Load, SERVERS};
 use self::model::Model;
 
 /// Name of the property in a verdict.
@@ -60,32 +60,30 @@ fn play(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Misma
     let mut load = Load::new(seed);
     let mut store = Store::new(load.sessions_max, Peers::default());
     let mut model = Model::new(load.sessions_max.get());
-    let mut older = (store.clone(), model.clone());
+    let mut older_store = store.clone();
+    let mut older_model = model.clone();
 
-    while let Some(step) = load.next(&model) {
+    while let Some(contents) = load.next(&model) {
         let entry = Entry {
             id: next_id(model.applied),
-            payload: step.payload(),
+            payload: contents.payload(),
         };
         let index = entry.id.index;
         let response = apply(&mut store, &entry);
-        let expected = model.apply(entry.id, &step);
+        let expected = model.apply(entry.id, &contents);
         compare("wrong response", &response, &expected, || {
-            format!("entry {index}, {step}")
+            format!("entry {index}, {contents}")
         })?;
 
         if let Some(length) = load.pause() {
             for _ in 0..length {
-                let id = next_id(store.applied());
-                apply(
-                    &mut store,
-                    &Entry {
-                        id,
-                        payload: Payload::Noop,
-                    },
-                );
+                let noop = Entry {
+                    id: next_id(store.applied()),
+                    payload: Payload::Noop,
+                };
+                apply(&mut store, &noop);
             }
-            model.apply(store.applied(), &Step::Noop);
+            model.apply(store.applied(), &EntryContents::Noop);
         }
 
         if load.one_in(ENTRIES_PER_SNAPSHOT) {
@@ -93,25 +91,27 @@ fn play(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Misma
             // A clone shares memory with the store, but must not change with it.
             compare_state(
                 "a clone of the store has changed",
-                &older.0,
-                &older.1,
+                &older_store,
+                &older_model,
                 &load,
             )?;
 
             let similar = if load.one_in(3) {
                 &Store::default()
             } else {
-                &older.0
+                &older_store
             };
             store = round_trip(&store, similar, &model, &load)?;
             if load.one_in(2) {
-                older = (store.clone(), model.clone());
+                older_store = store.clone();
+                older_model = model.clone();
             }
         }
     }
 
     compare_state("wrong state", &store, &model, &load)?;
-    round_trip(&store, &older.0, &model, &load).map(drop)
+    round_trip(&store, &older_store, &model, &load)?;
+    Ok(())
 }
 
 fn next_id(last: LogId) -> LogId {

@@ -54,34 +54,43 @@ impl Trial {
             samples: Samples::None,
             ..Setup::new(plan.scenario())
         };
+        let run = match simulate(setup.clone()) {
+            Ok(run) => run,
+            Err(failure) => return Trial::failed(violation(LIVENESS, failure.message)),
+        };
         let Run {
             record,
             journals,
             fired: mut faults,
             operations: requests,
             ..
-        } = match simulate(setup.clone()) {
-            Ok(run) => run,
-            Err(failure) => {
-                return Trial {
-                    problem: Some(violation(LIVENESS, failure.message)),
-                    ..Trial::default()
-                };
-            }
-        };
-        let ends = record
+        } = run;
+
+        // A server that ends by itself counts as one more kind of fault.
+        let exits = record
             .changes
             .iter()
             .filter(|change| change.failure() == Some(ServerFailure::Ended));
-        faults.insert("exit".into(), ends.count() as u64);
+        faults.insert("exit".into(), exits.count() as u64);
         let procedures = count_procedures(&record);
-        let is_same = !is_repeated || simulate(setup).is_ok_and(|again| again.record == record);
-        let differs =
-            (!is_same).then(|| violation("same seed, same run", "two runs of one scenario differ"));
+        let passed_us = record.end_us;
+        let operations = record.history.len() as u64;
+
+        // Each step of the plan belongs to a property. A run that has stopped early has not tested the later ones.
         let mut played = plan.properties();
         played.truncate(record.steps.len() + usize::from(record.stopped.is_some()));
-        let (passed_us, operations) = (record.end_us, record.history.len() as u64);
-        let problem = problem(record, &journals, played.last().unwrap_or(&LIVENESS)).or(differs);
+        let last_property = played.last().unwrap_or(&LIVENESS);
+
+        let is_deterministic =
+            !is_repeated || simulate(setup).is_ok_and(|again| again.record == record);
+        let mut problem = problem(record, &journals, last_property);
+        if problem.is_none() && !is_deterministic {
+            problem = Some(violation(
+                "same seed, same run",
+                "two runs of one scenario differ",
+            ));
+        }
+
         Trial {
             problem,
             passed_us,
@@ -99,6 +108,10 @@ impl Trial {
             details: Some(mismatch.details),
             ..violation(store::PROPERTY, mismatch.message)
         };
+        Trial::failed(problem)
+    }
+
+    fn failed(problem: Problem) -> Trial {
         Trial {
             problem: Some(problem),
             ..Trial::default()
@@ -155,16 +168,15 @@ fn problem(record: Record, journals: &Journals, expected: &str) -> Option<Proble
             ..problem
         });
     }
+
     let history = replay::history(&record, None);
     let contradiction = history
         .evidence
         .as_ref()
         .map(|evidence| brief(&evidence.why));
-    let report = Report::of(
-        record,
-        Some(Replay::of_clusters(reports).unwrap_or_default()),
-        Some(history),
-    );
+    let replay = Replay::of_clusters(reports).unwrap_or_default();
+    let report = Report::of(record, Some(replay), Some(history));
+
     let is_judged =
         |result: &CheckResult| !(is_by_outcome && matches!(result.check, Check::Property(_)));
     let mut checks = report.verdict.checks.into_iter().filter(is_judged);
@@ -173,6 +185,7 @@ fn problem(record: Record, journals: &Journals, expected: &str) -> Option<Proble
         verdict,
         message,
     } = checks.find(|result| !result.is_good() && result.verdict != Verdict::Vacuous)?;
+
     Some(match check {
         Check::Scenario => violation(expected, message),
         Check::Panics => violation("no panic", message),
@@ -194,74 +207,110 @@ fn problem(record: Record, journals: &Journals, expected: &str) -> Option<Proble
 
 /// Returns a smaller plan that violates the same property, and its problem: it is shorter, and has fewer faults and
 /// tasks.
-pub fn shrink(mut plan: Plan, mut problem: Problem) -> (Plan, Problem) {
-    let mut tries = 0;
-    // Replaces the plan by a smaller one if that violates the same property. Returns whether it did.
-    let mut accept = |plan: &mut Plan, smaller: Plan| {
-        tries += 1;
-        let found = (tries <= TRIES)
-            .then(|| Trial::of(&smaller, false).problem)
-            .flatten();
-        let same = found.filter(|found| found.property == problem.property);
-        same.map(|same| (*plan, problem) = (smaller, same))
-            .is_some()
+pub fn shrink(plan: Plan, problem: Problem) -> (Plan, Problem) {
+    let mut shrinker = Shrinker {
+        plan,
+        problem,
+        tries: 0,
     };
+    // What the first round removes can make more of the plan unnecessary.
     for _ in 0..2 {
-        let simplifications = [
-            |plan| Plan {
-                check: None,
-                ..plan
-            },
-            |plan| Plan { loss: None, ..plan },
-            |plan| Plan {
-                requests: Vec::new(),
-                ..plan
-            },
-        ];
-        for smaller in simplifications {
-            let smaller = smaller(plan.clone());
-            accept(&mut plan, smaller);
+        shrinker.remove_extras();
+        shrinker.remove_tasks();
+        shrinker.shorten();
+        shrinker.remove_faults();
+    }
+    (shrinker.plan, shrinker.problem)
+}
+
+/// The smallest failing plan so far, with its problem.
+struct Shrinker {
+    plan: Plan,
+    problem: Problem,
+    /// Number of smaller plans that were proposed.
+    tries: usize,
+}
+
+impl Shrinker {
+    /// Replaces the plan by a smaller one if that violates the same property. Returns whether it did.
+    fn try_plan(&mut self, smaller: Plan) -> bool {
+        self.tries += 1;
+        if self.tries > TRIES {
+            return false;
         }
-        raftlab_checker::shrink::shrink(plan.tasks.clone(), |tasks| {
-            let fewer = Plan {
-                tasks: tasks.to_vec(),
-                ..plan.clone()
-            };
-            accept(&mut plan, fewer)
+
+        match Trial::of(&smaller, false).problem {
+            Some(problem) if problem.property == self.problem.property => {
+                self.plan = smaller;
+                self.problem = problem;
+                true
+            }
+            _ => false,
+        }
+    }
+
+    /// Tries the plan without each of its optional parts.
+    fn remove_extras(&mut self) {
+        self.try_plan(Plan {
+            check: None,
+            ..self.plan.clone()
         });
-        for index in 0..plan.tasks.len() {
-            let mut calmer = plan.clone();
-            calmer.tasks[index].faults.clear();
-            accept(&mut plan, calmer);
-        }
-        for share in [0.5, 0.75, 0.9] {
-            while let Some(shorter) = shorten(&plan, share)
-                && accept(&mut plan, shorter)
-            {}
-        }
-        raftlab_checker::shrink::shrink(plan.faults.clone(), |faults| {
-            let fewer = Plan {
-                faults: faults.to_vec(),
-                ..plan.clone()
-            };
-            accept(&mut plan, fewer)
+        self.try_plan(Plan {
+            loss: None,
+            ..self.plan.clone()
+        });
+        self.try_plan(Plan {
+            requests: Vec::new(),
+            ..self.plan.clone()
         });
     }
-    (plan, problem)
+
+    /// Removes the operator's tasks, and then the faults during those that remain.
+    fn remove_tasks(&mut self) {
+        raftlab_checker::shrink::shrink(self.plan.tasks.clone(), |tasks| {
+            self.try_plan(Plan {
+                tasks: tasks.to_vec(),
+                ..self.plan.clone()
+            })
+        });
+
+        for index in 0..self.plan.tasks.len() {
+            let mut calmer = self.plan.clone();
+            calmer.tasks[index].faults.clear();
+            self.try_plan(calmer);
+        }
+    }
+
+    /// Cuts off the end of the plan, first in large steps and then in smaller ones.
+    fn shorten(&mut self) {
+        for share in [0.5, 0.75, 0.9] {
+            while let Some(shorter) = shortened(&self.plan, share) {
+                if !self.try_plan(shorter) {
+                    break;
+                }
+            }
+        }
+    }
+
+    fn remove_faults(&mut self) {
+        raftlab_checker::shrink::shrink(self.plan.faults.clone(), |faults| {
+            self.try_plan(Plan {
+                faults: faults.to_vec(),
+                ..self.plan.clone()
+            })
+        });
+    }
 }
 
 /// Returns the plan with a share of its duration, unless that is too short for anything to happen.
-fn shorten(plan: &Plan, share: f64) -> Option<Plan> {
-    let duration = Duration::from_millis(plan.duration.mul_f64(share).as_millis().try_into().ok()?);
-    let faults = plan
-        .faults
-        .iter()
-        .filter(|(at, _)| *at < duration)
-        .cloned()
-        .collect();
-    (duration.as_millis() >= 100).then(|| Plan {
-        duration,
-        faults,
-        ..plan.clone()
-    })
+fn shortened(plan: &Plan, share: f64) -> Option<Plan> {
+    let millis = u64::try_from(plan.duration.mul_f64(share).as_millis()).ok()?;
+    if millis < 100 {
+        return None;
+    }
+
+    let mut shorter = plan.clone();
+    shorter.duration = Duration::from_millis(millis);
+    shorter.faults.retain(|(time, _)| *time < shorter.duration);
+    Some(shorter)
 }

@@ -25,12 +25,15 @@ pub struct Summary {
 
 /// Returns the names of the runs in a directory, the newest first. Those that have ended have a summary.
 pub fn list(dir: &Path) -> Vec<(String, Option<Summary>)> {
-    let summary = |run: &Path| serde_json::from_slice(&fs::read(run.join(REPORT)).ok()?).ok();
+    let summary = |run: &Path| {
+        let report = fs::read(run.join(REPORT)).ok()?;
+        serde_json::from_slice(&report).ok()
+    };
     if is_run(dir) {
         return vec![(THIS.into(), summary(dir))];
     }
-    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
-    let mut names: Vec<_> = entries
+
+    let mut names: Vec<_> = directory::entries(dir)
         .filter_map(|entry| entry.file_name().into_string().ok())
         .collect();
     // The names start with the time.
@@ -52,16 +55,15 @@ pub fn open(dir: &Path, name: &str) -> Result<Response, Refused> {
     } else {
         dir.join(Path::new(name).file_name().unwrap_or_default())
     };
+
     let record = directory::load(&run)?;
     if record.is_trimmed() {
         let page = fs::read(run.join(PAGE)).map_err(Refused::new)?;
         // The directory may come from another person, so the page's scripts must not reach this server.
-        return Ok((
-            [(CONTENT_SECURITY_POLICY, "sandbox allow-scripts")],
-            Html(page),
-        )
-            .into_response());
+        let headers = [(CONTENT_SECURITY_POLICY, "sandbox allow-scripts")];
+        return Ok((headers, Html(page)).into_response());
     }
+
     let journals = directory::journals(&run, &record)?;
     Ok(Json(Report::new(record, &journals).stream()).into_response())
 }

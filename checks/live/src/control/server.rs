@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use raftlab_core::NodeId;
 use raftlab_observe::Second;
 use raftlab_units::{Failure, exit};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -37,7 +38,8 @@ pub struct ControlContext {
 
 /// Answers requests until the run has ended and every request has a reply.
 pub async fn serve(listener: UnixListener, context: ControlContext) {
-    let (mut answers, mut ended) = (JoinSet::new(), context.ended.clone());
+    let mut answers = JoinSet::new();
+    let mut ended = context.ended.clone();
     loop {
         tokio::select! {
             accepted = listener.accept() => match accepted {
@@ -54,17 +56,16 @@ pub async fn serve(listener: UnixListener, context: ControlContext) {
 
 async fn answer(mut socket: UnixStream, context: ControlContext) {
     let mut line = String::new();
-    if BufReader::new(&mut socket)
-        .take(REQUEST_BYTES_MAX)
-        .read_line(&mut line)
-        .await
-        .is_ok()
-    {
-        let reply = reply_to(line.trim(), context, &mut socket).await;
-        let reply =
-            reply.unwrap_or_else(|Failure { exit, message }| Reply::Refused { exit, message });
-        send(&mut socket, &reply).await;
+    let mut request = BufReader::new(&mut socket).take(REQUEST_BYTES_MAX);
+    if request.read_line(&mut line).await.is_err() {
+        return;
     }
+
+    let reply = match reply_to(line.trim(), context, &mut socket).await {
+        Ok(reply) => reply,
+        Err(Failure { exit, message }) => Reply::Refused { exit, message },
+    };
+    send(&mut socket, &reply).await;
 }
 
 /// Carries out a request, and returns its last reply.
@@ -73,46 +74,25 @@ async fn reply_to(
     context: ControlContext,
     socket: &mut UnixStream,
 ) -> Result<Reply, Failure> {
-    let ControlContext {
-        dir,
-        cluster,
-        down,
-        mut ended,
-    } = context;
+    let cluster = &context.cluster;
     if line == STATUS {
-        return Ok(Reply::Status(Box::new(status(&cluster, dir).await)));
+        let status = status(cluster, context.dir).await;
+        return Ok(Reply::Status(Box::new(status)));
     }
+
     let parsed = Command::parse_line(line).map_err(|mistake| Failure::usage(mistake.message))?;
     let mut command = parsed.ok_or_else(|| Failure::usage("the line is empty"))?;
-    let mut leader = None;
-    for target in targets(&mut command) {
-        let server = resolve(&cluster, *target, LEADS_WITHIN).await?;
-        leader = if *target == Target::Leader {
-            Some(server)
-        } else {
-            leader
-        };
-        *target = Target::Server(server);
-    }
+    let leader = resolve_targets(cluster, &mut command).await?;
+
     match &command {
         Command::Operate(operate) => {
-            return response(act::request(&cluster, operate).await?, &operate.key);
+            let answer = act::request(cluster, operate).await?;
+            return response(answer, &operate.key);
         }
-        Command::Load(load) => return report_load(&cluster, load, socket).await,
-        Command::Down => {
-            // If the channel is full, the run is already ending.
-            let _ = down.try_send(());
-            let ended = ended
-                .wait_for(Option::is_some)
-                .await
-                .ok()
-                .and_then(|ended| ended.clone());
-            return ended
-                .map(Reply::Ended)
-                .ok_or_else(|| Failure::internal("the run ended without a result"));
-        }
+        Command::Load(load) => return report_load(cluster, load, socket).await,
+        Command::Down => return end_run(context).await,
         Command::Expect(expected) => {
-            let outcome = expect::check(&cluster, expected).await;
+            let outcome = expect::check(cluster, expected).await;
             if !outcome.holds {
                 let message = format!(
                     "not within {} ms\n{}",
@@ -125,30 +105,56 @@ async fn reply_to(
                 });
             }
         }
-        command => act::carry_out(&cluster, command).await?,
+        command => act::carry_out(cluster, command).await?,
     }
     Ok(Reply::Done { command, leader })
 }
 
-/// Returns the reply for the answer to a `put` or a `get` of this key.
-fn response((outcome, reason): Answer, key: &str) -> Result<Reply, Failure> {
-    match outcome {
-        Outcome::Read(value) => Ok(Reply::Response(
-            value.unwrap_or_else(|| format!("key `{key}` does not exist")),
-        )),
-        Outcome::Unequal(Some(value)) => Ok(Reply::Response(format!(
-            "not swapped: the value is {value}"
-        ))),
-        Outcome::Unequal(None) => Ok(Reply::Response(format!(
-            "not swapped: key `{key}` does not exist"
-        ))),
-        Outcome::Done | Outcome::Swapped => Ok(Reply::Response("OK".into())),
-        Outcome::Failed => Err(unreachable(format!(
-            "the request had no effect: {}",
-            reason.unwrap_or_default()
-        ))),
-        Outcome::Unknown => Err(unreachable("no answer in time: the outcome is unknown")),
+/// Replaces `leader` and `follower` in a command by the servers that they stand for now. Returns the leader, if the
+/// command names it.
+async fn resolve_targets(
+    cluster: &Arc<Cluster>,
+    command: &mut Command,
+) -> Result<Option<NodeId>, Failure> {
+    let mut leader = None;
+    for target in targets(command) {
+        let server = resolve(cluster, *target, LEADS_WITHIN).await?;
+        if *target == Target::Leader {
+            leader = Some(server);
+        }
+        *target = Target::Server(server);
     }
+    Ok(leader)
+}
+
+/// Ends the run, and waits for its result.
+async fn end_run(mut context: ControlContext) -> Result<Reply, Failure> {
+    // If the channel is full, the run is already ending.
+    let _ = context.down.try_send(());
+
+    let ended = context.ended.wait_for(Option::is_some).await;
+    match ended.as_deref() {
+        Ok(Some(ended)) => Ok(Reply::Ended(ended.clone())),
+        _ => Err(Failure::internal("the run ended without a result")),
+    }
+}
+
+/// Returns the reply for the answer to a `put` or a `get` of this key.
+fn response(answer: Answer, key: &str) -> Result<Reply, Failure> {
+    let (outcome, reason) = answer;
+    let text = match outcome {
+        Outcome::Read(Some(value)) => value,
+        Outcome::Read(None) => format!("key `{key}` does not exist"),
+        Outcome::Unequal(Some(value)) => format!("not swapped: the value is {value}"),
+        Outcome::Unequal(None) => format!("not swapped: key `{key}` does not exist"),
+        Outcome::Done | Outcome::Swapped => "OK".into(),
+        Outcome::Failed => {
+            let reason = reason.unwrap_or_default();
+            return Err(unreachable(format!("the request had no effect: {reason}")));
+        }
+        Outcome::Unknown => return Err(unreachable("no answer in time: the outcome is unknown")),
+    };
+    Ok(Reply::Response(text))
 }
 
 /// Returns the places where a command can name a server by its role.
@@ -176,6 +182,7 @@ async fn report_load(
         load,
         Box::new(move |second| _ = listener.send(second.clone())),
     )?;
+
     let mut total = Second::default();
     loop {
         tokio::select! {
@@ -186,6 +193,7 @@ async fn report_load(
                 total.unknown += second.unknown;
                 send(socket, &Reply::Second(second)).await;
             }
+            // The client sends nothing more, so this read ends only when the connection closes.
             _ = socket.read_u8() => {
                 cluster.backend.stop_load().await;
                 return Ok(Reply::Total(total));
@@ -196,14 +204,15 @@ async fn report_load(
 
 /// Asks all servers for their status.
 async fn status(cluster: &Cluster, dir: PathBuf) -> RunStatus {
-    let (view, run) = (cluster.look().await, &cluster.run);
-    let mut servers = Vec::new();
+    let view = cluster.look().await;
+    let run = &cluster.run;
     let addresses = run.record().servers.clone();
-    for (name, http) in run
-        .servers()
-        .into_iter()
-        .filter_map(|name| Some((name, addresses[&name]?)))
-    {
+
+    let mut servers = Vec::new();
+    for name in run.servers() {
+        let Some(http) = addresses[&name] else {
+            continue;
+        };
         cluster.backend.read_metrics(name).await;
         let (role, commit) = match view.0.get(&name) {
             None => ("down".to_string(), None),
@@ -223,6 +232,7 @@ async fn status(cluster: &Cluster, dir: PathBuf) -> RunStatus {
             faults,
         });
     }
+
     let declared = run.fault_counts().declared();
     RunStatus {
         dir,

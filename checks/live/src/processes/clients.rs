@@ -26,6 +26,10 @@ pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns an observer that records a violation for each response which raftlab's server cannot give to a correct client.
 pub fn reply_check<S: System>(processes: &Processes<S>) -> Option<FailureObserver> {
+    if processes.is_foreign() {
+        return None;
+    }
+
     let run = Arc::clone(&processes.run);
     let check = move |reason: &Reason| {
         let is_impossible = matches!(reason, Reason::InvalidResponse { .. })
@@ -39,15 +43,14 @@ pub fn reply_check<S: System>(processes: &Processes<S>) -> Option<FailureObserve
             )));
         }
     };
-    (!processes.is_foreign()).then(|| FailureObserver(Arc::new(check)))
+    Some(FailureObserver(Arc::new(check)))
 }
 
 /// Returns the options of clients.
 pub fn options(in_session: bool, seed: u64) -> Options {
-    let (timeout, attempt_timeout) = (REQUEST_TIMEOUT, ATTEMPT_TIMEOUT);
     Options {
-        timeout,
-        attempt_timeout,
+        timeout: REQUEST_TIMEOUT,
+        attempt_timeout: ATTEMPT_TIMEOUT,
         in_session,
         seed,
         ..Options::default()
@@ -65,22 +68,22 @@ pub fn client<S: System>(
         Some(server) => vec![processes.server(server)?.http],
         None => processes.endpoints(),
     };
+
     // A write without a session cannot be repeated, so giving up early would only make its outcome unknown.
     let is_final = processes.is_foreign() && is_write && !(in_session && S::HAS_SESSIONS);
-    let waits = is_final || processes.endpoints().len() == 1;
-    let attempt_timeout = if waits {
+    let has_single_server = processes.endpoints().len() == 1;
+    let attempt_timeout = if is_final || has_single_server {
         REQUEST_TIMEOUT
     } else {
         ATTEMPT_TIMEOUT
     };
-    S::client(
-        &endpoints,
-        Options {
-            attempt_timeout,
-            on_failure: reply_check(processes),
-            ..options(in_session, 0)
-        },
-    )
+
+    let options = Options {
+        attempt_timeout,
+        on_failure: reply_check(processes),
+        ..options(in_session, 0)
+    };
+    S::client(&endpoints, options)
 }
 
 /// Sends a request from a new client, and records the outcome when it is known.
@@ -101,7 +104,9 @@ pub fn submit<S: System>(
         }
     );
     // A request to one server is not repeated: it may have been executed.
-    let mut client = client(processes, to, to.is_none(), is_write)?;
+    let in_session = to.is_none();
+    let mut client = client(processes, to, in_session, is_write)?;
+
     let number = processes.run.begin_request(name, &request);
     let processes = processes.clone();
     tokio::spawn(async move {
@@ -121,9 +126,8 @@ pub fn submit<S: System>(
             Request::Backup => S::backup(&processes, &mut client).await,
             Request::Change(proposal) => S::change(&processes, *proposal).await,
         };
-        processes
-            .run
-            .end_request(number, processes.run.now(), answer);
+        let run = &processes.run;
+        run.end_request(number, run.now(), answer);
     });
     Ok(())
 }
@@ -131,8 +135,9 @@ pub fn submit<S: System>(
 /// Starts the clients of a load.
 pub fn start<S: System>(processes: &Processes<S>, load: &Load) -> Result<(), Failure> {
     processes.stops_clients.send_replace(false);
-    let (run, tally) = (Arc::clone(&processes.run), Arc::<Mutex<Tally>>::default());
-    let plan = run.plan(load);
+    let plan = processes.run.plan(load);
+    let tally = Arc::<Mutex<Tally>>::default();
+
     let connect = |id| {
         let options = Options {
             on_failure: reply_check(processes),
@@ -140,24 +145,20 @@ pub fn start<S: System>(processes: &Processes<S>, load: &Load) -> Result<(), Fai
         };
         S::client(&processes.endpoints(), options)
     };
+    let run = Arc::clone(&processes.run);
     let counted = Arc::clone(&tally);
     let record = move |operation: &Operation| {
         counted.lock().count(operation);
         run.add_operation(operation.clone());
     };
-    let running = load::start(
-        &plan,
-        Limits {
-            duration: load.duration,
-            ..Limits::default()
-        },
-        connect,
-        record,
-    )?;
-    let (supervised, run) = (
-        tokio::spawn(supervise(processes.clone(), running, tally)),
-        Arc::clone(&processes.run),
-    );
+    let limits = Limits {
+        duration: load.duration,
+        ..Limits::default()
+    };
+    let running = load::start(&plan, limits, connect, record)?;
+
+    let supervised = tokio::spawn(supervise(processes.clone(), running, tally));
+    let run = Arc::clone(&processes.run);
     tokio::spawn(async move {
         // End the load even after a panic of a client: otherwise the run would wait for it forever.
         let _ = supervised.await;
@@ -172,21 +173,25 @@ async fn supervise<S: System>(
     mut running: Running,
     tally: Arc<Mutex<Tally>>,
 ) {
-    let (run, mut stops) = (&processes.run, processes.stops_clients.subscribe());
-    let second = || std::mem::take(&mut *tally.lock()).second(run.now());
+    let run = &processes.run;
+    let mut stops = processes.stops_clients.subscribe();
+    let take_second = || std::mem::take(&mut *tally.lock()).second(run.now());
+
     let mut seconds = tokio::time::interval(Duration::from_secs(1));
+    // The first tick comes at once.
     seconds.tick().await;
     loop {
         if *stops.borrow_and_update() {
             running.stop();
         }
         tokio::select! {
-            _ = seconds.tick() => run.add_second(second()),
+            _ = seconds.tick() => run.add_second(take_second()),
             _ = stops.changed() => {}
             _ = running.wait() => break,
         }
     }
-    let last = second();
+
+    let last = take_second();
     if !last.is_empty() {
         run.add_second(last);
     }

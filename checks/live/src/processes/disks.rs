@@ -1,6 +1,5 @@
 //! Logs of stopped servers: moved to another directory, repaired, or damaged.
 
-use std::ffi::OsStr;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -53,35 +52,41 @@ pub fn heal(log: &Path) -> Result<(), Failure> {
 ///
 /// If there is no log or no copy, or a file cannot be read or written.
 pub fn inject(fault: DataFault, data_dir: &Path, log: &Path) -> Result<Option<String>, Failure> {
-    let failed = |error: io::Error| Failure::at(log, &error);
     let copy = data_dir.with_extension("copy");
-    match fault {
-        DataFault::Rot(damage) => {
-            let random = usize::try_from(RandomState::new().build_hasher().finish()).unwrap_or(0);
-            let files = if fault.needs_stopped_server() {
-                Directory::open_to_read(log)
-            } else {
-                Directory::open_unlocked(log)
-            };
-            let place = files
-                .and_then(|log| damage.inject(&log, random))
-                .map_err(failed)?;
-            let missing = if damage == Damage::Snapshot {
-                "snapshot"
-            } else {
-                "log"
-            };
-            let (file, at) = place
-                .ok_or_else(|| Failure::data(format!("{} has no {missing} yet", log.display())))?;
-            return Ok(Some(format!("{file}, byte {at}")));
-        }
+    let result = match fault {
+        DataFault::Rot(damage) => return rot(damage, log).map(Some),
         DataFault::Wipe => empty(log).and_then(|()| empty(data_dir)),
         DataFault::Copy => replace_files(log, &copy),
         DataFault::Restore if copy.is_dir() => replace_files(&copy, log),
         DataFault::Restore => return Err(Failure::data("there is no copy: `copy-disk` first")),
-    }
-    .map_err(failed)?;
+    };
+    result.map_err(|error| Failure::at(log, &error))?;
     Ok(None)
+}
+
+/// Damages a log or a snapshot at a random place, and describes that place.
+fn rot(damage: Damage, log: &Path) -> Result<String, Failure> {
+    let failed = |error: io::Error| Failure::at(log, &error);
+    let random = usize::try_from(RandomState::new().build_hasher().finish()).unwrap_or(0);
+    let opened = if DataFault::Rot(damage).needs_stopped_server() {
+        Directory::open_to_read(log)
+    } else {
+        Directory::open_unlocked(log)
+    };
+    let files = opened.map_err(failed)?;
+
+    let Some((file, offset)) = damage.inject(&files, random).map_err(failed)? else {
+        let missing = if damage == Damage::Snapshot {
+            "snapshot"
+        } else {
+            "log"
+        };
+        return Err(Failure::data(format!(
+            "{} has no {missing} yet",
+            log.display()
+        )));
+    };
+    Ok(format!("{file}, byte {offset}"))
 }
 
 /// Leaves an empty directory at this path.
@@ -96,9 +101,10 @@ fn empty(dir: &Path) -> io::Result<()> {
 fn replace_files(from: &Path, to: &Path) -> io::Result<()> {
     let files = fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()?;
     empty(to)?;
-    files
-        .iter()
-        .try_for_each(|file| fs::copy(file.path(), to.join(file.file_name())).map(drop))
+    for file in files {
+        fs::copy(file.path(), to.join(file.file_name()))?;
+    }
+    Ok(())
 }
 
 /// Flips the lowest bit of the middle one of the bytes that are not 0, in the log of another system. Damage at the end
@@ -110,56 +116,63 @@ fn replace_files(from: &Path, to: &Path) -> io::Result<()> {
 pub fn flip_bit(path: &Path) -> Result<Option<String>, Failure> {
     let failed = |error: io::Error| Failure::at(path, &error);
     let mut bytes = fs::read(path).map_err(failed)?;
-    let used: Vec<_> = (0..bytes.len()).filter(|at| bytes[*at] != 0).collect();
-    let Some(&at) = used.get(used.len() / 2) else {
+    let used: Vec<_> = (0..bytes.len())
+        .filter(|offset| bytes[*offset] != 0)
+        .collect();
+    let Some(&offset) = used.get(used.len() / 2) else {
         return Ok(None);
     };
-    bytes[at] ^= 1;
+
+    bytes[offset] ^= 1;
     fs::write(path, bytes).map_err(failed)?;
-    Ok(Some(format!(
-        "{}, byte {at}",
-        path.file_name().unwrap_or_default().display()
-    )))
+    let file = path.file_name().unwrap_or_default();
+    Ok(Some(format!("{}, byte {offset}", file.display())))
 }
 
 /// Returns `log-2` in a server's directory, or the next name that does not exist.
 fn beside(data_dir: &Path) -> PathBuf {
-    let names = (2..).map(|number: u32| data_dir.join(format!("log-{number}")));
-    names
-        .into_iter()
+    (2..=u32::MAX)
+        .map(|number| data_dir.join(format!("log-{number}")))
         .find(|path| !path.exists())
         .unwrap_or_else(|| data_dir.join("log-2"))
 }
 
 /// Moves the files of a log, except its lock and the injected faults of its disk.
 fn move_files(from: &Path, to: &Path) -> Result<(), Failure> {
-    let failed = |path: &Path| {
-        let path = path.to_path_buf();
-        move |error: io::Error| Failure::at(&path, &error)
-    };
-    fs::create_dir_all(to).map_err(failed(to))?;
+    fs::create_dir_all(to).map_err(failed_at(to))?;
     let files = fs::read_dir(from)
         .and_then(Iterator::collect::<io::Result<Vec<_>>>)
-        .map_err(failed(from))?;
-    let stays = |name: &OsStr| name == LOCK || name == PROFILE;
-    // The new directory can be inside the old one.
-    for file in files
-        .iter()
-        .filter(|file| !stays(&file.file_name()) && file.path() != to)
-    {
-        let there = to.join(file.file_name());
-        match fs::rename(file.path(), &there) {
-            Err(error) if error.kind() == ErrorKind::CrossesDevices => {
-                fs::copy(file.path(), &there).map_err(failed(&there))?;
-                fs::File::open(&there)
-                    .and_then(|copy| copy.sync_all())
-                    .map_err(failed(&there))?;
-                fs::remove_file(file.path()).map_err(failed(&file.path()))?;
-            }
-            moved => moved.map_err(failed(&there))?,
+        .map_err(failed_at(from))?;
+
+    for file in files {
+        let name = file.file_name();
+        // The new directory can be inside the old one.
+        let stays = name == LOCK || name == PROFILE || file.path() == to;
+        if !stays {
+            move_file(&file.path(), &to.join(name))?;
         }
     }
-    fs::File::open(to)
-        .and_then(|to| to.sync_all())
-        .map_err(failed(to))
+    sync(to)
+}
+
+/// Moves a file, also to another file system.
+fn move_file(from: &Path, to: &Path) -> Result<(), Failure> {
+    match fs::rename(from, to) {
+        Err(error) if error.kind() == ErrorKind::CrossesDevices => {
+            fs::copy(from, to).map_err(failed_at(to))?;
+            sync(to)?;
+            fs::remove_file(from).map_err(failed_at(from))
+        }
+        moved => moved.map_err(failed_at(to)),
+    }
+}
+
+fn sync(path: &Path) -> Result<(), Failure> {
+    let file = fs::File::open(path).map_err(failed_at(path))?;
+    file.sync_all().map_err(failed_at(path))
+}
+
+/// Returns a function that adds a path to an error.
+fn failed_at(path: &Path) -> impl Fn(io::Error) -> Failure {
+    move |error| Failure::at(path, &error)
 }

@@ -30,11 +30,11 @@ use serde_json::{Value, json};
 
 pub use self::client::EtcdClient;
 use self::client::read_error;
-pub use self::flags::{PROGRAM, pairs, program};
+pub use self::flags::{PROGRAM, last_value, pairs, program};
 use self::log::LogReader;
 use super::clients::{CHANGE_TIMEOUT, options, written};
 use super::system::System;
-use super::{LOOKS_EVERY, Processes, Server, follow, nemesis, parent_death};
+use super::{LOOKS_EVERY, ManagedServer, Processes, follow, nemesis, parent_death};
 use crate::clock::Moment;
 use crate::directory::JOURNALS;
 use raftlab_observe::EventLine;
@@ -73,8 +73,15 @@ pub struct Etcd {
 struct Syncs {
     p50_us: u64,
     p99_us: u64,
-    /// Cumulative histogram: each upper bound in microseconds, with the number of fsyncs that took at most that long.
-    buckets: Vec<(u64, f64)>,
+    /// Cumulative histogram of all fsyncs so far.
+    buckets: Vec<Bucket>,
+}
+
+/// The number of fsyncs that took at most a given time.
+#[derive(Clone, Copy, Debug)]
+struct Bucket {
+    bound_us: u64,
+    count: f64,
 }
 
 /// The fields of etcd's `/debug/vars` that the lab reads.
@@ -131,20 +138,13 @@ impl System for Etcd {
 
     fn new(flags: &[String]) -> Result<Etcd, Failure> {
         let program = program(flags);
-        let output = |argument: &str| {
-            let output = Command::new(&program).arg(argument).output().map_err(|error| {
-                let get =
-                    "install it with `apt-get install etcd-server`, or choose a file with --set etcd=PATH";
-                Failure::data(format!("cannot run {program} ({error}): {get}"))
-            })?;
-            let text = [output.stdout, output.stderr].concat();
-            Ok::<_, Failure>(String::from_utf8_lossy(&text).into_owned())
-        };
-        let (version, help) = (output("--version")?, output("--help")?);
-        let version = version
+        let about = output_of(&program, "--version")?;
+        let help = output_of(&program, "--help")?;
+        let version = about
             .lines()
             .find_map(|line| line.strip_prefix("etcd Version: "));
         let version = version.ok_or_else(|| Failure::data(format!("{program} is not etcd")))?;
+
         Ok(Etcd {
             version: format!("etcd {version}"),
             help,
@@ -163,17 +163,16 @@ impl System for Etcd {
 
     fn why_unsupported(scenario: &Scenario, _: &[String]) -> Option<String> {
         use raftlab_scenario::{Command, Member};
-        let demotion = scenario
-            .steps
-            .iter()
-            .find(|step| matches!(step.command, Command::Member(Member::Demote(_))));
-        let demotion = demotion.map(|step| {
-            format!(
-                "`{}` is not applicable, because {NO_DEMOTION}",
-                step.command
-            )
-        });
-        nemesis::why_unsupported(scenario, "etcd").or(demotion)
+        if let Some(why) = nemesis::why_unsupported(scenario, "etcd") {
+            return Some(why);
+        }
+
+        let mut commands = scenario.steps.iter().map(|step| &step.command);
+        let demotion =
+            commands.find(|command| matches!(command, Command::Member(Member::Demote(_))))?;
+        Some(format!(
+            "`{demotion}` is not applicable, because {NO_DEMOTION}"
+        ))
     }
 
     fn version(&self) -> Option<String> {
@@ -193,7 +192,7 @@ impl System for Etcd {
     fn arguments(
         processes: &Processes<Etcd>,
         name: NodeId,
-        server: &Server,
+        server: &ManagedServer,
     ) -> Result<Vec<String>, Failure> {
         let servers = processes.servers().clone();
         let members = servers
@@ -202,6 +201,7 @@ impl System for Etcd {
         let members: Vec<_> = members
             .map(|(name, server)| format!("{name}={}", url(server.peer)))
             .collect();
+
         let config = json!({
             "name": name.to_string(),
             "data-dir": server.data_dir,
@@ -223,7 +223,8 @@ impl System for Etcd {
         let Value::Object(mut config) = config else {
             return Err(Failure::internal("not an object"));
         };
-        config.extend(flags::translate(&processes.flags.lock()).0);
+        config.extend(flags::translate(&processes.flags.lock()).settings);
+
         let path = processes.dir.join(format!("{name}.yaml"));
         fs::write(&path, format!("{:#}\n", Value::Object(config)))?;
         let mut arguments = parent_death::arguments(&processes.system.program);
@@ -231,23 +232,16 @@ impl System for Etcd {
         Ok(arguments)
     }
 
-    fn files(server: &Server) -> Vec<PathBuf> {
-        let files = fs::read_dir(server.log_dir(Etcd::LOG_DIR))
-            .into_iter()
-            .flatten()
-            .flatten();
-        let logs = files
-            .map(|file| file.path())
-            .filter(|path| path.extension().is_some_and(|extension| extension == "wal"));
-        logs.max()
-            .into_iter()
-            .chain([server.data_dir.join("member/snap/db")])
-            .collect()
+    fn files(server: &ManagedServer) -> Vec<PathBuf> {
+        let segments = wal::segments(&server.log_dir(Etcd::LOG_DIR)).unwrap_or_default();
+        let newest = segments.last().cloned();
+        let database = server.data_dir.join("member/snap/db");
+        newest.into_iter().chain([database]).collect()
     }
 
     fn check_flags(processes: &Processes<Etcd>, flags: &[String]) -> Result<(), Failure> {
         let Etcd { help, version, .. } = &processes.system;
-        let (settings, notes) = flags::translate(flags);
+        let flags::Translation { settings, notes } = flags::translate(flags);
         let is_known =
             |name: &String| name == flags::CATCH_UP || help.contains(&format!("--{name} "));
         if let Some(name) = settings.keys().find(|name| !is_known(name)) {
@@ -255,6 +249,7 @@ impl System for Etcd {
                 "`--{name}` is neither a flag of `raftlab-server` nor of {version}"
             )));
         }
+
         for note in notes {
             processes.run.add(Fact::Note(format!("· {note}")));
         }
@@ -281,62 +276,23 @@ impl System for Etcd {
             // A server that is stopping shows only zeros.
             return None;
         }
+
         let request = HttpRequest::post("/v3/cluster/member/list", &json!({}));
         let answer = connection.request(&request).await.ok();
         let names = processes.system.names.lock().clone();
-        let role = match raft.raft_state.as_str() {
-            "StateLeader" => Role::Leader,
-            "StateCandidate" => Role::Candidate,
-            "StatePreCandidate" => Role::PreCandidate,
-            _ => Role::Follower,
+        let members = match answer {
+            Some(answer) => {
+                let list: MemberList = serde_json::from_slice(&answer).ok()?;
+                let members = members_of(processes, &list.members);
+                report_members(processes, name, raft.term, now, &members);
+                processes.system.members.lock().clone_from(&members);
+                members
+            }
+            None => processes.system.members_known_to_learner(name)?,
         };
-        // A follower does not report its last index, so its commit index is used instead.
-        let last = raft
-            .progress
-            .values()
-            .map(|progress| progress.matched)
-            .max()
-            .unwrap_or(0)
-            .max(raft.commit);
-        let peers = raft
-            .progress
-            .iter()
-            .filter_map(|(id, progress)| Some((*names.get(id)?, progress.matched)));
-        let peer = |(peer, matched): (NodeId, u64)| PeerStatus {
-            server: peer.to_string(),
-            matched,
-            lag: last - matched,
-            heard_ms_ago: processes.nemesis.heard_ms_ago(name, peer),
-            round_trip_us: None,
-        };
-        let members = if let Some(answer) = answer {
-            let members = members_of(
-                processes,
-                &serde_json::from_slice::<MemberList>(&answer).ok()?.members,
-            );
-            report_members(processes, (name, raft.term, now), &members);
-            processes.system.members.lock().clone_from(&members);
-            members
-        } else {
-            // A learner does not list the members.
-            let members = processes.system.members.lock().clone();
-            let member = members
-                .members
-                .iter()
-                .find(|member| member.server == name.to_string())?;
-            (member.standing == Standing::Learner).then_some(members)?
-        };
-        let Syncs {
-            p50_us: fsync_p50_us,
-            p99_us: fsync_p99_us,
-            ..
-        } = processes
-            .system
-            .syncs
-            .lock()
-            .get(&name)
-            .cloned()
-            .unwrap_or_default();
+
+        let syncs = processes.system.syncs.lock().get(&name).cloned();
+        let syncs = syncs.unwrap_or_default();
         let started_us = processes
             .process_of(name)
             .map_or(now.at_us, |process| process.started_us);
@@ -347,21 +303,21 @@ impl System for Etcd {
             version: processes.system.version.clone(),
             pid: 0,
             uptime_ms: now.at_us.saturating_sub(started_us) / 1000,
-            role,
+            role: raft.role(),
             term: raft.term,
             leader: names.get(&raft.lead).map(ToString::to_string),
             commit: raft.commit,
             applied: raft.applied,
-            last,
+            last: raft.last_index(),
             base: 0,
             members,
             waiting: 0,
             sent: 0,
             keys: 0,
             read_mode: "index".into(),
-            fsync_p50_us,
-            fsync_p99_us,
-            peers: peers.filter(|(peer, _)| *peer != name).map(peer).collect(),
+            fsync_p50_us: syncs.p50_us,
+            fsync_p99_us: syncs.p99_us,
+            peers: peers_of(processes, name, &raft, &names),
         })
     }
 
@@ -371,25 +327,24 @@ impl System for Etcd {
     }
 
     fn journals(processes: &Processes<Etcd>) -> Result<Journals, Failure> {
-        let (dir, names, mut logs) = (
-            processes.dir.join(JOURNALS),
-            processes.system.names.lock().clone(),
-            Logs::new(),
-        );
+        let dir = processes.dir.join(JOURNALS);
         fs::create_dir_all(&dir)?;
-        let name = |id: u64| names.get(&format!("{id:x}")).map(ToString::to_string);
-        for (server, files) in processes
-            .servers()
-            .iter()
-            .filter(|(_, server)| server.incarnation.is_some())
-        {
-            let writes = wal::read(&files.log_dir(Etcd::LOG_DIR), &name)?;
-            let lines = writes.iter().map(|write| json!(write).to_string() + "\n");
-            fs::write(
-                dir.join(format!("{server}.jsonl")),
-                lines.collect::<String>(),
-            )?;
-            logs.insert(server.to_string(), writes);
+        let names = processes.system.names.lock().clone();
+        let name_of = |id: u64| names.get(&format!("{id:x}")).map(ToString::to_string);
+
+        let mut logs = Logs::new();
+        for (name, server) in processes.servers().iter() {
+            // A server that was never started has no log.
+            if server.incarnation.is_none() {
+                continue;
+            }
+            let writes = wal::read(&server.log_dir(Etcd::LOG_DIR), &name_of)?;
+            let lines: String = writes
+                .iter()
+                .map(|write| json!(write).to_string() + "\n")
+                .collect();
+            fs::write(dir.join(format!("{name}.jsonl")), lines)?;
+            logs.insert(name.to_string(), writes);
         }
         Ok(Journals::Disks(logs))
     }
@@ -406,8 +361,8 @@ impl System for Etcd {
     }
 
     async fn read(processes: &Processes<Etcd>, name: NodeId, key: &str) -> Option<Option<String>> {
-        let mut client =
-            Etcd::client(&[processes.server(name).ok()?.http], options(false, 0)).ok()?;
+        let server = processes.server(name).ok()?;
+        let mut client = Etcd::client(&[server.http], options(false, 0)).ok()?;
         client.get(key, true).await.ok()
     }
 
@@ -415,6 +370,7 @@ impl System for Etcd {
         if matches!(proposal, Proposal::Demote(_)) {
             return (Outcome::Failed, Some(NO_DEMOTION.into()));
         }
+
         let options = Options {
             timeout: CHANGE_TIMEOUT,
             ..options(false, 0)
@@ -423,6 +379,7 @@ impl System for Etcd {
             Ok(client) => client,
             Err(failure) => return (Outcome::Failed, Some(failure.message)),
         };
+
         // A leader that ignores a request does not answer it, but its log says so.
         let refused = async {
             let Proposal::Add(server) = proposal else {
@@ -440,12 +397,14 @@ impl System for Etcd {
 
     async fn release(processes: &Processes<Etcd>, server: NodeId) {
         nemesis::release_all(processes, server).await;
+
         let is_ending = *processes.stops_monitoring.borrow();
         let servers = processes.servers().clone();
         let others = servers.into_iter().filter(|(name, _)| *name != server);
         let others: Vec<_> = others.filter_map(|(_, other)| other.incarnation).collect();
+
         // Stop the leader last: it would try to transfer leadership, and wait for servers that are stopping.
-        if is_ending && processes.leader.lock().1 == Some(server) {
+        if is_ending && processes.last_leader() == Some(server) {
             for other in &others {
                 other.ended().await;
             }
@@ -458,59 +417,118 @@ impl System for Etcd {
     fn count_faults(processes: &Processes<Etcd>, server: NodeId, page: Option<&str>) {
         nemesis::count_faults(processes, server);
         if let Some(page) = page {
-            processes
-                .system
-                .syncs
-                .lock()
-                .entry(server)
-                .or_default()
-                .update(page);
+            let mut syncs = processes.system.syncs.lock();
+            syncs.entry(server).or_default().update(page);
         }
+    }
+}
+
+impl Etcd {
+    /// Returns the members for a server that did not list them. A learner never does, so it gets the last list of another
+    /// server. For any other server, returns `None`.
+    fn members_known_to_learner(&self, name: NodeId) -> Option<Members> {
+        let known = self.members.lock().clone();
+        let name = name.to_string();
+        let member = known.members.iter().find(|member| member.server == name)?;
+        (member.standing == Standing::Learner).then_some(known)
+    }
+}
+
+impl RaftStatus {
+    fn role(&self) -> Role {
+        match self.raft_state.as_str() {
+            "StateLeader" => Role::Leader,
+            "StateCandidate" => Role::Candidate,
+            "StatePreCandidate" => Role::PreCandidate,
+            _ => Role::Follower,
+        }
+    }
+
+    /// Returns the index of the last entry. A follower does not report it, so its commit index is used instead.
+    fn last_index(&self) -> u64 {
+        let matched = self.progress.values().map(|progress| progress.matched);
+        matched.fold(self.commit, u64::max)
     }
 }
 
 impl Syncs {
     /// Derives the latencies since the last update from a server's metrics.
     fn update(&mut self, page: &str) {
-        let bucket = |(labels, count): (Labels<'_>, f64)| {
-            let seconds = labels
-                .get("le")?
-                .parse()
-                .ok()
-                .filter(|bound: &f64| bound.is_finite())?;
-            Some((micros(Duration::from_secs_f64(seconds)), count))
-        };
-        let buckets =
-            metrics::values(page, "etcd_disk_wal_fsync_duration_seconds_bucket").filter_map(bucket);
-        let buckets: Vec<_> = buckets.collect();
-        let before = |at: usize| self.buckets.get(at).map_or(0.0, |(_, count)| *count);
-        let new: Vec<_> = buckets
-            .iter()
-            .enumerate()
-            .map(|(at, (bound, all))| (*bound, all - before(at)))
+        let buckets: Vec<_> = metrics::values(page, "etcd_disk_wal_fsync_duration_seconds_bucket")
+            .filter_map(|(labels, count)| Bucket::parse(&labels, count))
             .collect();
-        let count = new.last().map_or(0.0, |(_, count)| *count);
-        let bound = |share: f64| {
-            new.iter()
-                .find(|(_, below)| *below >= count * share)
-                .map(|(bound, _)| *bound)
-        };
-        if count > 0.0 {
-            (self.p50_us, self.p99_us) = (bound(0.5).unwrap_or(0), bound(0.99).unwrap_or(0));
+
+        // The counts only grow, so their increase is the histogram of the latest fsyncs.
+        let mut latest = buckets.clone();
+        for (bucket, before) in latest.iter_mut().zip(&self.buckets) {
+            bucket.count -= before.count;
         }
         self.buckets = buckets;
+
+        let total = latest.last().map_or(0.0, |bucket| bucket.count);
+        let percentile = |share: f64| {
+            let bucket = latest.iter().find(|bucket| bucket.count >= total * share);
+            bucket.map_or(0, |bucket| bucket.bound_us)
+        };
+        if total > 0.0 {
+            self.p50_us = percentile(0.5);
+            self.p99_us = percentile(0.99);
+        }
+    }
+}
+
+impl Bucket {
+    /// Returns the bucket in a line of metrics. `None` for the last one, which has no upper bound.
+    fn parse(labels: &Labels<'_>, count: f64) -> Option<Bucket> {
+        let seconds: f64 = labels.get("le")?.parse().ok()?;
+        if !seconds.is_finite() {
+            return None;
+        }
+        let bound_us = micros(Duration::from_secs_f64(seconds));
+        Some(Bucket { bound_us, count })
     }
 }
 
 impl EtcdMember {
     /// Returns the name of the server with this member's address. A new member has no name yet.
     fn name(&self, processes: &Processes<Etcd>) -> Option<NodeId> {
-        let servers = processes.servers();
-        let mut named = servers
-            .iter()
-            .filter(|(_, server)| self.peer_urls.contains(&url(server.peer)));
-        named.next().map(|(name, _)| *name)
+        processes.find_by_peer(|peer| self.peer_urls.contains(&url(peer)))
     }
+}
+
+/// Runs etcd with one argument, and returns everything that it prints.
+fn output_of(program: &str, argument: &str) -> Result<String, Failure> {
+    let output = Command::new(program).arg(argument).output().map_err(|error| {
+let advice = "install it with `apt-get install etcd-server`, or choose a file with --set etcd=PATH";
+Failure::data(format!("cannot run {program} ({error}): {advice}"))
+})?;
+    let text = [output.stdout, output.stderr].concat();
+    Ok(String::from_utf8_lossy(&text).into_owned())
+}
+
+/// Returns what a leader knows about its followers. `names` has the servers by their member ids.
+fn peers_of(
+    processes: &Processes<Etcd>,
+    leader: NodeId,
+    raft: &RaftStatus,
+    names: &BTreeMap<String, NodeId>,
+) -> Vec<PeerStatus> {
+    let last = raft.last_index();
+    let mut peers = Vec::new();
+    for (id, progress) in &raft.progress {
+        if let Some(&peer) = names.get(id)
+            && peer != leader
+        {
+            peers.push(PeerStatus {
+                server: peer.to_string(),
+                matched: progress.matched,
+                lag: last - progress.matched,
+                heard_ms_ago: processes.nemesis.heard_ms_ago(leader, peer),
+                round_trip_us: None,
+            });
+        }
+    }
+    peers
 }
 
 fn url(address: SocketAddr) -> String {
@@ -533,7 +551,8 @@ fn members_of(processes: &Processes<Etcd>, members: &[EtcdMember]) -> Members {
         })
     };
     let mut members: Vec<_> = members.iter().filter_map(member).collect();
-    members.sort_by(|one, other| one.server.cmp(&other.server));
+    members.sort_by(|a, b| a.server.cmp(&b.server));
+
     let voters = members
         .iter()
         .filter(|member| member.standing == Standing::Voter)
@@ -549,41 +568,39 @@ fn members_of(processes: &Processes<Etcd>, members: &[EtcdMember]) -> Members {
 /// Records the members that a server knows, if they have changed.
 fn report_members(
     processes: &Processes<Etcd>,
-    (name, term, now): (NodeId, u64, Moment),
+    name: NodeId,
+    term: u64,
+    now: Moment,
     members: &Members,
 ) {
-    let of = |standing: Standing| {
-        let members = members
+    let with_standing = |standing: Standing| {
+        members
             .members
             .iter()
-            .filter(move |member| member.standing == standing);
-        members.filter_map(|member| server_name(&member.server).ok())
+            .filter(move |member| member.standing == standing)
+            .filter_map(|member| server_name(&member.server).ok())
     };
-    let members =
-        Membership::of(Voters::new(of(Standing::Voter))).with_learners(of(Standing::Learner));
-    if processes
-        .system
-        .listed
-        .lock()
-        .insert(name, members.clone())
-        .as_ref()
-        != Some(&members)
-    {
-        let kind = EventKind::Members {
+    let voters = Voters::new(with_standing(Standing::Voter));
+    let members = Membership::of(voters).with_learners(with_standing(Standing::Learner));
+
+    let previous = processes.system.listed.lock().insert(name, members.clone());
+    if previous.as_ref() == Some(&members) {
+        return;
+    }
+
+    let event = Event {
+        unix_us: now.unix_us,
+        server: name.to_string(),
+        term,
+        kind: EventKind::Members {
             members,
             since: None,
-        };
-        let event = Event {
-            unix_us: now.unix_us,
-            server: name.to_string(),
-            term,
-            kind,
-        };
-        processes.run.add(Fact::Event(EventLine {
-            at_us: now.at_us,
-            event,
-        }));
-    }
+        },
+    };
+    processes.run.add(Fact::Event(EventLine {
+        at_us: now.at_us,
+        event,
+    }));
 }
 
 /// Changes the membership, or transfers leadership.
@@ -597,26 +614,14 @@ async fn change(
     | Proposal::Demote(name)
     | Proposal::Remove(name)
     | Proposal::MoveLeader(name)) = proposal;
-    let servers = processes.servers().clone();
-    let peer = servers.get(&name).map(|server| url(server.peer));
-    let list = match proposal {
-        // Skip the member list: adding needs no id, and the extra request would let a later change overtake this one.
-        Proposal::Add(_) => MemberList {
-            members: Vec::new(),
-        },
-        _ => {
-            client
-                .send("/v3/cluster/member/list", &json!({}), false)
-                .await?
-        }
+    let peer = processes.server(name).ok().map(|server| url(server.peer));
+
+    // Adding needs no id, and the extra request would let a later change overtake this one.
+    let id = match proposal {
+        Proposal::Add(_) => None,
+        _ => member_id(client, peer.as_deref()).await?,
     };
-    let id = list.members.into_iter().find(|member| {
-        member
-            .peer_urls
-            .iter()
-            .any(|url| Some(url) == peer.as_ref())
-    });
-    let id = id.map(|member| member.id);
+
     let (path, body) = match proposal {
         Proposal::Add(_) => (
             "/v3/cluster/member/add",
@@ -630,8 +635,27 @@ async fn change(
             json!({"targetID": id}),
         ),
     };
-    client
-        .send::<serde_json::Value>(path, &body, true)
-        .await
-        .map(drop)
+    client.send::<Value>(path, &body, true).await?;
+    Ok(())
+}
+
+/// Asks the cluster for the id of the member that has this peer URL.
+async fn member_id(
+    client: &mut EtcdClient,
+    peer_url: Option<&str>,
+) -> Result<Option<String>, RequestError> {
+    let list: MemberList = client
+        .send("/v3/cluster/member/list", &json!({}), false)
+        .await?;
+    let has_url = |member: &EtcdMember| {
+        member
+            .peer_urls
+            .iter()
+            .any(|url| Some(url.as_str()) == peer_url)
+    };
+    Ok(list
+        .members
+        .into_iter()
+        .find(has_url)
+        .map(|member| member.id))
 }

@@ -43,33 +43,31 @@ pub fn follow<S: System>(processes: &Processes<S>, server: NodeId) {
 pub async fn read_log<S: System>(
     processes: &Processes<S>,
     name: NodeId,
-    mut event: impl FnMut(&[u8]) -> Option<Event>,
+    mut event_in: impl FnMut(&[u8]) -> Option<Event>,
 ) {
     let run = &processes.run;
     let Ok(mut file) = File::open(processes.dir.join(format!("{name}.log"))) else {
         return;
     };
     // All times are converted in the same way, so that events stay in order.
-    let (clock, mut text) = (Moment::now(), Vec::new());
+    let clock = Moment::now();
+
+    let mut unread = Vec::new();
     loop {
         // What cannot be read now is read the next time.
-        let _ = file.read_to_end(&mut text);
-        let end = text
-            .iter()
-            .rposition(|byte| *byte == b'\n')
-            .map_or(0, |at| at + 1);
-        for line in text
-            .drain(..end)
-            .collect::<Vec<_>>()
-            .split(|byte| *byte == b'\n')
-        {
-            if let Some(event) = event(line) {
-                run.add(Fact::Event(EventLine {
-                    at_us: clock.at(event.unix_us),
-                    event,
-                }));
+        let _ = file.read_to_end(&mut unread);
+
+        // The server may still be writing the last line.
+        let last_break = unread.iter().rposition(|byte| *byte == b'\n');
+        let complete = last_break.map_or(0, |index| index + 1);
+        for line in unread[..complete].split(|byte| *byte == b'\n') {
+            if let Some(event) = event_in(line) {
+                let at_us = clock.at(event.unix_us);
+                run.add(Fact::Event(EventLine { at_us, event }));
             }
         }
+        unread.drain(..complete);
+
         tokio::time::sleep(READS_EVERY).await;
     }
 }
@@ -86,11 +84,15 @@ pub async fn report_end<S: System>(
     if process.is_asked_to_end() {
         return;
     }
-    let (run, at_us) = (&processes.run, processes.run.now());
+    let run = &processes.run;
+    let at_us = run.now();
+
     // An etcd server exits successfully by itself when it is removed from the cluster.
     if S::ADDS_BEFORE_START && status.success() && is_removed(&processes, name).await {
-        return run.add_change(at_us, name, ChangeKind::Left);
+        run.add_change(at_us, name, ChangeKind::Left);
+        return;
     }
+
     let how = incarnation::describe(status);
     let text = format!(
         "{name} ended by itself, {how}: {}",
@@ -107,24 +109,18 @@ pub async fn report_end<S: System>(
 
 /// Returns whether the run has removed a server, or another server no longer lists it as a member.
 async fn is_removed<S: System>(processes: &Processes<S>, name: NodeId) -> bool {
-    let statuses = join_all(
-        processes
-            .run
-            .servers()
-            .into_iter()
-            .map(|server| processes.status(server, Duration::MAX)),
-    )
-    .await;
+    let servers = processes.run.servers().into_iter();
+    let statuses = join_all(servers.map(|server| processes.status(server, Duration::MAX))).await;
+    if processes.run.server(name).is_err() {
+        return true;
+    }
+
+    let name = name.to_string();
     let mut lists = statuses
-        .into_iter()
+        .iter()
         .flatten()
-        .map(|status| status.members.members);
-    processes.run.server(name).is_err()
-        || lists.any(|members| {
-            members
-                .iter()
-                .all(|member| member.server != name.to_string())
-        })
+        .map(|status| &status.members.members);
+    lists.any(|members| members.iter().all(|member| member.server != name))
 }
 
 async fn until_the_end<S: System>(processes: Processes<S>, work: impl Future<Output = ()>) {
@@ -147,6 +143,7 @@ async fn sample<S: System>(processes: Processes<S>, server: NodeId) {
     let Ok(mut connection) = processes.connect(server) else {
         return;
     };
+
     let run = &processes.run;
     loop {
         interval.tick().await;
@@ -176,10 +173,8 @@ async fn scrape<S: System>(
         .unwrap_or_else(|_| "up 0\n".into());
     let dir = processes.dir.join(SCRAPES);
     fs::create_dir_all(&dir)?;
-    fs::write(
-        dir.join(format!("{server}-{}.prom", Moment::now().unix_us / 1000)),
-        page,
-    )?;
+    let unix_ms = Moment::now().unix_us / 1000;
+    fs::write(dir.join(format!("{server}-{unix_ms}.prom")), page)?;
     fs::copy(processes.dir.join(&log), dir.join(log))
 }
 
@@ -193,18 +188,16 @@ pub async fn take_sample<S: System>(
         return;
     };
     let _turn = process.sampling.lock().await;
+
     let answer = if processes.is_up(server) {
-        processes
-            .observe(server, connection)
-            .await
-            .zip(connection.metrics().await.ok())
+        let status = processes.observe(server, connection).await;
+        let page = connection.metrics().await.ok();
+        status.zip(page)
     } else {
         None
     };
-    S::count_faults(
-        processes,
-        server,
-        answer.as_ref().map(|(_, page)| page.as_str()),
-    );
+
+    let page = answer.as_ref().map(|(_, page)| page.as_str());
+    S::count_faults(processes, server, page);
     processes.run.add_sample(server, answer);
 }

@@ -15,9 +15,9 @@ use raftlab_core::NodeId;
 use raftlab_units::Failure;
 
 use self::log::LogReader;
-use super::etcd::pairs;
+use super::etcd::{last_value, pairs};
 use super::system::System;
-use super::{Processes, Server, follow, nemesis, node, parent_death};
+use super::{ManagedServer, Processes, follow, nemesis, node, parent_death};
 use crate::directory::{JOURNALS, disk_logs};
 use raftlab_runner::Journals;
 use raftlab_runner::backend::Answer;
@@ -43,11 +43,11 @@ impl System for Hashicorp {
 
     /// Finds the program that the flags choose. By default, builds it, unless it was built before.
     fn new(flags: &[String]) -> Result<Hashicorp, Failure> {
-        let chosen = pairs(flags).into_iter().rfind(|(flag, _)| *flag == PROGRAM);
-        let program = match chosen {
-            Some((_, path)) => path.to_string(),
+        let program = match last_value(flags, PROGRAM) {
+            Some(path) => path.to_string(),
             None => build::build()?.display().to_string(),
         };
+
         let output = Command::new(&program).arg("--version").output();
         let output =
             output.map_err(|error| Failure::data(format!("cannot run {program}: {error}")))?;
@@ -69,27 +69,24 @@ impl System for Hashicorp {
     }
 
     fn explain(processes: &Processes<Hashicorp>, expected: &Expected) -> Option<String> {
-        let depends = matches!(
+        let depends_on_leader = matches!(
             expected,
             Expected::LeaderChanges(_) | Expected::RequestSucceeds
         );
-        let leader = processes
-            .leader
-            .lock()
-            .1
-            .filter(|leader| depends && processes.nemesis.is_disk_slow(*leader));
-        leader.map(|leader| {
-            format!(
-                "{leader} stays leader, because heartbeats of hashicorp/raft do not wait for the disk, but commits do \
-                 (hashicorp/raft#503)"
-            )
-        })
+        let leader = processes.last_leader()?;
+        if !depends_on_leader || !processes.nemesis.is_disk_slow(leader) {
+            return None;
+        }
+        Some(format!(
+            "{leader} stays leader, because heartbeats of hashicorp/raft do not wait for the disk, but commits do \
+             (hashicorp/raft#503)"
+        ))
     }
 
     fn arguments(
         processes: &Processes<Hashicorp>,
         name: NodeId,
-        server: &Server,
+        server: &ManagedServer,
     ) -> Result<Vec<String>, Failure> {
         let run = &processes.run;
         let servers = processes.servers();
@@ -99,6 +96,7 @@ impl System for Hashicorp {
         let voters: Vec<_> = voters
             .map(|(name, server)| format!("{name}={}", server.peer))
             .collect();
+
         let mut arguments = parent_death::arguments(&processes.system.program);
         let mut flag = |flag: &str, value: &dyn std::fmt::Display| {
             arguments.push(format!("--{flag}={value}"));
@@ -115,16 +113,17 @@ impl System for Hashicorp {
             fs::create_dir_all(&journals)?;
             flag("journal", &journals.join(format!("{name}.jsonl")).display());
         }
-        arguments.extend(translate(&processes.flags.lock())?.0);
+
+        arguments.extend(translate(&processes.flags.lock())?.arguments);
         Ok(arguments)
     }
 
-    fn files(server: &Server) -> Vec<PathBuf> {
+    fn files(server: &ManagedServer) -> Vec<PathBuf> {
         vec![server.log_dir(Hashicorp::LOG_DIR).join("raft.db")]
     }
 
     fn check_flags(processes: &Processes<Hashicorp>, flags: &[String]) -> Result<(), Failure> {
-        for note in translate(flags)?.1 {
+        for note in translate(flags)?.notes {
             processes.run.add(Fact::Note(format!("· {note}")));
         }
         Ok(())
@@ -168,15 +167,23 @@ fn why_flag_unsupported(flags: &[String]) -> Option<String> {
     })
 }
 
-/// Translates flags of `raftlab-server` for the Go server. Also returns a note on each that has another effect, or none.
-fn translate(flags: &[String]) -> Result<(Vec<String>, Vec<String>), Failure> {
-    let (mut arguments, mut notes) = (Vec::new(), Vec::new());
+/// The flags of `raftlab-server` in the terms of the Go server.
+struct Translation {
+    arguments: Vec<String>,
+    /// A note about each flag that has a different effect on hashicorp/raft, or none.
+    notes: Vec<String>,
+}
+
+fn translate(flags: &[String]) -> Result<Translation, Failure> {
+    let mut arguments = Vec::new();
+    let mut notes = Vec::new();
     for (flag, value) in pairs(flags) {
         let mut note = |why: &str| {
             notes.push(format!(
                 "{flag} {value} is different on hashicorp/raft: {why}"
-            ))
+            ));
         };
+
         match (flag, value) {
             (PROGRAM | "--pre-vote", _)
             | ("--check-quorum", "true")
@@ -193,21 +200,20 @@ fn translate(flags: &[String]) -> Result<(Vec<String>, Vec<String>), Failure> {
                 arguments.push(format!("{flag}={value}"));
             }
             ("--snapshot-count", _) => {
-                let both =
-                    ["snapshot-threshold", "trailing-logs"].map(|flag| format!("--{flag}={value}"));
-                arguments.extend(both);
+                arguments.push(format!("--snapshot-threshold={value}"));
+                arguments.push(format!("--trailing-logs={value}"));
             }
             ("--heartbeat-interval", _) => {
                 note("a leader sends heartbeats after 10 to 20 % of the election timeout");
             }
             ("--check-quorum", _) => {
-                note("a leader always steps down if it hears from no majority")
+                note("a leader always steps down if it hears from no majority");
             }
             ("--read-mode" | "--max-clock-drift", _) => {
                 note("each read asks a majority, and none uses a lease");
             }
             ("--disk-io", _) => {
-                note("a leader writes before it sends entries, but heartbeats never wait")
+                note("a leader writes before it sends entries, but heartbeats never wait");
             }
             _ => {
                 let message = format!("`{flag}` does not exist on hashicorp/raft");
@@ -215,5 +221,5 @@ fn translate(flags: &[String]) -> Result<(Vec<String>, Vec<String>), Failure> {
             }
         }
     }
-    Ok((arguments, notes))
+    Ok(Translation { arguments, notes })
 }

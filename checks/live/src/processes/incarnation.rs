@@ -57,6 +57,7 @@ impl Incarnation {
             .process_group(0)
             .kill_on_drop(true)
             .spawn()?;
+
         let gone = || io::Error::other("the process ended at once");
         let stdin = child.stdin.take().ok_or_else(gone)?;
         let pid = child
@@ -64,16 +65,16 @@ impl Incarnation {
             .and_then(|pid| i32::try_from(pid).ok())
             .and_then(Pid::from_raw)
             .ok_or_else(gone)?;
+
         let (ends, ended) = watch::channel(None);
         tokio::spawn(await_end(child, ends));
-        let (started_us, is_asked_to_end) = (monotonic_micros(), AtomicBool::new(false));
         Ok(Incarnation {
             pid,
             number,
-            started_us,
+            started_us: monotonic_micros(),
             _stdin: stdin,
             ended,
-            is_asked_to_end,
+            is_asked_to_end: AtomicBool::new(false),
         })
     }
 
@@ -100,11 +101,8 @@ impl Incarnation {
     /// Waits until the process ends, and returns its exit status. `None` if the status is lost.
     pub async fn ended(&self) -> Option<ExitStatus> {
         let mut ended = self.ended.clone();
-        ended
-            .wait_for(Option::is_some)
-            .await
-            .ok()
-            .and_then(|status| *status)
+        let status = ended.wait_for(Option::is_some).await.ok()?;
+        *status
     }
 
     /// Kills the process, without waiting for its end. Returns false if it had ended before.

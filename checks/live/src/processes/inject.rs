@@ -1,5 +1,8 @@
 //! Faults that are the same for all systems: signals, and changes to the logs of stopped servers.
 
+use std::path::Path;
+
+use raftlab_core::NodeId;
 use raftlab_node::wal::Damage;
 use raftlab_units::Failure;
 
@@ -16,30 +19,17 @@ pub async fn inject<S: System>(
 ) -> Result<Option<String>, Failure> {
     match injection {
         Injection::Kill(server) => {
-            let process = processes
-                .process_of(server)
-                .filter(|process| process.kill());
-            let process =
-                process.ok_or_else(|| Failure::data(format!("{server} had ended by itself")))?;
+            let process = processes.process_of(server);
+            let Some(process) = process.filter(|process| process.kill()) else {
+                return Err(Failure::data(format!("{server} had ended by itself")));
+            };
             S::release(processes, server).await;
             process.ended().await;
         }
-        Injection::MoveLog(name, to) => {
-            let server = processes.server(name)?;
-            let moved =
-                disks::move_log(&server.log_dir(S::LOG_DIR), &server.data_dir, to.as_deref())?;
-            let text = moved.display().to_string();
-            processes.update(name, |server| server.wal_dir = Some(moved));
-            processes.nemesis.heal_disk(name);
-            return Ok(to.is_none().then_some(text));
-        }
+        Injection::MoveLog(name, to) => return move_log(processes, name, to.as_deref()),
         // Only raftlab's own log has a known format.
-        Injection::Data(server, DataFault::Rot(Damage::Bit)) if S::NAME != Node::NAME => {
-            let log = S::files(&processes.server(server)?).into_iter().next();
-            let flipped = log.map(|log| disks::flip_bit(&log)).transpose()?.flatten();
-            return flipped
-                .map(Some)
-                .ok_or_else(|| Failure::data(format!("{server} has no log yet")));
+        Injection::Data(name, DataFault::Rot(Damage::Bit)) if S::NAME != Node::NAME => {
+            return flip_bit(processes, name).map(Some);
         }
         Injection::Data(name, fault) => {
             let server = processes.server(name)?;
@@ -51,7 +41,44 @@ pub async fn inject<S: System>(
             }
             processes.submit(&proposal.to_string(), Request::Change(proposal))?;
         }
-        other => S::inject(processes, other).await?,
+
+        // Each system has its own way to inject these.
+        Injection::CutPower(_)
+        | Injection::Pause(..)
+        | Injection::Link(..)
+        | Injection::Disk(..)
+        | Injection::FailWrite(_)
+        | Injection::ClockRate(..)
+        | Injection::ClockJump(..)
+        | Injection::Deliver(..)
+        | Injection::Drop(..)
+        | Injection::Timeout(_)
+        | Injection::Heal => S::inject(processes, injection).await?,
     }
     Ok(None)
+}
+
+/// Moves the log of a stopped server to a healthy disk. Returns the new directory, unless the caller has chosen it.
+fn move_log<S: System>(
+    processes: &Processes<S>,
+    name: NodeId,
+    to: Option<&Path>,
+) -> Result<Option<String>, Failure> {
+    let server = processes.server(name)?;
+    let moved = disks::move_log(&server.log_dir(S::LOG_DIR), &server.data_dir, to)?;
+    let text = moved.display().to_string();
+    processes.update(name, |server| server.wal_dir = Some(moved));
+    processes.nemesis.heal_disk(name);
+    Ok(to.is_none().then_some(text))
+}
+
+/// Flips a bit in the log of another system's server, and describes the place.
+fn flip_bit<S: System>(processes: &Processes<S>, name: NodeId) -> Result<String, Failure> {
+    let files = S::files(&processes.server(name)?);
+    if let Some(log) = files.first()
+        && let Some(place) = disks::flip_bit(log)?
+    {
+        return Ok(place);
+    }
+    Err(Failure::data(format!("{name} has no log yet")))
 }

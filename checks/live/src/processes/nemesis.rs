@@ -12,7 +12,6 @@ use raftlab_core::NodeId;
 use raftlab_node::api::Consistency;
 use raftlab_node::chaos::{Delivery, Direction, DiskFault, Fault as Counter, FaultCounters, Links};
 use raftlab_node::wal::Damage;
-use raftlab_scenario::Operate;
 use raftlab_units::Failure;
 use raftlab_units::micros;
 use rustix::process::Signal;
@@ -58,10 +57,9 @@ impl Nemesis {
 
     /// Removes the faults of all links.
     pub fn heal_links(&self) {
-        self.0
-            .lock()
-            .values()
-            .for_each(|injector| injector.links.heal());
+        for injector in self.0.lock().values() {
+            injector.links.heal();
+        }
     }
 
     /// Forgets the fault of a server's disk, so that it is not injected again.
@@ -99,55 +97,80 @@ impl Injector {
 /// Returns the first fault of a scenario that cannot be injected into `system` from outside, or the first expectation
 /// that cannot be seen there, and why.
 pub fn why_unsupported(scenario: &Scenario, system: &str) -> Option<String> {
-    scenario.steps.iter().find_map(|step| match &step.command {
-        Command::Fault(fault) | Command::Try(fault) => Some(format!(
-            "`{fault}` is not applicable to {system}, because {}",
-            why_impossible(fault)?
-        )),
-        Command::Expect(expect)
-            if matches!(
-                expect.what,
-                Expected::Silent(_) | Expected::FewSnapshots(..) | Expected::MembersIdle
-            ) =>
-        {
-            Some(format!(
-                "`{expect}` is not applicable to {system}, because its status has no such count"
-            ))
-        }
-        command @ (Command::Backup { .. }
-        | Command::Operate(Operate {
-            consistency: Consistency::Lease | Consistency::Stale,
-            ..
-        })) => Some(format!(
-            "`{command}` is not applicable to {system}, because it needs raftlab's own API"
-        )),
-        _ => None,
+    scenario.steps.iter().find_map(|step| {
+        let (what, why) = match &step.command {
+            Command::Fault(fault) | Command::Try(fault) => {
+                (fault.to_string(), why_impossible(fault)?)
+            }
+            Command::Expect(expect) if needs_own_status(&expect.what) => {
+                (expect.to_string(), "its status has no such count")
+            }
+            command if needs_own_api(command) => {
+                (command.to_string(), "it needs raftlab's own API")
+            }
+            _ => return None,
+        };
+        Some(format!(
+            "`{what}` is not applicable to {system}, because {why}"
+        ))
     })
+}
+
+fn needs_own_status(expected: &Expected) -> bool {
+    matches!(
+        expected,
+        Expected::Silent(_) | Expected::FewSnapshots(..) | Expected::MembersIdle
+    )
+}
+
+fn needs_own_api(command: &Command) -> bool {
+    match command {
+        Command::Backup { .. } => true,
+        Command::Operate(operate) => {
+            matches!(operate.consistency, Consistency::Lease | Consistency::Stale)
+        }
+        _ => false,
+    }
 }
 
 /// Returns why a fault is impossible for a server that does not inject it itself.
 fn why_impossible(fault: &Fault) -> Option<&'static str> {
-    Some(match fault {
+    match fault {
         Fault::CutPower(_) => {
-            "its process shares this machine, so everything that it wrote would survive"
+            Some("its process shares this machine, so everything that it wrote would survive")
         }
-        Fault::Skew { .. } | Fault::Jump { .. } => "its clock is that of this machine",
-        Fault::Deliver { .. } | Fault::Drop { .. } => "its messages are bytes in a TCP connection",
-        Fault::Timeout(_) => "its election timer cannot be reached from outside",
-        Fault::Link { fault, .. } if fault.duplicate > 0.0 => "TCP removes duplicates",
-        // Only one edit is possible: a server loses its data, and starts a new cluster as its only voter.
+        Fault::Skew { .. } | Fault::Jump { .. } => Some("its clock is that of this machine"),
+        Fault::Deliver { .. } | Fault::Drop { .. } => {
+            Some("its messages are bytes in a TCP connection")
+        }
+        Fault::Timeout(_) => Some("its election timer cannot be reached from outside"),
+        Fault::Propose(_) => Some("a server must be a member before its first start"),
+
+        Fault::Link { fault, .. } => (fault.duplicate > 0.0).then_some("TCP removes duplicates"),
         Fault::EditCluster {
             server,
             initial_voters,
-        } if initial_voters[..] != [*server] => {
-            "after its first start, it ignores --initial-cluster"
+        } => {
+            // Only one edit is possible: a server loses its data, and starts a new cluster as its only voter.
+            let has_other_voters = initial_voters[..] != [*server];
+            has_other_voters.then_some("after its first start, it ignores --initial-cluster")
         }
-        Fault::Data(_, fault) if *fault != DataFault::Rot(Damage::Bit) => {
-            "the lab knows only raftlab's own files"
+        Fault::Data(_, fault) => {
+            let needs_format = *fault != DataFault::Rot(Damage::Bit);
+            needs_format.then_some("the lab knows only raftlab's own files")
         }
-        Fault::Propose(_) => "a server must be a member before its first start",
-        _ => return None,
-    })
+
+        Fault::Kill(_)
+        | Fault::Stop(_)
+        | Fault::Start(_)
+        | Fault::Pause { .. }
+        | Fault::Partition { .. }
+        | Fault::Isolate(_)
+        | Fault::Disk { .. }
+        | Fault::FailWrite(_)
+        | Fault::MoveLog { .. }
+        | Fault::Heal => None,
+    }
 }
 
 /// Checks that this machine can inject the faults of a scenario.
@@ -156,21 +179,14 @@ fn why_impossible(fault: &Fault) -> Option<&'static str> {
 ///
 /// If a program or a permission is missing. The message says how to get it.
 pub fn check_machine(scenario: &Scenario) -> Result<(), Failure> {
-    let needs_tracer = |command: &Command| {
-        matches!(
-            command,
-            Command::Fault(Fault::Disk { .. } | Fault::FailWrite(_))
-                | Command::Try(Fault::Disk { .. } | Fault::FailWrite(_))
-        )
-    };
-    match scenario
-        .steps
-        .iter()
-        .find(|step| needs_tracer(&step.command))
-    {
-        Some(step) => check_tracer(&format!("`{}`", step.command)),
-        None => Ok(()),
+    for step in &scenario.steps {
+        if let Command::Fault(fault) | Command::Try(fault) = &step.command
+            && matches!(fault, Fault::Disk { .. } | Fault::FailWrite(_))
+        {
+            return check_tracer(&format!("`{}`", step.command));
+        }
     }
+    Ok(())
 }
 
 /// Checks that this machine can trace processes, which `fault` needs.
@@ -190,11 +206,10 @@ pub async fn inject<S: System>(
     let nemesis = &processes.nemesis;
     match injection {
         Injection::Pause(server, duration) => {
-            let process = processes
-                .process_of(server)
-                .filter(|process| process.signal(Signal::STOP));
-            let process =
-                process.ok_or_else(|| Failure::data(format!("{server} is not running")))?;
+            let process = processes.process_of(server);
+            let Some(process) = process.filter(|process| process.signal(Signal::STOP)) else {
+                return Err(Failure::data(format!("{server} is not running")));
+            };
             nemesis.of(server).fired.increment(Counter::Pause);
             tokio::spawn(async move {
                 tokio::time::sleep(duration).await;
@@ -210,7 +225,8 @@ pub async fn inject<S: System>(
             // A process has only one tracer, so this fault replaces a slow disk.
             nemesis.heal_disk(server);
             release(processes, server).await;
-            *nemesis.of(server).tracer.lock().await = Some(disk::fail(processes, server).await?);
+            let tracer = disk::fail(processes, server).await?;
+            *nemesis.of(server).tracer.lock().await = Some(tracer);
         }
         Injection::Heal => {
             nemesis.heal_links();
@@ -219,9 +235,19 @@ pub async fn inject<S: System>(
                 release(processes, server).await;
             }
         }
-        other => {
+
+        Injection::Kill(_)
+        | Injection::CutPower(_)
+        | Injection::ClockRate(..)
+        | Injection::ClockJump(..)
+        | Injection::MoveLog(..)
+        | Injection::Data(..)
+        | Injection::Deliver(..)
+        | Injection::Drop(..)
+        | Injection::Timeout(_)
+        | Injection::Propose(_) => {
             return Err(Failure::data(format!(
-                "{} has no such fault: {other:?}",
+                "{} has no such fault: {injection:?}",
                 S::NAME
             )));
         }
@@ -239,7 +265,8 @@ pub async fn repeat<S: System>(processes: &Processes<S>, server: NodeId) -> Resu
     let injector = processes.nemesis.of(server);
     let fault = *injector.disk.lock();
     if fault != DiskFault::default() {
-        *injector.tracer.lock().await = Some(disk::slow_down(processes, server, fault).await?);
+        let tracer = disk::slow_down(processes, server, fault).await?;
+        *injector.tracer.lock().await = Some(tracer);
     }
     Ok(())
 }

@@ -2,19 +2,18 @@
 
 pub mod links;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use fs_err as fs;
 use parking_lot::Mutex;
 use raftlab_client::client::RequestError;
 use raftlab_client::client::{Client, Options, Reason};
 use raftlab_core::NodeId;
 use raftlab_judge::history::Outcome;
 use raftlab_node::api::{Consistency, MemberRequest};
-use raftlab_node::chaos::ChaosRequest;
+use raftlab_node::chaos::{ChaosRequest, LinkFault};
 use raftlab_node::kv::Store;
 use raftlab_node::peers::{Address, Peers};
 use raftlab_node::wal::segment_number;
@@ -23,12 +22,12 @@ use raftlab_observe::metrics;
 use raftlab_server::program::Flags;
 use raftlab_units::{Failure, exit};
 
-use self::links::{Links, Way};
+use self::links::Links;
 use super::clients::{CHANGE_TIMEOUT, client, reply_check, written};
 use super::system::System;
-use super::{LOOKS_EVERY, Processes, Server, disks, nemesis};
+use super::{LOOKS_EVERY, ManagedServer, Processes, disks, nemesis};
 use crate::clock::Moment;
-use crate::directory::JOURNALS;
+use crate::directory::{JOURNALS, entries};
 use raftlab_observe::EventLine;
 use raftlab_runner::Journals;
 use raftlab_runner::backend::{Answer, Backend};
@@ -79,28 +78,25 @@ impl System for Node {
     fn arguments(
         processes: &Processes<Node>,
         name: NodeId,
-        server: &Server,
+        server: &ManagedServer,
     ) -> Result<Vec<String>, Failure> {
         let run = &processes.run;
         let mut peers = Peers::default();
-        for (name, Server { peer, http, .. }) in processes
-            .servers()
-            .iter()
-            .filter(|(name, _)| server.knows.contains(name))
-        {
-            peers.insert(
-                *name,
-                Address {
-                    peer: (*peer).into(),
-                    http: Some((*http).into()),
-                },
-            );
+        for (name, other) in processes.servers().iter() {
+            if server.knows.contains(name) {
+                let address = Address {
+                    peer: other.peer.into(),
+                    http: Some(other.http.into()),
+                };
+                peers.insert(*name, address);
+            }
         }
         let state = if server.is_initial_voter {
             "new"
         } else {
             "existing"
         };
+
         let mut arguments = vec![
             "server".to_string(),
             "--chaos".into(),
@@ -110,6 +106,7 @@ impl System for Node {
             // Without this flag, the server refuses to start with the edited initial voters.
             arguments.push("--unsafe-initial-cluster".into());
         }
+
         let mut flag = |flag: &str, value: &dyn std::fmt::Display| {
             arguments.extend([format!("--{flag}"), value.to_string()]);
         };
@@ -127,18 +124,20 @@ impl System for Node {
         if run.setup.is_recorded {
             flag("record", &processes.dir.join(JOURNALS).display());
         }
+
         arguments.extend(processes.flags.lock().iter().cloned());
         Ok(arguments)
     }
 
-    fn files(server: &Server) -> Vec<PathBuf> {
-        let files = fs::read_dir(server.log_dir(Node::LOG_DIR))
-            .into_iter()
-            .flatten()
-            .flatten();
-        let segments = files
-            .filter_map(|file| Some((segment_number(file.file_name().to_str()?)?, file.path())));
-        segments.max().map(|(_, path)| path).into_iter().collect()
+    fn files(server: &ManagedServer) -> Vec<PathBuf> {
+        let mut segments = BTreeSet::new();
+        for file in entries(&server.log_dir(Node::LOG_DIR)) {
+            if let Some(number) = file.file_name().to_str().and_then(segment_number) {
+                segments.insert((number, file.path()));
+            }
+        }
+        let newest = segments.pop_last().map(|(_, path)| path);
+        newest.into_iter().collect()
     }
 
     fn check_flags(_: &Processes<Node>, flags: &[String]) -> Result<(), Failure> {
@@ -196,7 +195,6 @@ impl System for Node {
     }
 
     async fn inject(processes: &Processes<Node>, injection: Injection) -> Result<(), Failure> {
-        let node = &processes.system;
         match injection {
             Injection::FailWrite(_) => {
                 nemesis::check_tracer("`fail-write`")?;
@@ -206,50 +204,31 @@ impl System for Node {
                 let ms = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
                 tell(processes, server, &ChaosRequest::Pause { ms }).await
             }
-            Injection::Link(from, to, fault) => {
-                node.links.lock().set((from, to), fault);
-                // A stopped server receives the fault when it starts.
-                for server in [from, to] {
-                    if processes.is_up(server) && knows_both(processes, server, (from, to)) {
-                        let requests = node.links.lock().requests(server, [(from, to)]);
-                        tell_all(processes, server, &requests).await?;
-                    }
-                }
-                Ok(())
-            }
+            Injection::Link(from, to, fault) => set_link(processes, from, to, fault).await,
             Injection::Disk(server, disk) => {
                 tell(processes, server, &ChaosRequest::Disk { disk }).await
             }
             Injection::ClockRate(server, percent) => {
                 tell(processes, server, &clock_rate(percent)).await?;
-                node.clocks.lock().insert(server, percent);
+                processes.system.clocks.lock().insert(server, percent);
                 Ok(())
             }
             Injection::ClockJump(server, jump_ms) => {
-                tell(
-                    processes,
-                    server,
-                    &ChaosRequest::Clock {
-                        rate_percent: None,
-                        jump_ms,
-                    },
-                )
-                .await
+                let request = ChaosRequest::Clock {
+                    rate_percent: None,
+                    jump_ms,
+                };
+                tell(processes, server, &request).await
             }
             Injection::Heal => heal(processes).await,
             Injection::Timeout(server) => tell(processes, server, &ChaosRequest::Timeout).await,
             Injection::Deliver(from, to, place) | Injection::Drop(from, to, place) => {
-                let drop = matches!(injection, Injection::Drop(..));
-                tell(
-                    processes,
-                    from,
-                    &ChaosRequest::Message {
-                        peer: to.to_string(),
-                        place,
-                        drop,
-                    },
-                )
-                .await
+                let request = ChaosRequest::Message {
+                    peer: to.to_string(),
+                    place,
+                    drop: matches!(injection, Injection::Drop(..)),
+                };
+                tell(processes, from, &request).await
             }
             Injection::CutPower(server) if processes.is_up(server) => {
                 // A server that does not answer is still starting, and has acknowledged nothing.
@@ -257,6 +236,7 @@ impl System for Node {
                 processes.inject(Injection::Kill(server)).await.map(drop)
             }
             Injection::CutPower(_) => Ok(()),
+
             Injection::Kill(_)
             | Injection::MoveLog(..)
             | Injection::Data(..)
@@ -270,12 +250,9 @@ impl System for Node {
     async fn repeat(processes: &Processes<Node>, server: NodeId) -> Result<(), Failure> {
         let node = &processes.system;
         let mut requests = node.links.lock().all_requests(server);
-        requests.extend(
-            node.clocks
-                .lock()
-                .get(&server)
-                .map(|percent| clock_rate(*percent)),
-        );
+        if let Some(percent) = node.clocks.lock().get(&server) {
+            requests.push(clock_rate(*percent));
+        }
         tell_all(processes, server, &requests).await
     }
 
@@ -284,10 +261,11 @@ impl System for Node {
             .process_of(name)
             .map_or(0, |process| process.number());
         if let Some(page) = page {
+            let fired = metrics::fired(page);
             processes
                 .run
                 .fault_counts()
-                .update(name, incarnation, &metrics::fired(page));
+                .update(name, incarnation, &fired);
         }
     }
 
@@ -310,11 +288,8 @@ pub async fn read<S: System<Client = Client>>(
     key: &str,
 ) -> Option<Option<String>> {
     let mut client = client(processes, Some(name), false, false).ok()?;
-    client
-        .get(key, Consistency::Stale)
-        .await
-        .ok()
-        .map(|read| read.value)
+    let read = client.get(key, Consistency::Stale).await.ok()?;
+    Some(read.value)
 }
 
 /// Downloads the leader's store, and checks that it can be restored.
@@ -350,9 +325,12 @@ pub async fn change<S: System<Client = Client>>(
         on_failure,
         ..Options::default()
     };
-    let request = member_request(processes, proposal);
-    match request.and_then(|request| Ok((request, S::client(&processes.endpoints(), options)?))) {
-        Ok((request, mut client)) => written(client.change(&request).await.map(drop)),
+    let request = match member_request(processes, proposal) {
+        Ok(request) => request,
+        Err(failure) => return (Outcome::Failed, Some(failure.message)),
+    };
+    match S::client(&processes.endpoints(), options) {
+        Ok(mut client) => written(client.change(&request).await.map(drop)),
         Err(failure) => (Outcome::Failed, Some(failure.message)),
     }
 }
@@ -392,17 +370,34 @@ fn clock_rate(percent: f64) -> ChaosRequest {
     }
 }
 
+/// Replaces the faults of a link, and tells the servers at its ends. A stopped server is told when it starts.
+async fn set_link(
+    processes: &Processes<Node>,
+    from: NodeId,
+    to: NodeId,
+    fault: LinkFault,
+) -> Result<(), Failure> {
+    let links = &processes.system.links;
+    links.lock().set((from, to), fault);
+    for server in [from, to] {
+        if processes.is_up(server) && knows_both(processes, server, from, to) {
+            let requests = links.lock().requests(server, [(from, to)]);
+            tell_all(processes, server, &requests).await?;
+        }
+    }
+    Ok(())
+}
+
 /// Returns whether a server can know both ends of a link. A server that was added by editing the initial voters of
 /// others is unknown to those that were not edited, so they have no link to it.
-fn knows_both(processes: &Processes<Node>, server: NodeId, (from, to): Way) -> bool {
+fn knows_both(processes: &Processes<Node>, name: NodeId, from: NodeId, to: NodeId) -> bool {
     let servers = processes.servers();
-    let Some(of) = servers.get(&server) else {
+    let Some(server) = servers.get(&name) else {
         return false;
     };
     let is_edited = |end: NodeId| servers.get(&end).is_some_and(|end| end.is_edited);
-    [from, to]
-        .into_iter()
-        .all(|end| end == server || !is_edited(end) || of.knows.contains(&end))
+    let knows = |end: NodeId| end == name || !is_edited(end) || server.knows.contains(&end);
+    knows(from) && knows(to)
 }
 
 async fn heal(processes: &Processes<Node>) -> Result<(), Failure> {
@@ -444,26 +439,25 @@ async fn tell(
     request: &ChaosRequest,
 ) -> Result<(), Failure> {
     let deadline = Instant::now() + KNOWS_WITHIN;
-    let key = Key::read_or_create(&processes.dir.join(KEY));
-    let token = key
-        .map_err(|error| Failure::io(error.to_string()))?
-        .fault_token();
+    let key = Key::read_or_create(&processes.dir.join(KEY))
+        .map_err(|error| Failure::io(error.to_string()))?;
+    let token = key.fault_token();
     let mut connection = processes.connect(server)?;
+
     loop {
-        match connection.set_chaos(request, &token).await {
-            Ok(_) => return Ok(()),
-            Err(Reason::ErrorResponse { error, .. }) if Instant::now() >= deadline => {
+        let Err(reason) = connection.set_chaos(request, &token).await else {
+            return Ok(());
+        };
+        let has_time = Instant::now() < deadline;
+        match reason {
+            Reason::ErrorResponse { .. } if has_time => {}
+            Reason::Unreachable { .. } if has_time && processes.is_up(server) => {}
+            Reason::ErrorResponse { error, .. } => {
                 return Err(Failure::data(format!(
                     "{server} refuses the fault: {error}"
                 )));
             }
-            Err(Reason::ErrorResponse { .. }) => tokio::time::sleep(LOOKS_EVERY).await,
-            Err(Reason::Unreachable { .. })
-                if processes.is_up(server) && Instant::now() < deadline =>
-            {
-                tokio::time::sleep(LOOKS_EVERY).await;
-            }
-            Err(reason) => {
+            reason => {
                 let message =
                     format!("{server} did not confirm the fault, which may be in force: {reason}");
                 return Err(Failure {
@@ -472,5 +466,6 @@ async fn tell(
                 });
             }
         }
+        tokio::time::sleep(LOOKS_EVERY).await;
     }
 }

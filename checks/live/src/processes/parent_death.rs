@@ -31,10 +31,13 @@ pub fn exec(arguments: &[OsString]) -> ExitCode {
     {
         return ExitCode::from(exit::IO);
     }
+
+    // The parent may have ended before the kernel was asked.
     let is_orphan = getppid().is_none_or(|pid| *parent != *pid.as_raw_nonzero().to_string());
     if is_orphan {
         return ExitCode::from(exit::IO);
     }
+
     let error = Command::new(program).args(arguments).exec();
     eprintln!("error: {}: {error}", program.to_string_lossy());
     ExitCode::from(exit::IO)

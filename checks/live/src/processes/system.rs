@@ -19,7 +19,7 @@ use raftlab_runner::backend::Answer;
 use raftlab_scenario::{Expected, Injection, Proposal, Scenario};
 use raftlab_units::Failure;
 
-use super::{Processes, Server, nemesis};
+use super::{ManagedServer, Processes, nemesis};
 
 /// A replicated system under test.
 pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
@@ -80,11 +80,11 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     fn arguments(
         processes: &Processes<Self>,
         name: NodeId,
-        server: &Server,
+        server: &ManagedServer,
     ) -> Result<Vec<String>, Failure>;
 
     /// Returns the files that a running server writes before it answers clients. The first is the newest one of its log.
-    fn files(server: &Server) -> Vec<PathBuf>;
+    fn files(server: &ManagedServer) -> Vec<PathBuf>;
 
     /// Checks the additional flags of all servers.
     ///

@@ -182,24 +182,26 @@ pub const BEHAVIOURS: &[Behaviour] = &[
 
 /// Returns the page about the runs of one or more systems.
 pub fn page(systems: &BTreeMap<BackendKind, Runs>) -> String {
-    let rows = BEHAVIOURS
-        .iter()
-        .map(|behaviour| [behaviour.title, behaviour.property, behaviour.scenario]);
-    let rows = once(["behaviour", "rests on", "scenario"]).chain(rows);
-    let table = rows
-        .map(|cells| Row {
-            cells: cells.map(String::from),
-            differs: false,
-        })
-        .collect();
-    let summary = Part {
+    let row = |cells: [&str; 3]| Row {
+        cells: cells.map(String::from),
+        differs: false,
+    };
+    let mut table = vec![row(["behaviour", "rests on", "scenario"])];
+    for behaviour in BEHAVIOURS {
+        table.push(row([
+            behaviour.title,
+            behaviour.property,
+            behaviour.scenario,
+        ]));
+    }
+
+    let mut parts = vec![Part {
         title: "At a glance".into(),
         table,
         ..Part::default()
-    };
-    let parts: Vec<_> = once(summary)
-        .chain(BEHAVIOURS.iter().map(|behaviour| behaviour.part(systems)))
-        .collect();
+    }];
+    parts.extend(BEHAVIOURS.iter().map(|behaviour| behaviour.part(systems)));
+
     let intro = [
         "Each part demonstrates a behaviour of Raft, names the guarantee behind it, and shows the evidence of a run. Open \
          a story to see every step with its reason.",
@@ -213,46 +215,50 @@ pub fn page(systems: &BTreeMap<BackendKind, Runs>) -> String {
 }
 
 impl Behaviour {
+    /// Returns the part of the page about this behaviour.
     fn part(&self, systems: &BTreeMap<BackendKind, Runs>) -> Part {
-        let story = |on| format!("{}/index.html", super::path(on, self.scenario));
-        let text = vec![self.guarantee.into(), self.explanation.into()];
-        let part = Part {
+        let mut part = Part {
             title: self.title.into(),
-            text,
+            text: vec![self.guarantee.into(), self.explanation.into()],
             ..Part::default()
         };
-        if let (1, Some(Ok(report))) = (
-            systems.len(),
-            systems
-                .get(&BackendKind::Sim)
-                .map(|runs| &runs[self.scenario]),
-        ) {
+
+        // If only the simulator ran, its evidence needs no heading.
+        if systems.len() == 1
+            && let Some(runs) = systems.get(&BackendKind::Sim)
+            && let Ok(report) = &runs[self.scenario]
+        {
+            part.evidence = self.evidence(report);
             // The latencies of reads are a table, and the operations around a stale read are a drawing.
-            let has_columns = matches!(
+            part.has_columns = matches!(
                 self.shown,
                 Shown::SingleReader | Shown::Section(Section::Clients)
             );
-            let links = vec![("the whole story".into(), story(BackendKind::Sim))];
-            return Part {
-                evidence: self.evidence(report),
-                has_columns,
-                links,
-                ..part
-            };
+            part.links = vec![("the whole story".into(), self.link(BackendKind::Sim))];
+            return part;
         }
-        let side = |(on, runs): (&BackendKind, &Runs)| match &runs[self.scenario] {
+
+        for (on, runs) in systems {
+            part.systems.push(self.evidence_of_system(*on, runs));
+        }
+        part
+    }
+
+    /// Returns the path of the run's own page, relative to this page.
+    fn link(&self, on: BackendKind) -> String {
+        format!("{}/index.html", super::path(on, self.scenario))
+    }
+
+    /// Returns the column of one system: its verdict and its evidence, or why it cannot run the scenario.
+    fn evidence_of_system(&self, on: BackendKind, runs: &Runs) -> Evidence {
+        match &runs[self.scenario] {
             Ok(report) => {
                 let verdict = format!("{}  {}\n", report.verdict.verdict, report.verdict.summary());
-                let system = report
-                    .record
-                    .setup
-                    .system
-                    .clone()
-                    .unwrap_or_else(|| format!("raftlab ({on})"));
+                let system = report.record.setup.system.clone();
                 Evidence {
-                    system,
+                    system: system.unwrap_or_else(|| format!("raftlab ({on})")),
                     lines: once(verdict).chain(self.evidence(report)).collect(),
-                    story: story(*on),
+                    story: self.link(on),
                 }
             }
             Err(why) => Evidence {
@@ -260,10 +266,6 @@ impl Behaviour {
                 lines: vec![why.clone()],
                 story: String::new(),
             },
-        };
-        Part {
-            systems: systems.iter().map(side).collect(),
-            ..part
         }
     }
 
@@ -275,10 +277,11 @@ impl Behaviour {
                 let mut measured = report.record.measured.clone();
                 measured
                     .rows
-                    .retain(|row| (row.load.clients, row.load.reads.1) == (1, 0));
+                    .retain(|row| row.load.clients == 1 && row.load.reads.1 == 0);
                 measured.table(usize::MAX)
             }
         };
+
         if lines.len() > LINES_MAX {
             lines.splice(LINES_MAX.., ["… and more: see the story".to_string()]);
         }
@@ -288,25 +291,29 @@ impl Behaviour {
 
 /// Returns the lines of a run's transcript about faults, elections, and these topics.
 fn story(record: &Record, topics: &[Topic]) -> Vec<String> {
-    let (mut narrator, start) = (Narrator::default(), record.entries().next());
     let is_shown = |topic| topic == Topic::FaultsAndElections || topics.contains(&topic);
-    // The narrator must see every entry: it leaves out what it has told before.
-    let told = start
-        .iter()
-        .chain(&record.log)
-        .map(|entry| (topic(&entry.fact, record), narrator.tell(entry)));
-    told.filter(|(topic, _)| topic.is_some_and(is_shown))
-        .flat_map(|(_, lines)| lines)
-        .map(|line| line.to_string())
-        .collect()
+    let start = record.entries().next();
+
+    let mut narrator = Narrator::default();
+    let mut shown = Vec::new();
+    for entry in start.iter().chain(&record.log) {
+        // The narrator must see every entry: it leaves out what it has told before.
+        let lines = narrator.tell(entry);
+        if topic(&entry.fact, record).is_some_and(is_shown) {
+            shown.extend(lines.into_iter().map(|line| line.to_string()));
+        }
+    }
+    shown
 }
 
+/// Returns the topic of a fact, or `None` if no part of the page shows it.
 fn topic(fact: &Fact, record: &Record) -> Option<Topic> {
     let of_expectation = |expect: &Expect| match expect.what {
         Expected::Outcome { .. } => Some(Topic::Requests),
         Expected::SameLeader => Some(Topic::FaultsAndElections),
         _ => None,
     };
+
     match fact {
         Fact::Change(change) if change.kind != ChangeKind::Transferred => {
             Some(Topic::FaultsAndElections)

@@ -5,7 +5,7 @@ use std::fmt;
 use raftlab_node::event::EventKind;
 use raftlab_node::operation::{Operation, Outcome};
 use raftlab_observe::EventLine;
-use raftlab_runner::{Report, Verdict};
+use raftlab_runner::{Record, Report, Verdict};
 use raftlab_units::format::{duration, float, grouped};
 
 /// Minimum difference between two numbers of operations that can matter.
@@ -50,25 +50,33 @@ pub enum Amount {
 impl Amount {
     /// Returns whether two values differ by more than noise.
     pub fn differs(&self, other: &Amount) -> bool {
-        let is_far = |one: u64, other: u64, least| {
-            one.abs_diff(other) >= least && one.abs_diff(other) * 10 > one.max(other)
+        let is_far = |a: u64, b: u64, minimum| {
+            let difference = a.abs_diff(b);
+            difference >= minimum && difference * 10 > a.max(b)
         };
         match (self, other) {
-            (Amount::Operations(one), Amount::Operations(other)) => {
-                is_far(*one, *other, OPERATIONS_MIN)
-            }
-            (Amount::Time(one), Amount::Time(other)) => is_far(*one, *other, TIME_MIN_US),
-            (Amount::Share(one), Amount::Share(other)) => (one - other).abs() >= SHARE_MIN,
-            (one, other) => one != other,
+            (Amount::Operations(a), Amount::Operations(b)) => is_far(*a, *b, OPERATIONS_MIN),
+            (Amount::Time(a), Amount::Time(b)) => is_far(*a, *b, TIME_MIN_US),
+            (Amount::Share(a), Amount::Share(b)) => (a - b).abs() >= SHARE_MIN,
+            _ => self != other,
         }
     }
 
     /// Returns whether the value is missing, 0 or empty.
     pub fn is_nothing(&self) -> bool {
-        matches!(
-            self,
-            Amount::Missing | Amount::Few(0) | Amount::Operations(0)
-        ) || *self == Amount::Facts(Vec::new())
+        match self {
+            Amount::Missing => true,
+            Amount::Facts(facts) => facts.is_empty(),
+            Amount::Few(number) | Amount::Operations(number) => *number == 0,
+            Amount::Time(_) | Amount::Share(_) => false,
+        }
+    }
+}
+
+impl Figure {
+    /// Returns the figure as a part of a sentence, such as "the p99 latency is 4 ms".
+    fn phrase(&self) -> String {
+        self.clause.replace("{}", &self.value.to_string())
     }
 }
 
@@ -86,17 +94,13 @@ impl fmt::Display for Amount {
 }
 
 /// Returns the figures of a run, the most important ones first.
-pub fn figures(
-    Report {
-        record,
-        analysis,
-        replay,
-        verdict,
-        ..
-    }: &Report,
-) -> Vec<Figure> {
-    let (clients, events) = (&analysis.clients, &record.monitoring.events);
+pub fn figures(report: &Report) -> Vec<Figure> {
+    let Report {
+        record, analysis, ..
+    } = report;
+    let clients = &analysis.clients;
     let time = |us: Option<u64>| us.map_or(Amount::Missing, Amount::Time);
+
     // Without a load, a pause between operations is no outage: the scenario itself pauses.
     let has_load = clients.done + clients.failed + clients.unknown > 0;
     let operations = |count| {
@@ -107,43 +111,13 @@ pub fn figures(
         }
     };
     let outage = clients.longest_pause_us.filter(|_| has_load);
-    let violated = (verdict.verdict == Verdict::ViolatedAsExpected).then(|| verdict.summary());
-    let truncated = Amount::Facts(events.iter().filter_map(truncation).collect());
-    // Many scenarios begin by moving the leader to n1. Such a change is not a result.
-    let is_planned = |term| {
-        events
-            .iter()
-            .any(|line| line.is_transfer() && line.event.term == term)
-    };
-    let changes = analysis
-        .leaderships
-        .iter()
-        .filter(|led| !is_planned(led.term))
-        .skip(1)
-        .count();
-    let since_first = analysis
-        .leaderships
-        .first()
-        .map(|first| record.end_us.saturating_sub(first.span.from_us));
-    let led = since_first.map_or(Amount::Missing, |us| {
-        Amount::Share(100.0 * float(analysis.led_us) / float(us))
-    });
-    let servers = replay
-        .iter()
-        .flat_map(|replay| replay.figures.servers.values());
-    let term = servers
-        .filter_map(|server| server.terms.last().copied())
-        .max();
-    let fsync = analysis
+
+    let truncations = record.monitoring.events.iter().filter_map(truncation);
+    let fsyncs = analysis
         .servers
         .iter()
-        .filter_map(|server| server.fsync_p50_us)
-        .max();
-    let few = if record.history.len() <= RESPONSES_MAX {
-        &record.history[..]
-    } else {
-        &[]
-    };
+        .filter_map(|server| server.fsync_p50_us);
+
     let figure = |name, clause, value| Figure {
         name,
         clause,
@@ -153,17 +127,17 @@ pub fn figures(
         figure(
             "violated",
             "there are violations: {}",
-            Amount::Facts(violated.into_iter().collect()),
+            expected_violations(report),
         ),
         figure(
             "entries truncated",
             "uncommitted entries are truncated ({})",
-            truncated,
+            Amount::Facts(truncations.collect()),
         ),
         figure(
             "unplanned leader changes",
             "the number of unplanned leader changes is {}",
-            Amount::Few(changes as u64),
+            unplanned_leader_changes(report),
         ),
         figure("longest outage", "the longest outage is {}", time(outage)),
         figure(
@@ -175,24 +149,65 @@ pub fn figures(
         figure("unknown", "", operations(clients.unknown)),
         figure("p99", "the p99 latency is {}", time(clients.p99_us)),
         figure("p50", "", time(clients.p50_us)),
-        figure("last term", "", term.map_or(Amount::Missing, Amount::Few)),
-        figure("had a leader", "", led),
+        figure("last term", "", last_term(report)),
+        figure("had a leader", "", share_with_leader(report)),
         figure(
             "longest without a leader",
             "",
             Amount::Time(analysis.longest_leaderless_us),
         ),
-        figure("slowest fsync p50", "", time(fsync)),
-        figure(
-            "responses",
-            "",
-            if few.is_empty() {
-                Amount::Missing
-            } else {
-                Amount::Facts(few.iter().map(response).collect())
-            },
-        ),
+        figure("slowest fsync p50", "", time(fsyncs.max())),
+        figure("responses", "", responses(record)),
     ]
+}
+
+fn expected_violations(report: &Report) -> Amount {
+    if report.verdict.verdict == Verdict::ViolatedAsExpected {
+        Amount::Facts(vec![report.verdict.summary()])
+    } else {
+        Amount::Facts(Vec::new())
+    }
+}
+
+/// Counts the leaders after the first. Transfers do not count, because many scenarios begin by moving the leader to n1.
+fn unplanned_leader_changes(report: &Report) -> Amount {
+    let events = &report.record.monitoring.events;
+    let is_transfer = |term| {
+        events
+            .iter()
+            .any(|line| line.is_transfer() && line.event.term == term)
+    };
+    let leaderships = report.analysis.leaderships.iter();
+    let elected = leaderships.filter(|leadership| !is_transfer(leadership.term));
+    Amount::Few(elected.skip(1).count() as u64)
+}
+
+/// Returns the highest term that any server reached.
+fn last_term(report: &Report) -> Amount {
+    let Some(replay) = &report.replay else {
+        return Amount::Missing;
+    };
+    let servers = replay.figures.servers.values();
+    let terms = servers.filter_map(|server| server.terms.last().copied());
+    terms.max().map_or(Amount::Missing, Amount::Few)
+}
+
+/// Returns the share of the time since the first election in which the cluster had a leader.
+fn share_with_leader(report: &Report) -> Amount {
+    let Some(first) = report.analysis.leaderships.first() else {
+        return Amount::Missing;
+    };
+    let since_first_us = report.record.end_us.saturating_sub(first.span.from_us);
+    Amount::Share(100.0 * float(report.analysis.led_us) / float(since_first_us))
+}
+
+/// Lists the responses to the clients' operations, if there are only a few.
+fn responses(record: &Record) -> Amount {
+    if (1..=RESPONSES_MAX).contains(&record.history.len()) {
+        Amount::Facts(record.history.iter().map(response).collect())
+    } else {
+        Amount::Missing
+    }
 }
 
 /// Describes how many uncommitted entries a server truncated, if that is the event.
@@ -218,33 +233,30 @@ fn response(operation: &Operation) -> String {
 /// Returns the differences that matter, in at most three sentences. `places` are the two runs in words, such as
 /// `with pre-vote=on`.
 pub fn conclusion(runs: &[Vec<Figure>; 2], places: [&str; 2]) -> String {
-    let (mut sentences, mut clauses, mut is_complete) = (Vec::new(), Vec::new(), true);
-    let different = runs[0]
-        .iter()
-        .zip(&runs[1])
-        .filter(|(one, two)| one.value.differs(&two.value));
-    for (one, two) in different {
-        let clause = |figure: &Figure| figure.clause.replace("{}", &figure.value.to_string());
-        let is_named =
-            !one.clause.is_empty() && ![&one.value, &two.value].contains(&&Amount::Missing);
-        match (&one.value, one.value.is_nothing(), two.value.is_nothing()) {
-            (Amount::Facts(_), only_second, only_first)
-                if is_named && only_first != only_second =>
-            {
-                let (place, figure) = if only_first {
-                    (places[0], one)
-                } else {
-                    (places[1], two)
-                };
-                sentences.push(format!("Only {place}, {}.", clause(figure)));
-            }
-            (Amount::Facts(_), ..) => is_complete = false,
-            _ if is_named && clauses.len() < NAMED_MAX => {
-                clauses.push(format!("{} instead of {}", clause(two), one.value));
-            }
-            _ => is_complete = false,
+    let mut sentences = Vec::new();
+    let mut clauses = Vec::new();
+    let mut is_complete = true;
+    for (first, second) in runs[0].iter().zip(&runs[1]) {
+        if !first.value.differs(&second.value) {
+            continue;
+        }
+
+        // Facts get a sentence if only one run has any. Numbers share one sentence.
+        let can_be_named = !first.clause.is_empty()
+            && first.value != Amount::Missing
+            && second.value != Amount::Missing;
+        let are_facts = matches!(first.value, Amount::Facts(_));
+        if can_be_named && are_facts && second.value.is_nothing() {
+            sentences.push(format!("Only {}, {}.", places[0], first.phrase()));
+        } else if can_be_named && are_facts && first.value.is_nothing() {
+            sentences.push(format!("Only {}, {}.", places[1], second.phrase()));
+        } else if can_be_named && !are_facts && clauses.len() < NAMED_MAX {
+            clauses.push(format!("{} instead of {}", second.phrase(), first.value));
+        } else {
+            is_complete = false;
         }
     }
+
     if let Some((last, others)) = clauses.split_last() {
         let list = if others.is_empty() {
             last.clone()
@@ -253,18 +265,23 @@ pub fn conclusion(runs: &[Vec<Figure>; 2], places: [&str; 2]) -> String {
         };
         sentences.push(format!("{}, {list}.", capitalized(places[1])));
     }
-    sentences.push(match (sentences.is_empty(), is_complete) {
-        (true, true) => "The runs are alike.".into(),
-        (false, true) => "The rest is alike.".into(),
-        (_, false) => "The table marks other differences.".into(),
-    });
+
+    let closing = if !is_complete {
+        "The table marks other differences."
+    } else if sentences.is_empty() {
+        "The runs are alike."
+    } else {
+        "The rest is alike."
+    };
+    sentences.push(closing.into());
     sentences.join(" ")
 }
 
 /// Returns the text with a capital first letter.
 pub fn capitalized(text: &str) -> String {
     let mut letters = text.chars();
-    letters.next().map_or(String::new(), |first| {
-        first.to_uppercase().chain(letters).collect()
-    })
+    match letters.next() {
+        Some(first) => first.to_uppercase().chain(letters).collect(),
+        None => String::new(),
+    }
 }

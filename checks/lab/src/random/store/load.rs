@@ -18,7 +18,7 @@ pub const SERVERS: [NodeId; 4] = [NodeId(1), NodeId(2), NodeId(65), NodeId(u64::
 
 /// Contents of a log entry, before it is encoded.
 #[derive(Clone)]
-pub enum Step {
+pub enum EntryContents {
     Noop,
     Configuration,
     Command(Command),
@@ -26,6 +26,7 @@ pub enum Step {
     Truncated(Command),
 }
 
+/// Generator of the random log.
 pub struct Load {
     pub sessions_max: NonZeroUsize,
     /// Every key that the log may use.
@@ -78,7 +79,7 @@ impl Load {
     }
 
     /// Returns the next entry of the log, or `None` at its end.
-    pub fn next(&mut self, model: &Model) -> Option<Step> {
+    pub fn next(&mut self, model: &Model) -> Option<EntryContents> {
         self.entries_left = self.entries_left.checked_sub(1)?;
 
         let latest = SessionId(model.applied.index);
@@ -86,23 +87,25 @@ impl Load {
             self.add_client(latest);
         }
         if self.clients.is_empty() || self.one_in(self.entries_per_session) {
-            return Some(Step::Command(Command::Open));
+            return Some(EntryContents::Command(Command::Open));
         }
 
         Some(match self.below(20) {
             0 | 1 => self.without_client(model),
-            2 => Step::Command(Command::Execute {
+            2 => EntryContents::Command(Command::Execute {
                 request: None,
                 operation: self.operation(model),
             }),
-            _ => Step::Command(self.in_session(model)),
+            _ => EntryContents::Command(self.in_session(model)),
         })
     }
 
     /// Now and then, returns a number of entries during which no client sends anything. Sessions grow old in that time.
     pub fn pause(&mut self) -> Option<u64> {
-        self.one_in(2_000)
-            .then(|| self.pick(&[1_100, 140_000, 140_000, 1_100_000]))
+        if !self.one_in(2_000) {
+            return None;
+        }
+        Some(self.pick(&[1_100, 140_000, 140_000, 1_100_000]))
     }
 
     pub fn one_in(&mut self, count: usize) -> bool {
@@ -240,33 +243,41 @@ impl Load {
     }
 
     fn value_or_none(&mut self) -> Option<Bytes> {
-        (!self.one_in(5)).then(|| self.value())
+        if self.one_in(5) {
+            None
+        } else {
+            Some(self.value())
+        }
     }
 
     /// Returns an entry that no client waits for. Prepared changes and configurations meet by chance.
-    fn without_client(&mut self, model: &Model) -> Step {
+    fn without_client(&mut self, model: &Model) -> EntryContents {
         let server = self.pick(&SERVERS);
         match self.below(8) {
-            0 => Step::Noop,
-            1 => Step::Truncated(Command::Execute {
+            0 => EntryContents::Noop,
+            1 => EntryContents::Truncated(Command::Execute {
                 request: None,
                 operation: self.operation(model),
             }),
-            2 => Step::Command(Command::Note {
+            2 => EntryContents::Command(Command::Note {
                 server,
                 address: self.address(),
             }),
-            3 => Step::Command(Command::Prepare(MemberChange::Add(server, self.address()))),
-            4 => Step::Command(Command::Prepare(MemberChange::Remove(server))),
-            _ => Step::Configuration,
+            3 => {
+                EntryContents::Command(Command::Prepare(MemberChange::Add(server, self.address())))
+            }
+            4 => EntryContents::Command(Command::Prepare(MemberChange::Remove(server))),
+            _ => EntryContents::Configuration,
         }
     }
 
     fn address(&mut self) -> Address {
-        let [peer, http] = [(); 2].map(|()| {
+        let mut endpoint = || {
             let text = self.pick(&["127.0.0.1:7001", "[::1]:65535", "raft.example:1"]);
             text.parse().expect("the address is valid")
-        });
+        };
+        let peer = endpoint();
+        let http = endpoint();
         Address {
             peer,
             http: self.one_in(2).then_some(http),
@@ -274,13 +285,13 @@ impl Load {
     }
 }
 
-impl Step {
+impl EntryContents {
     pub fn payload(&self) -> Payload {
         match self {
-            Step::Noop => Payload::Noop,
-            Step::Configuration => Payload::Membership(Arc::default()),
-            Step::Command(command) => Payload::Command(command.encode()),
-            Step::Truncated(command) => {
+            Self::Noop => Payload::Noop,
+            Self::Configuration => Payload::Membership(Arc::default()),
+            Self::Command(command) => Payload::Command(command.encode()),
+            Self::Truncated(command) => {
                 let whole = command.encode().0;
                 Payload::Command(raftlab_core::Command(whole[..whole.len() - 1].into()))
             }
@@ -288,13 +299,13 @@ impl Step {
     }
 }
 
-impl fmt::Display for Step {
+impl fmt::Display for EntryContents {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Step::Noop => f.write_str("a no-op"),
-            Step::Configuration => f.write_str("a configuration"),
-            Step::Command(command) => write!(f, "{command}"),
-            Step::Truncated(command) => write!(f, "{command}, without its last byte"),
+            Self::Noop => f.write_str("a no-op"),
+            Self::Configuration => f.write_str("a configuration"),
+            Self::Command(command) => write!(f, "{command}"),
+            Self::Truncated(command) => write!(f, "{command}, without its last byte"),
         }
     }
 }

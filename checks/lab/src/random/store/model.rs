@@ -6,7 +6,7 @@ use raftlab_core::{LogId, NodeId, Request, Sequence, SessionId};
 use raftlab_node::kv::{Applied, Bytes, Command, MemberChange, Operation, Pair, Response};
 use raftlab_node::peers::Address;
 
-use super::load::Step;
+use super::load::EntryContents;
 
 /// Length of the longest value in a repeated response. Clients can see this limit, so the model states it itself.
 const REPEATED_BYTES_MAX: usize = 128;
@@ -40,14 +40,15 @@ impl Model {
         self.used.contains(&session) || self.unused.contains(&session)
     }
 
-    pub fn apply(&mut self, id: LogId, step: &Step) -> Applied {
+    pub fn apply(&mut self, id: LogId, contents: &EntryContents) -> Applied {
         self.applied = id;
         let prepared = self.prepared.take();
 
-        match step.clone() {
-            Step::Noop => Applied::Nothing,
-            Step::Truncated(_) => Applied::Invalid,
-            Step::Configuration => {
+        match contents {
+            EntryContents::Noop => Applied::Nothing,
+            EntryContents::Truncated(_) => Applied::Invalid,
+            EntryContents::Command(command) => self.apply_command(command.clone()),
+            EntryContents::Configuration => {
                 match prepared {
                     Some(MemberChange::Add(server, address)) => self.set_address(server, address),
                     Some(MemberChange::Remove(server)) => _ = self.removed.insert(server),
@@ -55,34 +56,37 @@ impl Model {
                 }
                 Applied::Nothing
             }
-            Step::Command(Command::Prepare(change)) => {
+        }
+    }
+
+    fn apply_command(&mut self, command: Command) -> Applied {
+        match command {
+            Command::Prepare(change) => {
                 self.prepared = Some(change);
                 Applied::Nothing
             }
-            Step::Command(Command::Note { server, address }) => {
+            Command::Note { server, address } => {
                 self.set_address(server, address);
                 Applied::AddressSet
             }
-            Step::Command(Command::Open) => self.open(),
-            Step::Command(Command::Probe(_)) => unreachable!("the load promotes no learner"),
-            Step::Command(Command::Found(_)) => unreachable!("the load founds no cluster"),
-            Step::Command(Command::Execute {
-                request: None,
-                operation,
-            }) => Applied::Done {
-                response: self.execute(operation),
-                is_repeated: false,
+            Command::Open => self.open(),
+            Command::Probe(_) => unreachable!("the load promotes no learner"),
+            Command::Found(_) => unreachable!("the load founds no cluster"),
+            Command::Execute { request, operation } => match request {
+                Some(request) => self.execute_once(request, operation),
+                None => Applied::Done {
+                    response: self.execute(operation),
+                    is_repeated: false,
+                },
             },
-            Step::Command(Command::Execute {
-                request: Some(request),
-                operation,
-            }) => self.execute_once(request, operation),
         }
     }
 
     /// An address without a client port keeps the old one.
     fn set_address(&mut self, server: NodeId, mut address: Address) {
-        if let (None, Some(old)) = (&address.http, self.addresses.get(&server)) {
+        if address.http.is_none()
+            && let Some(old) = self.addresses.get(&server)
+        {
             address.http.clone_from(&old.http);
         }
         self.addresses.insert(server, address);

@@ -93,52 +93,60 @@ impl EtcdClient {
             .await
             .map(Range::value)
     }
+
+    /// Writes `value`, or deletes the key, if the key has the `expected` value. `None` stands for a missing key.
+    async fn compare_and_swap(
+        &mut self,
+        key: &str,
+        expected: Option<&str>,
+        value: Option<&str>,
+    ) -> Result<Outcome, RequestError> {
+        let key = encode(key);
+        let compare = match expected {
+            Some(expected) => json!({"target": "VALUE", "key": key, "value": encode(expected)}),
+            // A key that does not exist has the creation revision 0.
+            None => json!({"target": "CREATE", "key": key, "create_revision": "0"}),
+        };
+        let swap = match value {
+            Some(value) => json!({"request_put": {"key": key, "value": encode(value)}}),
+            None => json!({"request_delete_range": {"key": key}}),
+        };
+        let read = json!({"request_range": {"key": key}});
+
+        let body = json!({"compare": [compare], "success": [swap], "failure": [read]});
+        let transaction: Transaction = self.send("/v3/kv/txn", &body, true).await?;
+        if transaction.succeeded {
+            return Ok(Outcome::Swapped);
+        }
+
+        let mut responses = transaction.responses.into_iter();
+        let current = responses.find_map(|response| response.response_range);
+        Ok(Outcome::Unequal(current.and_then(Range::value)))
+    }
 }
 
 impl Target for EtcdClient {
     async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, RequestError> {
-        let encoded = encode(key);
         match action {
-            Action::Get => {
-                let read = self.get(key, false).await;
-                read.map(Outcome::Read)
-                    .map_err(|failure| RequestError::NotDone(failure.reason().clone()))
-            }
+            Action::Get => match self.get(key, false).await {
+                Ok(value) => Ok(Outcome::Read(value)),
+                // A read has no effect, so its outcome is never unknown.
+                Err(failure) => Err(RequestError::NotDone(failure.reason().clone())),
+            },
             Action::Put(value) => {
-                let body = json!({"key": encoded, "value": encode(value)});
-                self.send::<Value>("/v3/kv/put", &body, true)
-                    .await
-                    .map(|_| Outcome::Done)
+                let body = json!({"key": encode(key), "value": encode(value)});
+                self.send::<Value>("/v3/kv/put", &body, true).await?;
+                Ok(Outcome::Done)
             }
             Action::Delete => {
-                let body = json!({"key": encoded});
+                let body = json!({"key": encode(key)});
                 self.send::<Value>("/v3/kv/deleterange", &body, true)
-                    .await
-                    .map(|_| Outcome::Done)
+                    .await?;
+                Ok(Outcome::Done)
             }
             Action::Cas { expected, value } => {
-                let compare = match expected {
-                    Some(expected) => {
-                        json!({"target": "VALUE", "key": encoded, "value": encode(expected)})
-                    }
-                    None => json!({"target": "CREATE", "key": encoded, "create_revision": "0"}),
-                };
-                let swap = match value {
-                    Some(value) => json!({"request_put": {"key": encoded, "value": encode(value)}}),
-                    None => json!({"request_delete_range": {"key": encoded}}),
-                };
-                let read = json!({"request_range": {"key": encoded}});
-                let body = json!({"compare": [compare], "success": [swap], "failure": [read]});
-                let done = self.send::<Transaction>("/v3/kv/txn", &body, true).await?;
-                let found = done
-                    .responses
-                    .into_iter()
-                    .find_map(|response| response.response_range);
-                Ok(if done.succeeded {
-                    Outcome::Swapped
-                } else {
-                    Outcome::Unequal(found.and_then(Range::value))
-                })
+                self.compare_and_swap(key, expected.as_deref(), value.as_deref())
+                    .await
             }
         }
     }
@@ -160,6 +168,7 @@ fn encode(text: &str) -> String {
 pub fn read_error(status: u16, body: &[u8]) -> Option<ErrorDocument> {
     let GatewayError { error, message } = serde_json::from_slice(body).ok()?;
     let error = error.or(message)?;
+
     let is_about = |text: &str| error.contains(text);
     let code = if is_about("not leader") {
         Code::NotLeader

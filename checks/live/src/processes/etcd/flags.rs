@@ -10,8 +10,13 @@ pub const PROGRAM: &str = "--etcd";
 
 /// Returns the program that these flags choose: by default, `etcd` on PATH.
 pub fn program(flags: &[String]) -> String {
-    let chosen = pairs(flags).into_iter().rfind(|(flag, _)| *flag == PROGRAM);
-    chosen.map_or_else(|| "etcd".into(), |(_, path)| path.to_string())
+    last_value(flags, PROGRAM).unwrap_or("etcd").to_string()
+}
+
+/// Returns the value of a flag. If the flag is given more than once, the last value counts.
+pub fn last_value<'a>(flags: &'a [String], name: &str) -> Option<&'a str> {
+    let (_, value) = pairs(flags).into_iter().rfind(|(flag, _)| *flag == name)?;
+    Some(value)
 }
 
 /// Setting for the number of entries that stay in the log after a snapshot: 5,000 by default. It has no flag.
@@ -23,34 +28,38 @@ pub fn pairs(flags: &[String]) -> Vec<(&str, &str)> {
         Some((name, value)) if flag.starts_with("--") => vec![name, value],
         _ => vec![flag.as_str()],
     });
-    let (mut words, mut pairs) = (words.peekable(), Vec::new());
+    let mut words = words.peekable();
+
+    let mut pairs = Vec::new();
     while let Some(flag) = words.next() {
-        pairs.push((
-            flag,
-            words
-                .next_if(|word| !word.starts_with("--"))
-                .unwrap_or("true"),
-        ));
+        let value = words.next_if(|word| !word.starts_with("--"));
+        pairs.push((flag, value.unwrap_or("true")));
     }
     pairs
 }
 
-/// Returns the settings of etcd's configuration file, and a note about each flag that has another effect, or none.
-///
-/// Flags that `raftlab-server` does not have are passed on: they are etcd's own.
-pub fn translate(flags: &[String]) -> (BTreeMap<String, Value>, Vec<String>) {
-    let (mut settings, mut notes) = (BTreeMap::new(), Vec::new());
+/// The flags of `raftlab-server` in etcd's terms.
+pub struct Translation {
+    /// Settings for etcd's configuration file.
+    pub settings: BTreeMap<String, Value>,
+    /// A note about each flag that has a different effect on etcd, or none.
+    pub notes: Vec<String>,
+}
+
+/// Translates flags for etcd. Flags that `raftlab-server` does not have are passed on: they are etcd's own.
+pub fn translate(flags: &[String]) -> Translation {
+    let mut settings = BTreeMap::new();
+    let mut notes = Vec::new();
     for (flag, value) in pairs(flags) {
         let mut note =
             |why: &str| notes.push(format!("{flag} {value} is different on etcd: {why}"));
-        let name = flag.trim_start_matches('-');
-        let mut set = |name: &str, value: &str| {
-            let text = || Value::String(value.to_string());
-            settings.insert(
-                name.to_string(),
-                serde_json::from_str(value).unwrap_or_else(|_| text()),
-            );
+        let mut set = |name: &str, text: &str| {
+            // Numbers and booleans must not be quoted.
+            let value = serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
+            settings.insert(name.to_string(), value);
         };
+
+        let name = flag.trim_start_matches('-');
         match (name, value) {
             ("etcd", _)
             | ("check-quorum", "true")
@@ -61,13 +70,14 @@ pub fn translate(flags: &[String]) -> (BTreeMap<String, Value>, Vec<String>) {
                 Err(_) => set(name, value),
             },
             ("snapshot-count", _) => {
-                let first = value.parse().map_or(value.to_string(), |count: u64| {
-                    count.saturating_mul(3).to_string()
-                });
+                let tripled = match value.parse::<u64>() {
+                    Ok(count) => count.saturating_mul(3).to_string(),
+                    Err(_) => value.to_string(),
+                };
                 note(&format!(
-                    "with {first}, a new server can still find its entries in the log"
+                    "with {tripled}, a new server can still find its entries in the log"
                 ));
-                set(name, &first);
+                set(name, &tripled);
                 set(CATCH_UP, value);
             }
             ("fsync", _) => set("unsafe-no-fsync", "true"),
@@ -78,5 +88,5 @@ pub fn translate(flags: &[String]) -> (BTreeMap<String, Value>, Vec<String>) {
             _ => set(name, value),
         }
     }
-    (settings, notes)
+    Translation { settings, notes }
 }

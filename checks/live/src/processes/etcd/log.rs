@@ -23,8 +23,10 @@ pub struct LogReader {
 /// The fields of a JSON log line that the lab reads.
 #[derive(Deserialize)]
 struct Line {
-    ts: String,
-    msg: String,
+    #[serde(rename = "ts")]
+    time: String,
+    #[serde(rename = "msg")]
+    message: String,
     #[serde(rename = "added-peer-id")]
     added: Option<String>,
     #[serde(rename = "added-peer-peer-urls", default)]
@@ -45,56 +47,37 @@ impl LogReader {
 
     /// Returns the event that a line describes, if it does.
     pub fn read(&mut self, line: &[u8], processes: &Processes<Etcd>) -> Option<Event> {
-        let Line {
-            ts,
-            msg,
-            added,
-            urls,
-        } = serde_json::from_slice(line).ok()?;
+        let line: Line = serde_json::from_slice(line).ok()?;
         let system = &processes.system;
-        if let Some(id) = added {
-            let servers = processes.servers();
-            let named = servers
-                .iter()
-                .find(|(_, server)| urls.contains(&url(server.peer)));
-            system
-                .names
-                .lock()
-                .extend(named.map(|(name, _)| (id, *name)));
+
+        // Other lines name a member only by its id, so remember which server that is.
+        if let Some(id) = line.added
+            && let Some(name) = processes.find_by_peer(|peer| line.urls.contains(&url(peer)))
+        {
+            system.names.lock().insert(id, name);
         }
-        if msg.ends_with("starting local member") {
+        if line.message.ends_with("starting local member") {
             *self = LogReader {
                 term: self.term,
                 ..LogReader::new(self.server)
             };
         }
-        if let Some(refused) = refused(&msg, processes) {
-            system.refused.lock().insert(refused);
-            return self.at(
-                &ts,
-                EventKind::Refused {
-                    learner: refused.to_string(),
-                },
-            );
-        }
-        let name = |id: &str| {
-            system
-                .names
-                .lock()
-                .get(id.trim_matches(['[', ']']))
-                .copied()
-        };
-        let kind = self.event(&msg, &name)?;
-        self.at(&ts, kind)
-    }
 
-    fn at(&self, ts: &str, kind: EventKind) -> Option<Event> {
-        let unix_us = ts
-            .parse::<jiff::Timestamp>()
-            .ok()?
-            .as_microsecond()
-            .try_into()
-            .ok()?;
+        let kind = if let Some(refused) = refused(&line.message, processes) {
+            system.refused.lock().insert(refused);
+            EventKind::Refused {
+                learner: refused.to_string(),
+            }
+        } else {
+            let name_of = |id: &str| {
+                let id = id.trim_matches(['[', ']']);
+                system.names.lock().get(id).copied()
+            };
+            self.event(&line.message, &name_of)?
+        };
+
+        let time: jiff::Timestamp = line.time.parse().ok()?;
+        let unix_us = time.as_microsecond().try_into().ok()?;
         let server = self.server.to_string();
         Some(Event {
             unix_us,
@@ -105,15 +88,14 @@ impl LogReader {
     }
 
     /// Returns the event in a message. `name` returns the server with a member id.
-    fn event(&mut self, msg: &str, name: &dyn Fn(&str) -> Option<NodeId>) -> Option<EventKind> {
-        let words: Vec<&str> = msg.split_whitespace().collect();
+    fn event(&mut self, message: &str, name: &dyn Fn(&str) -> Option<NodeId>) -> Option<EventKind> {
+        let words: Vec<&str> = message.split_whitespace().collect();
         let number = |text: &str| text.trim_end_matches([']', ',']).parse::<u64>().ok();
-        let after = |word: &str| {
-            words
-                .iter()
-                .position(|other| *other == word)
-                .and_then(|at| words.get(at + 1))
+        let word_after = |word: &str| {
+            let index = words.iter().position(|other| *other == word)?;
+            words.get(index + 1)
         };
+
         match &words[..] {
             [_, "became", role, "at", "term", term] => {
                 return self.change(role.parse().ok()?, number(term)?);
@@ -131,26 +113,28 @@ impl LogReader {
                 });
             }
             [.., "restored", "snapshot", "[index:", index, "term:", _]
-                if msg.contains("lastindex") =>
+                if message.contains("lastindex") =>
             {
                 return Some(EventKind::Restored {
                     through: number(index),
                 });
             }
+
+            // These messages are no events, but they explain the next change of role.
             [_, "is", "starting", "a", "new", "election", ..] => {
-                self.reason = Some(RoleReason::NoLeader)
+                self.reason = Some(RoleReason::NoLeader);
             }
             [_, "stepped", "down", "to", "follower", ..] => {
-                self.reason = Some(RoleReason::NoMajority)
+                self.reason = Some(RoleReason::NoMajority);
             }
-            _ if msg.contains("received MsgTimeoutNow from") => {
-                self.reason = Some(RoleReason::Transfer(name(after("from")?)));
+            _ if message.contains("received MsgTimeoutNow from") => {
+                let old_leader = name(word_after("from")?);
+                self.reason = Some(RoleReason::Transfer(old_leader));
             }
             [.., "with", "higher", "term", "from", from, "[term:", term] => {
-                self.reason = Some(RoleReason::NewerTerm(
-                    Some(name(from)?),
-                    Term(number(term)?),
-                ));
+                let sender = name(from)?;
+                let term = Term(number(term)?);
+                self.reason = Some(RoleReason::NewerTerm(Some(sender), term));
             }
             _ => {}
         }
@@ -166,9 +150,16 @@ impl LogReader {
             (Role::PreCandidate, Role::Candidate) => RoleReason::PreVotes,
             _ => reason.unwrap_or(RoleReason::Follows(None)),
         };
-        let (from, is_new) = (self.role, self.role != role || self.term != term);
-        (self.role, self.term, self.is_starting) = (role, term, is_start);
-        (is_new && !is_start).then_some(EventKind::Role {
+
+        let from = self.role;
+        let is_new = self.role != role || self.term != term;
+        self.role = role;
+        self.term = term;
+        self.is_starting = is_start;
+        if is_start || !is_new {
+            return None;
+        }
+        Some(EventKind::Role {
             from,
             to: role,
             reason,
@@ -177,17 +168,13 @@ impl LogReader {
 }
 
 /// Returns the server that a leader does not add, because another change is in progress. The request gets no answer.
-fn refused(msg: &str, processes: &Processes<Etcd>) -> Option<NodeId> {
-    let (_, change) = msg.split_once("ignoring conf change")?;
+fn refused(message: &str, processes: &Processes<Etcd>) -> Option<NodeId> {
+    let (_, change) = message.split_once("ignoring conf change")?;
     // The description of the new member is printed as a list of bytes.
     let bytes: Vec<u8> = change
         .split(['[', ']', ' '])
         .filter_map(|word| word.parse().ok())
         .collect();
     let member = String::from_utf8_lossy(&bytes);
-    let servers = processes.servers();
-    servers
-        .iter()
-        .find(|(_, server)| member.contains(&url(server.peer)))
-        .map(|(name, _)| *name)
+    processes.find_by_peer(|peer| member.contains(&url(peer)))
 }

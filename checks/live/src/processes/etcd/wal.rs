@@ -4,7 +4,8 @@
 //! `raftpb.Entry`, `raftpb.HardState` or `walpb.Snapshot`.
 
 use std::hash::{DefaultHasher, Hasher};
-use std::path::Path;
+use std::io;
+use std::path::{Path, PathBuf};
 
 use fs_err as fs;
 use raftlab_units::Failure;
@@ -15,6 +16,72 @@ use raftlab_viewer::stream::EntryKind;
 
 /// Maximum length of an entry's text, in characters.
 const VALUE_MAX: usize = 60;
+
+/// The fields of `walpb.Record`, and the values of its type.
+mod record {
+    pub const TYPE: u64 = 1;
+    pub const DATA: u64 = 3;
+
+    pub const ENTRY_TYPE: u64 = 2;
+    pub const STATE_TYPE: u64 = 3;
+    pub const SNAPSHOT_TYPE: u64 = 5;
+}
+
+/// The fields of `raftpb.Entry`.
+mod entry {
+    /// Its value is 0 for a command, and higher for a configuration change.
+    pub const TYPE: u64 = 1;
+    pub const TERM: u64 = 2;
+    pub const INDEX: u64 = 3;
+    pub const DATA: u64 = 4;
+}
+
+/// The fields of `etcdserverpb.InternalRaftRequest`.
+mod request {
+    /// A request of the old API, which etcd uses for the names and versions of members.
+    pub const V2: u64 = 2;
+    pub const PUT: u64 = 4;
+    pub const DELETE: u64 = 5;
+    pub const TRANSACTION: u64 = 6;
+    pub const ALARM: u64 = 10;
+    pub const AUTH_ENABLE: u64 = 1000;
+}
+
+/// The fields of `PutRequest` and `DeleteRangeRequest`.
+mod key_value {
+    pub const KEY: u64 = 1;
+    pub const VALUE: u64 = 2;
+    pub const RANGE_END: u64 = 2;
+    pub const LEASE: u64 = 3;
+    pub const IGNORE_VALUE: u64 = 5;
+}
+
+/// The fields of `TxnRequest`. Each is a list of `RequestOp`.
+mod transaction {
+    pub const SUCCESS: u64 = 2;
+    pub const FAILURE: u64 = 3;
+}
+
+/// The numbers of the fields in which a message has each kind of write.
+struct WriteFields {
+    put: u64,
+    delete: u64,
+    transaction: u64,
+}
+
+/// The writes in an `InternalRaftRequest`.
+const IN_REQUEST: WriteFields = WriteFields {
+    put: request::PUT,
+    delete: request::DELETE,
+    transaction: request::TRANSACTION,
+};
+
+/// The writes in a `RequestOp`, which is a part of a transaction.
+const IN_OPERATION: WriteFields = WriteFields {
+    put: 2,
+    delete: 3,
+    transaction: 4,
+};
 
 /// The fields of a protobuf message, each with its number. Numbers and bytes that are missing count as 0 and empty.
 struct Message<'a>(Vec<(u64, Field<'a>)>);
@@ -30,90 +97,83 @@ enum Field<'a> {
 ///
 /// If a file cannot be read.
 pub fn read(dir: &Path, name: &dyn Fn(u64) -> Option<String>) -> Result<Vec<DiskWrite>, Failure> {
-    let files = fs::read_dir(dir)?.flatten();
-    let files = files
-        .map(|file| file.path())
-        .filter(|path| path.extension().is_some_and(|extension| extension == "wal"));
-    let mut files: Vec<_> = files.collect();
-    files.sort();
-    let (mut writes, mut is_certain) = (Vec::new(), true);
-    for path in files {
+    let mut writes = Vec::new();
+    let mut is_certain = true;
+    for path in segments(dir)? {
         let bytes = fs::read(&path)?;
         let mut rest = &bytes[..];
-        while let Some(record) = record(&mut rest) {
+        while let Some(record) = next_record(&mut rest) {
             let record = Message::parse(record);
-            writes.extend(write(&record, name));
-            let entry = Message::parse(record.bytes(3));
-            let request = Message::parse(entry.bytes(4));
-            // Configuration changes, and requests of the old API, have other fields.
-            if record.number(1) == 2 && entry.number(1) == 0 && request.bytes(2).is_empty() {
-                // After an alarm, or with authentication, etcd may refuse a write that is already in its log.
-                is_certain &= !request
-                    .0
-                    .iter()
-                    .any(|(field, _)| matches!(field, 10 | 1000));
-                let (index, term, has_effect) =
-                    (entry.number(3), entry.number(2), is_certain.then_some(true));
-                let entry = KeyWrite {
-                    index,
-                    term,
-                    has_effect,
-                    ..KeyWrite::default()
-                };
-                writes.extend(
-                    key_writes(&request, [4, 5, 6], &entry)
-                        .into_iter()
-                        .map(DiskWrite::Key),
-                );
+            writes.extend(disk_write(&record, name));
+
+            // Only commands of the current API write keys.
+            let entry = Message::parse(record.bytes(record::DATA));
+            let request = Message::parse(entry.bytes(entry::DATA));
+            let is_command =
+                record.number(record::TYPE) == record::ENTRY_TYPE && entry.number(entry::TYPE) == 0;
+            if !is_command || !request.bytes(request::V2).is_empty() {
+                continue;
             }
+
+            // After an alarm, or with authentication, etcd may refuse a write that is already in its log.
+            if request.has(request::ALARM) || request.has(request::AUTH_ENABLE) {
+                is_certain = false;
+            }
+            let template = KeyWrite {
+                index: entry.number(entry::INDEX),
+                term: entry.number(entry::TERM),
+                has_effect: is_certain.then_some(true),
+                ..KeyWrite::default()
+            };
+            let keys = key_writes(&request, &IN_REQUEST, &template);
+            writes.extend(keys.into_iter().map(DiskWrite::Key));
         }
     }
     Ok(writes)
 }
 
+/// Returns the files of the log, oldest first.
+pub fn segments(dir: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths: Vec<_> = fs::read_dir(dir)?
+        .flatten()
+        .map(|file| file.path())
+        .filter(|path| path.extension().is_some_and(|extension| extension == "wal"))
+        .collect();
+    paths.sort();
+    Ok(paths)
+}
+
 /// Splits off the next record. The end of a file is filled with zeros.
-fn record<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+fn next_record<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+    // The lower 7 bytes of the head are the length. If the highest bit is set, the highest byte has the padding.
     let (head, body) = rest.split_first_chunk()?;
     let head = u64::from_le_bytes(*head);
-    let length = usize::try_from(head & (u64::MAX >> 8))
-        .ok()
-        .filter(|length| *length > 0)?;
+    let length = usize::try_from(head & (u64::MAX >> 8)).ok()?;
     let padding = if head >> 63 == 1 {
         usize::try_from(head >> 56 & 7).ok()?
     } else {
         0
     };
+    if length == 0 {
+        return None;
+    }
+
     let record = body.get(..length)?;
     *rest = body.get(length + padding..)?;
     Some(record)
 }
 
-fn write(record: &Message<'_>, name: &dyn Fn(u64) -> Option<String>) -> Option<DiskWrite> {
-    let data = Message::parse(record.bytes(3));
-    match record.number(1) {
-        2 => {
-            let mut hasher = DefaultHasher::new();
-            hasher.write(data.bytes(4));
-            let is_change = data.number(1) > 0;
-            let (kind, value) = if is_change {
-                (EntryKind::Configuration, change(data.bytes(4), name))
-            } else {
-                command(data.bytes(4))
-            };
-            let value = value.chars().take(VALUE_MAX).collect();
-            Some(DiskWrite::Entry {
-                index: data.number(3),
-                term: data.number(2),
-                kind,
-                value,
-                digest: hasher.finish(),
-            })
-        }
-        3 => {
-            let (term, vote, commit) = (data.number(1), name(data.number(2)), data.number(3));
-            Some(DiskWrite::State { term, vote, commit })
-        }
-        5 => Some(DiskWrite::Snapshot {
+/// Returns the entry, the state or the snapshot in a record. `None` for other records, such as checksums.
+fn disk_write(record: &Message<'_>, name: &dyn Fn(u64) -> Option<String>) -> Option<DiskWrite> {
+    let data = Message::parse(record.bytes(record::DATA));
+    match record.number(record::TYPE) {
+        record::ENTRY_TYPE => Some(entry_write(&data, name)),
+        record::STATE_TYPE => Some(DiskWrite::State {
+            term: data.number(1),
+            vote: name(data.number(2)),
+            commit: data.number(3),
+        }),
+        record::SNAPSHOT_TYPE => Some(DiskWrite::Snapshot {
             index: data.number(1),
             term: data.number(2),
         }),
@@ -121,43 +181,67 @@ fn write(record: &Message<'_>, name: &dyn Fn(u64) -> Option<String>) -> Option<D
     }
 }
 
-/// Returns the writes in an `InternalRaftRequest` or a `RequestOp`, given the numbers of its fields for a put, a delete and
-/// a transaction. `entry` has what is known from outside of the request.
-fn key_writes(request: &Message<'_>, fields: [u64; 3], entry: &KeyWrite) -> Vec<KeyWrite> {
-    let [put, delete, transaction] = fields.map(|field| Message::parse(request.bytes(field)));
+fn entry_write(entry: &Message<'_>, name: &dyn Fn(u64) -> Option<String>) -> DiskWrite {
+    let data = entry.bytes(entry::DATA);
+    let is_change = entry.number(entry::TYPE) > 0;
+    let (kind, description) = if is_change {
+        (EntryKind::Configuration, change(data, name))
+    } else {
+        command(data)
+    };
+
+    let mut hasher = DefaultHasher::new();
+    hasher.write(data);
+    DiskWrite::Entry {
+        index: entry.number(entry::INDEX),
+        term: entry.number(entry::TERM),
+        kind,
+        value: description.chars().take(VALUE_MAX).collect(),
+        digest: hasher.finish(),
+    }
+}
+
+/// Returns the writes in an `InternalRaftRequest` or a `RequestOp`. `template` has what is known from outside of it.
+fn key_writes(request: &Message<'_>, fields: &WriteFields, template: &KeyWrite) -> Vec<KeyWrite> {
     let mut writes = Vec::new();
-    if !put.0.is_empty() {
-        let (key, has_lease) = (text(put.bytes(1)), put.number(3) != 0);
-        let write = KeyWrite {
-            key,
-            has_effect: entry.has_effect.filter(|_| !has_lease),
-            ..entry.clone()
+
+    let put = Message::parse(request.bytes(fields.put));
+    if !put.is_empty() {
+        let mut write = KeyWrite {
+            key: text(put.bytes(key_value::KEY)),
+            ..template.clone()
         };
         // The put fails if its lease is gone, and the key is deleted at any time when the lease ends.
-        writes.extend(has_lease.then(|| write.clone()));
-        let keeps_value = put.number(5) != 0;
-        writes.extend((!keeps_value).then(|| KeyWrite {
-            value: Some(text(put.bytes(2))),
-            ..write
-        }));
+        if put.number(key_value::LEASE) != 0 {
+            write.has_effect = None;
+            writes.push(write.clone());
+        }
+        if put.number(key_value::IGNORE_VALUE) == 0 {
+            write.value = Some(text(put.bytes(key_value::VALUE)));
+            writes.push(write);
+        }
     }
-    if !delete.0.is_empty() {
-        let until = Some(text(delete.bytes(2))).filter(|until| !until.is_empty());
+
+    let delete = Message::parse(request.bytes(fields.delete));
+    if !delete.is_empty() {
+        let range_end = text(delete.bytes(key_value::RANGE_END));
         writes.push(KeyWrite {
-            key: text(delete.bytes(1)),
-            until,
-            ..entry.clone()
+            key: text(delete.bytes(key_value::KEY)),
+            until: (!range_end.is_empty()).then_some(range_end),
+            ..template.clone()
         });
     }
+
     // The log does not show which branch of a transaction is taken.
-    let branch = KeyWrite {
+    let in_branch = KeyWrite {
         is_conditional: true,
         has_effect: None,
-        ..entry.clone()
+        ..template.clone()
     };
-    for field in &transaction.0 {
-        if let (2 | 3, Field::Bytes(operation)) = field {
-            writes.extend(key_writes(&Message::parse(operation), [2, 3, 4], &branch));
+    for field in Message::parse(request.bytes(fields.transaction)).0 {
+        if let (transaction::SUCCESS | transaction::FAILURE, Field::Bytes(operation)) = field {
+            let operation = Message::parse(operation);
+            writes.extend(key_writes(&operation, &IN_OPERATION, &in_branch));
         }
     }
     writes
@@ -182,10 +266,8 @@ fn change(bytes: &[u8], name: &dyn Fn(u64) -> Option<String>) -> String {
 /// Describes an `etcdserverpb.InternalRaftRequest`.
 fn command(bytes: &[u8]) -> (EntryKind, String) {
     let request = Message::parse(bytes);
-    let (put, delete) = (
-        Message::parse(request.bytes(4)),
-        Message::parse(request.bytes(5)),
-    );
+    let put = Message::parse(request.bytes(request::PUT));
+    let delete = Message::parse(request.bytes(request::DELETE));
     let kind = |key| {
         if is_generated(key) {
             EntryKind::Routine
@@ -193,22 +275,19 @@ fn command(bytes: &[u8]) -> (EntryKind, String) {
             EntryKind::Command
         }
     };
+
     if bytes.is_empty() {
         (EntryKind::NoOp, "no-op".into())
-    } else if !request.bytes(2).is_empty() {
-        // A request of the old API, which etcd uses for names and versions of members.
+    } else if !request.bytes(request::V2).is_empty() {
         (EntryKind::Routine, "members' data".into())
-    } else if !put.0.is_empty() {
-        (
-            kind(put.bytes(1)),
-            format!("{}={}", text(put.bytes(1)), text(put.bytes(2))),
-        )
-    } else if !delete.0.is_empty() {
-        (
-            kind(delete.bytes(1)),
-            format!("delete {}", text(delete.bytes(1))),
-        )
-    } else if !request.bytes(6).is_empty() {
+    } else if !put.is_empty() {
+        let key = put.bytes(key_value::KEY);
+        let value = put.bytes(key_value::VALUE);
+        (kind(key), format!("{}={}", text(key), text(value)))
+    } else if !delete.is_empty() {
+        let key = delete.bytes(key_value::KEY);
+        (kind(key), format!("delete {}", text(key)))
+    } else if !request.bytes(request::TRANSACTION).is_empty() {
         (EntryKind::Routine, "transaction".into())
     } else {
         (EntryKind::Routine, "other".into())
@@ -219,24 +298,37 @@ impl<'a> Message<'a> {
     /// Parses a message, up to the first mistake.
     fn parse(mut bytes: &'a [u8]) -> Message<'a> {
         let mut fields = Vec::new();
-        while let Some(key) = varint(&mut bytes) {
-            let length = match key & 7 {
-                0 => {
-                    fields
-                        .extend(varint(&mut bytes).map(|number| (key >> 3, Field::Number(number))));
-                    continue;
+        while let Some(tag) = varint(&mut bytes) {
+            let number = tag >> 3;
+            let wire_type = tag & 7;
+            if wire_type == 0 {
+                if let Some(value) = varint(&mut bytes) {
+                    fields.push((number, Field::Number(value)));
                 }
+                continue;
+            }
+
+            // The other types are 64 bits, a length with its bytes, and 32 bits.
+            let length = match wire_type {
                 1 => Some(8),
                 2 => varint(&mut bytes).and_then(|length| usize::try_from(length).ok()),
                 5 => Some(4),
                 _ => None,
             };
-            let Some(field) = length.and_then(|length| bytes.split_off(..length)) else {
+            let Some(value) = length.and_then(|length| bytes.split_off(..length)) else {
                 break;
             };
-            fields.push((key >> 3, Field::Bytes(field)));
+            fields.push((number, Field::Bytes(value)));
         }
         Message(fields)
+    }
+
+    fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    fn has(&self, field: u64) -> bool {
+        self.get(field).is_some()
     }
 
     fn get(&self, field: u64) -> Option<&Field<'a>> {

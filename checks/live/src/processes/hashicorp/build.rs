@@ -29,18 +29,15 @@ static BUILDING: Mutex<()> = Mutex::new(());
 ///
 /// If Go is not installed, or the program cannot be built. The message says what to install.
 pub fn build() -> Result<PathBuf, Failure> {
+    // The name changes with everything that goes into the program, so an old build is never used.
     let version = package();
     let mut hasher = DefaultHasher::new();
     (SOURCE, MODULES, &version).hash(&mut hasher);
-    let cache = env::var_os("XDG_CACHE_HOME")
-        .map(PathBuf::from)
-        .filter(|dir| dir.is_absolute());
-    let cache = cache
-        .or_else(|| Some(env::home_dir()?.join(".cache")))
-        .unwrap_or_else(env::temp_dir);
     let name = format!("hashicorp-{:016x}", hasher.finish());
-    let (dir, program) = (cache.join("raftlab"), cache.join("raftlab").join(&name));
-    let _one = BUILDING.lock();
+    let dir = cache_dir().join("raftlab");
+    let program = dir.join(&name);
+
+    let _building = BUILDING.lock();
     if program.exists() {
         return Ok(program);
     }
@@ -52,39 +49,53 @@ pub fn build() -> Result<PathBuf, Failure> {
     eprintln!(
         "building a server on hashicorp/raft {version}: this takes about a minute, and happens only once"
     );
+
+    // Another process may be building too, so the program gets its name only when it is complete.
     let source = dir.join(format!("{name}-{}", std::process::id()));
-    let built = compile(&source, &version);
-    let moved = built.and_then(|built| {
+    let result = compile(&source, &version).and_then(|built| {
         fs::rename(&built, &program).map_err(|error| Failure::at(&program, &error))
     });
     let _ = fs::remove_dir_all(&source);
-    moved.map(|()| program)
+    result?;
+    Ok(program)
+}
+
+/// Returns the user's directory for caches.
+fn cache_dir() -> PathBuf {
+    if let Some(dir) = env::var_os("XDG_CACHE_HOME")
+        && Path::new(&dir).is_absolute()
+    {
+        return dir.into();
+    }
+    match env::home_dir() {
+        Some(home) => home.join(".cache"),
+        None => env::temp_dir(),
+    }
 }
 
 /// Returns the version of Debian's package. Empty if it is not installed.
 fn package() -> String {
+    let sources = Path::new(PACKAGES).join("src/github.com/hashicorp/raft-boltdb");
+    if !sources.exists() {
+        return String::new();
+    }
+
     let query = ["-W", "-f", "${Version}", "golang-github-hashicorp-raft-dev"];
-    let is_installed = Path::new(PACKAGES)
-        .join("src/github.com/hashicorp/raft-boltdb")
-        .exists();
-    let output = Command::new("dpkg-query")
-        .args(query)
-        .output()
-        .ok()
-        .filter(|_| is_installed);
-    let version = output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned());
-    version
-        .and_then(|version| Some(version.split('-').next()?.to_string()))
-        .unwrap_or_default()
+    let Ok(output) = Command::new("dpkg-query").args(query).output() else {
+        return String::new();
+    };
+    // Debian's own revision follows the hyphen.
+    let version = String::from_utf8_lossy(&output.stdout);
+    version.split('-').next().unwrap_or_default().to_string()
 }
 
 /// Compiles the program in a new directory, and returns its path there.
 fn compile(dir: &Path, version: &str) -> Result<PathBuf, Failure> {
     fs::create_dir_all(dir)?;
-    for (name, text) in [("main.go", SOURCE), ("go.mod", MODULES)] {
-        let path = dir.join(name);
-        fs::write(&path, text)?;
-    }
+    fs::write(dir.join("main.go"), SOURCE)?;
+    fs::write(dir.join("go.mod"), MODULES)?;
+
+    // Without Debian's packages, Go downloads the libraries.
     let mut go = Command::new("go");
     go.current_dir(dir).args(["build", "-o", "server"]);
     if version.is_empty() {
@@ -99,6 +110,7 @@ fn compile(dir: &Path, version: &str) -> Result<PathBuf, Failure> {
     if output.status.success() {
         return Ok(dir.join("server"));
     }
+
     let errors = String::from_utf8_lossy(&output.stderr);
     let first = errors
         .lines()

@@ -38,13 +38,9 @@ impl LogReader {
         let line: Value = serde_json::from_slice(line).ok()?;
         let kind = self.event(&line)?;
         let time: jiff::Timestamp = line["@timestamp"].as_str()?.parse().ok()?;
-        let (unix_us, server) = (
-            time.as_microsecond().try_into().ok()?,
-            self.server.to_string(),
-        );
         Some(Event {
-            unix_us,
-            server,
+            unix_us: time.as_microsecond().try_into().ok()?,
+            server: self.server.to_string(),
             term: self.term,
             kind,
         })
@@ -60,23 +56,9 @@ impl LogReader {
                     ..LogReader::new(self.server)
                 };
             }
-            "new term" => {
-                let term = line["term"].as_u64()?;
-                let is_news = term > self.term && !self.is_starting;
-                self.term = term;
-                if std::mem::take(&mut self.is_electing) {
-                    return self.change(Role::Candidate);
-                }
-                let reason = RoleReason::NewerTerm(None, Term(term));
-                if is_news && self.role == Role::Follower {
-                    return Some(EventKind::Role {
-                        from: self.role,
-                        to: self.role,
-                        reason,
-                    });
-                }
-                self.reason = is_news.then_some(reason);
-            }
+            "new term" => return self.enter_term(line["term"].as_u64()?),
+
+            // These lines are no events, but they explain the next change of role.
             "heartbeat timeout reached, starting election"
             | "Election timeout reached, restarting election" => {
                 self.reason = Some(RoleReason::NoLeader);
@@ -89,6 +71,7 @@ impl LogReader {
             }
             "failed to commit logs" => self.reason = Some(RoleReason::FailedDisk),
             "removed ourself, transitioning to follower" => self.reason = Some(RoleReason::Removed),
+
             "entering candidate state" => {
                 // If no timeout was logged before, only a leadership transfer can have started this election.
                 self.reason = self.reason.or(Some(RoleReason::Transfer(None)));
@@ -98,26 +81,23 @@ impl LogReader {
                 self.reason = Some(RoleReason::Votes);
                 return self.change(Role::Leader);
             }
-            "entering follower state"
-                if std::mem::take(&mut self.is_electing) && self.role == Role::Follower =>
-            {
+            "entering follower state" => {
+                let was_electing = std::mem::take(&mut self.is_electing);
+                if !(was_electing && self.role == Role::Follower) {
+                    return self.change(Role::Follower);
+                }
+                // The election ended before it had a new term, so the role has never changed.
                 self.reason = None;
             }
-            "entering follower state" => return self.change(Role::Follower),
+
             "new leader" => {
                 return Some(EventKind::Leader {
                     leader: text("leader").into(),
                 });
             }
             "new configuration" => {
-                // `{n1 n2 n3 | n4}`: voters, then learners.
-                let members = text("members").trim_matches(['{', '}']);
-                let (voters, learners) = members.split_once('|').unwrap_or((members, ""));
-                let names = |list: &str| list.split(' ').flat_map(server_name).collect::<Vec<_>>();
-                let members =
-                    Membership::of(Voters::new(names(voters))).with_learners(names(learners));
                 return Some(EventKind::Members {
-                    members,
+                    members: parse_members(text("members")),
                     since: None,
                 });
             }
@@ -138,15 +118,46 @@ impl LogReader {
         None
     }
 
+    /// Returns the event of a new term, if it is one by itself.
+    fn enter_term(&mut self, term: u64) -> Option<EventKind> {
+        let is_newer = term > self.term && !self.is_starting;
+        self.term = term;
+        if std::mem::take(&mut self.is_electing) {
+            return self.change(Role::Candidate);
+        }
+
+        // A follower stays one. Any other server is about to step down, and logs that in a line of its own.
+        let reason = RoleReason::NewerTerm(None, Term(term));
+        if is_newer && self.role == Role::Follower {
+            return Some(EventKind::Role {
+                from: self.role,
+                to: self.role,
+                reason,
+            });
+        }
+        self.reason = is_newer.then_some(reason);
+        None
+    }
+
     /// Returns the event of a new role.
     fn change(&mut self, role: Role) -> Option<EventKind> {
         let reason = self.reason.take().unwrap_or(RoleReason::Follows(None));
-        let (from, is_start) = (self.role, self.is_starting);
-        (self.role, self.is_starting) = (role, false);
-        (!is_start).then_some(EventKind::Role {
+        let from = std::mem::replace(&mut self.role, role);
+        if std::mem::take(&mut self.is_starting) {
+            return None;
+        }
+        Some(EventKind::Role {
             from,
             to: role,
             reason,
         })
     }
+}
+
+/// Parses a configuration such as `{n1 n2 n3 | n4}`: voters, then learners.
+fn parse_members(text: &str) -> Membership {
+    let members = text.trim_matches(['{', '}']);
+    let (voters, learners) = members.split_once('|').unwrap_or((members, ""));
+    let names = |list: &str| list.split(' ').flat_map(server_name).collect::<Vec<_>>();
+    Membership::of(Voters::new(names(voters))).with_learners(names(learners))
 }

@@ -47,6 +47,16 @@ struct Traced {
     output: PathBuf,
 }
 
+/// A disk that is being slowed down.
+struct SlowDisk {
+    traced: Traced,
+    fault: DiskFault,
+    rng: ChaCha8Rng,
+    injector: Arc<Injector>,
+    /// Number of delayed calls that were counted as faults, or that belong to earlier tracers.
+    counted_calls: usize,
+}
+
 /// Returns what is missing to trace processes, and how to get it.
 pub fn check() -> Result<(), String> {
     let version = Command::new("strace")
@@ -57,6 +67,7 @@ pub fn check() -> Result<(), String> {
     if version.is_err() {
         return Err("needs strace, which is not installed: `apt-get install strace`".into());
     }
+
     let scope = fs::read_to_string("/proc/sys/kernel/yama/ptrace_scope").unwrap_or_default();
     if geteuid().is_root() || ["", "0"].contains(&scope.trim()) {
         return Ok(());
@@ -74,18 +85,17 @@ pub async fn slow_down<S: System>(
     fault: DiskFault,
 ) -> Result<Tracer, Failure> {
     let traced = Traced::new(processes, server)?;
-    let counted = traced.calls();
-    let mut rng = ChaCha8Rng::seed_from_u64(processes.run.setup.seed ^ server.0);
-    let first = traced.delay(fault, &mut rng).await?;
-    let (stops, stopped) = watch::channel(false);
-    let work = tokio::spawn(keep_slow(
-        (traced, counted),
+    let mut disk = SlowDisk {
+        counted_calls: traced.calls(),
+        traced,
         fault,
-        rng,
-        first,
-        processes.nemesis.of(server),
-        stopped,
-    ));
+        rng: ChaCha8Rng::seed_from_u64(processes.run.setup.seed ^ server.0),
+        injector: processes.nemesis.of(server),
+    };
+    let strace = disk.traced.delay(fault, &mut disk.rng).await?;
+
+    let (stops, stopped) = watch::channel(false);
+    let work = tokio::spawn(disk.keep_slow(strace, stopped));
     Ok(Tracer { stops, work })
 }
 
@@ -97,7 +107,7 @@ pub async fn fail<S: System>(processes: &Processes<S>, server: NodeId) -> Result
     let mut traced = Traced::new(processes, server)?;
     // The first file is the log.
     traced.files.truncate(1);
-    let failed = traced.lines(&["(INJECTED)"]);
+    let earlier_failures = traced.lines(&["(INJECTED)"]);
     let fails = format!(
         "inject=fdatasync:error=EIO:delay_exit={}",
         micros(STALLS_FOR)
@@ -105,12 +115,14 @@ pub async fn fail<S: System>(processes: &Processes<S>, server: NodeId) -> Result
     let strace = traced
         .attach(&["-e", "trace=fdatasync", "-e", &fails])
         .await?;
+
     let run = Arc::clone(&processes.run);
     run.fault_counts()
         .expect(&format!("fail-write {server}"), vec![server], DISK_FAIL);
+
     let (stops, stopped) = watch::channel(false);
     let work = tokio::spawn(async move {
-        let has_failed = || traced.lines(&["(INJECTED)"]) > failed;
+        let has_failed = || traced.lines(&["(INJECTED)"]) > earlier_failures;
         while !has_failed() && !*stopped.borrow() {
             tokio::time::sleep(LOOKS_EVERY).await;
         }
@@ -130,48 +142,54 @@ impl Tracer {
     }
 }
 
-/// Delays writes until this is stopped, or until the server ends. If the delay is random, each sync gets a new one.
-async fn keep_slow(
-    (traced, mut counted): (Traced, usize),
-    fault: DiskFault,
-    mut rng: ChaCha8Rng,
-    mut strace: Incarnation,
-    injector: Arc<Injector>,
-    mut stopped: watch::Receiver<bool>,
-) {
-    let kind = if fault.stall {
-        Counter::DiskStall
-    } else {
-        Counter::DiskSlow
-    };
-    let is_random = fault.sync_jitter_ms > 0.0 && !fault.stall;
-    loop {
-        let delayed = traced.halves();
-        let has_synced = async {
-            // A random delay covers two calls: a write and its sync, or both syncs of a database commit.
-            while !is_random || traced.halves() < delayed + 2 {
-                tokio::time::sleep(LOOKS_EVERY).await;
+impl SlowDisk {
+    /// Delays writes until this is stopped, or until the server ends. If the delay is random, `strace` is started again
+    /// after each sync, with a new delay.
+    async fn keep_slow(mut self, mut strace: Incarnation, mut stopped: watch::Receiver<bool>) {
+        loop {
+            let earlier_halves = self.traced.halves();
+            let is_over = tokio::select! {
+                _ = stopped.wait_for(|stops| *stops) => true,
+                _ = strace.ended() => true,
+                () = self.until_new_delay_is_due(earlier_halves) => false,
+            };
+
+            // With SIGTERM, `strace` would wait for a server that was killed. The kernel lets delayed calls continue.
+            strace.kill();
+            strace.ended().await;
+            self.count_delayed_calls();
+            if is_over {
+                return;
             }
-        };
-        let is_over = tokio::select! {
-            _ = stopped.wait_for(|stops| *stops) => true,
-            _ = strace.ended() => true,
-            () = has_synced => false,
-        };
-        // With SIGTERM, `strace` would wait for a server that was killed. The kernel lets delayed calls continue.
-        strace.kill();
-        strace.ended().await;
-        let calls = traced.calls();
-        (counted..calls).for_each(|_| injector.fired.increment(kind));
-        counted = calls;
-        if is_over {
-            return;
+
+            match self.traced.delay(self.fault, &mut self.rng).await {
+                Ok(next) => strace = next,
+                // The server has ended.
+                Err(_) => return,
+            }
         }
-        match traced.delay(fault, &mut rng).await {
-            Ok(next) => strace = next,
-            // The server has ended.
-            Err(_) => return,
+    }
+
+    /// Waits until a random delay has covered two calls: a write and its sync, or both syncs of a database commit. With
+    /// a constant delay, this never returns.
+    async fn until_new_delay_is_due(&self, earlier_halves: usize) {
+        let is_random = self.fault.sync_jitter_ms > 0.0 && !self.fault.stall;
+        while !is_random || self.traced.halves() < earlier_halves + 2 {
+            tokio::time::sleep(LOOKS_EVERY).await;
         }
+    }
+
+    fn count_delayed_calls(&mut self) {
+        let counter = if self.fault.stall {
+            Counter::DiskStall
+        } else {
+            Counter::DiskSlow
+        };
+        let calls = self.traced.calls();
+        for _ in self.counted_calls..calls {
+            self.injector.fired.increment(counter);
+        }
+        self.counted_calls = calls;
     }
 }
 
@@ -198,6 +216,7 @@ impl Traced {
             let stalls = format!("inject=fdatasync:delay_enter={}", micros(STALLS_FOR));
             return self.attach(&["-e", "trace=fdatasync", "-e", &stalls]).await;
         }
+
         let share = f64::from(rng.next_u32()) / f64::from(u32::MAX);
         let delay = micros(fault.delay(share));
         let log = format!("inject=write,fdatasync:delay_enter={}", delay / 2);
@@ -218,17 +237,18 @@ impl Traced {
         let pid = self.pid.to_string();
         let mut arguments = parent_death::arguments("strace");
         arguments.extend(["-f", "-e", "signal=none", "-p", &pid].map(String::from));
-        arguments.extend(
-            self.files
-                .iter()
-                .flat_map(|file| ["-P".into(), file.display().to_string()]),
-        );
+        for file in &self.files {
+            arguments.extend(["-P".into(), file.display().to_string()]);
+        }
         arguments.extend(expressions.iter().map(ToString::to_string));
-        let attached = self.lines(&[" attached"]);
+
+        // The output file also has the lines of earlier tracers.
+        let earlier_attachments = self.lines(&[" attached"]);
         let strace = Incarnation::start(&self.program, &arguments, &self.output, 1);
         let strace = strace.map_err(|error| Failure::io(format!("starting strace: {error}")))?;
+
         let began = Instant::now();
-        while self.lines(&[" attached"]) == attached {
+        while self.lines(&[" attached"]) == earlier_attachments {
             if strace.exit_status().is_some() || began.elapsed() > ATTACHES_WITHIN {
                 let output = fs::read_to_string(&self.output).unwrap_or_default();
                 let last = output.lines().last().unwrap_or_default();

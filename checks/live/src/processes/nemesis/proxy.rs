@@ -5,6 +5,7 @@
 //! searches `/proc` for the process that owns the connection, which is slow.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use fs_err as fs;
@@ -16,6 +17,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 
 use super::Nemesis;
+use crate::directory::entries;
 use crate::processes::Processes;
 use crate::processes::system::System;
 
@@ -34,6 +36,14 @@ const GIVES_UP_AFTER: Duration = Duration::from_millis(50);
 /// Network of the addresses in [`source`].
 const SOURCES: [u8; 3] = [127, 0, 77];
 
+/// Bytes on their way through the proxy.
+struct Segment {
+    sent: Instant,
+    arrives: Instant,
+    /// No bytes mean that the connection is closed. Link faults delay that like any other segment.
+    bytes: Vec<u8>,
+}
+
 /// Returns an address on loopback that belongs to one server. Connections from there are recognised at once.
 pub fn source(server: NodeId) -> Ipv4Addr {
     let [a, b, c] = SOURCES;
@@ -50,12 +60,10 @@ pub fn listen<S: System>(
     server: NodeId,
     to: SocketAddr,
 ) -> Result<(), Failure> {
-    let at = processes.server(server)?.peer;
-    let listener = std::net::TcpListener::bind(at)
-        .and_then(|listener| listener.set_nonblocking(true).map(|()| listener))
-        .and_then(TcpListener::from_std);
-    let listener =
-        listener.map_err(|error| Failure::io(format!("a proxy cannot listen on {at}: {error}")))?;
+    let advertised = processes.server(server)?.peer;
+    let listener = bind(advertised)
+        .map_err(|error| Failure::io(format!("a proxy cannot listen on {advertised}: {error}")))?;
+
     let processes = processes.clone();
     tokio::spawn(async move {
         loop {
@@ -70,7 +78,13 @@ pub fn listen<S: System>(
     Ok(())
 }
 
-/// Forwards a connection to the server `name` until it ends.
+fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
+    let listener = std::net::TcpListener::bind(address)?;
+    listener.set_nonblocking(true)?;
+    TcpListener::from_std(listener)
+}
+
+/// Forwards a connection from the address `from` to the server `name`, which listens on `to`, until it ends.
 async fn forward<S: System>(
     processes: Processes<S>,
     stream: TcpStream,
@@ -79,49 +93,71 @@ async fn forward<S: System>(
     to: SocketAddr,
 ) {
     // Peers dial a stopped server many times a second. Reset these connections at once, which is cheapest.
-    if processes
-        .process_of(name)
-        .is_none_or(|process| process.exit_status().is_some())
-    {
+    if processes.running_process_of(name).is_none() {
         let _ = stream.set_zero_linger();
         return;
     }
-    let nemesis = &processes.nemesis;
-    let search = || {
-        let inode = inode(from, stream.local_addr().ok()?)?;
-        let servers = processes.servers().clone();
-        let mut servers = servers
-            .into_iter()
-            .filter_map(|(name, server)| Some((name, server.incarnation?.pid())));
-        servers
-            .find(|(_, pid)| owns(*pid, inode))
-            .map(|(name, _)| name)
-    };
-    // The search in `/proc` blocks, and must not hold up other connections.
-    let dialer = || tokio::task::block_in_place(search);
-    let known = match from.ip() {
-        IpAddr::V4(ip) if ip.octets().starts_with(&SOURCES) => Some(NodeId(ip.octets()[3].into())),
-        _ => named(&processes, &stream).await,
-    };
-    let Some(from) = known.or_else(dialer) else {
+    let Some(dialer) = identify(&processes, &stream, from).await else {
         return;
     };
+
+    // A dialer that gives up while its link is faulty would not have reached the server.
+    let nemesis = &processes.nemesis;
     let began = Instant::now();
-    nemesis.of(from).pass(name).await;
-    // A dialer that has given up meanwhile would not have reached the server.
+    nemesis.of(dialer).pass(name).await;
     if began.elapsed() > GIVES_UP_AFTER && has_closed(&stream).await {
         return;
     }
+
     let Ok(target) = TcpStream::connect(to).await else {
         return;
     };
     // Without this, messages could wait for the acknowledgement of earlier ones.
-    let _ = (stream.set_nodelay(true), target.set_nodelay(true));
-    let ((requests, responses), (back, forth)) = (stream.into_split(), target.into_split());
+    let _ = stream.set_nodelay(true);
+    let _ = target.set_nodelay(true);
+
+    let (from_dialer, to_dialer) = stream.into_split();
+    let (from_target, to_target) = target.into_split();
     tokio::join!(
-        pump(nemesis, (from, name), requests, forth),
-        pump(nemesis, (name, from), back, responses)
+        pump(nemesis, dialer, name, from_dialer, to_target),
+        pump(nemesis, name, dialer, from_target, to_dialer)
     );
+}
+
+/// Returns the server that has opened a connection from the address `from`. The cheapest method is tried first.
+async fn identify<S: System>(
+    processes: &Processes<S>,
+    stream: &TcpStream,
+    from: SocketAddr,
+) -> Option<NodeId> {
+    if let IpAddr::V4(ip) = from.ip()
+        && ip.octets().starts_with(&SOURCES)
+    {
+        return Some(NodeId(ip.octets()[3].into()));
+    }
+    if let Some(name) = named(processes, stream).await {
+        return Some(name);
+    }
+    // The search in `/proc` blocks, and must not hold up other connections.
+    tokio::task::block_in_place(|| owner(processes, stream, from))
+}
+
+/// Returns the server whose process has the other end of a connection open.
+fn owner<S: System>(
+    processes: &Processes<S>,
+    stream: &TcpStream,
+    from: SocketAddr,
+) -> Option<NodeId> {
+    let inode = inode(from, stream.local_addr().ok()?)?;
+    let servers = processes.servers().clone();
+    for (name, server) in servers {
+        if let Some(process) = server.incarnation
+            && owns(process.pid(), inode)
+        {
+            return Some(name);
+        }
+    }
+    None
 }
 
 /// Returns the sender that etcd's first request on a connection names, if it does.
@@ -129,67 +165,68 @@ async fn named<S: System>(processes: &Processes<S>, stream: &TcpStream) -> Optio
     let mut head = [0; 1024];
     let length = stream.peek(&mut head).await.ok()?;
     let head = String::from_utf8_lossy(&head[..length]);
-    let address: SocketAddr = head
-        .split_once("X-Peerurls: http://")?
-        .1
-        .split_once('\r')?
-        .0
-        .parse()
-        .ok()?;
-    processes
-        .servers()
-        .iter()
-        .find(|(_, server)| server.peer == address)
-        .map(|(name, _)| *name)
+    let (_, header) = head.split_once("X-Peerurls: http://")?;
+    let (address, _) = header.split_once('\r')?;
+    let address: SocketAddr = address.parse().ok()?;
+    processes.find_by_peer(|peer| peer == address)
 }
 
 /// Returns whether the other end has closed a connection.
 async fn has_closed(stream: &TcpStream) -> bool {
-    !stream
-        .ready(Interest::READABLE | Interest::WRITABLE)
-        .await
-        .is_ok_and(|ready| !ready.is_read_closed())
+    match stream.ready(Interest::READABLE | Interest::WRITABLE).await {
+        Ok(ready) => ready.is_read_closed(),
+        Err(_) => true,
+    }
 }
 
 /// Forwards one direction of a connection.
 async fn pump(
     nemesis: &Nemesis,
-    (from, to): (NodeId, NodeId),
+    from: NodeId,
+    to: NodeId,
     mut source: OwnedReadHalf,
     mut sink: OwnedWriteHalf,
 ) {
-    let (sender, receiver) = (nemesis.of(from), nemesis.of(to));
-    let (sends, mut arrives) = mpsc::channel(SEGMENTS_MAX);
+    let sender = nemesis.of(from);
+    let receiver = nemesis.of(to);
+    let (departures, mut arrivals) = mpsc::channel(SEGMENTS_MAX);
+
     let send = async move {
-        let mut latest = Instant::now();
+        let mut arrives = Instant::now();
         loop {
-            let mut segment = vec![0; SEGMENT_BYTES];
-            let length = source.read(&mut segment).await.unwrap_or(0);
-            segment.truncate(length);
-            // An empty segment closes the connection. Link faults delay it like any other.
+            let mut bytes = vec![0; SEGMENT_BYTES];
+            let length = source.read(&mut bytes).await.unwrap_or(0);
+            bytes.truncate(length);
+
+            // TCP keeps the order, so a segment never arrives before an earlier one.
             let sent = Instant::now();
-            latest = latest.max(sent + sender.pass(to).await);
-            if sends.send((sent, latest, segment)).await.is_err() || length == 0 {
+            let delay = sender.pass(to).await;
+            arrives = arrives.max(sent + delay);
+            let segment = Segment {
+                sent,
+                arrives,
+                bytes,
+            };
+            if departures.send(segment).await.is_err() || length == 0 {
                 return;
             }
         }
     };
-    let arrive = async move {
-        while let Some((sent, at, segment)) = arrives.recv().await {
-            tokio::time::sleep_until(at.into()).await;
-            if segment.is_empty() || sink.write_all(&segment).await.is_err() {
+
+    let deliver = async move {
+        while let Some(segment) = arrivals.recv().await {
+            tokio::time::sleep_until(segment.arrives.into()).await;
+            if segment.bytes.is_empty() || sink.write_all(&segment.bytes).await.is_err() {
                 return;
             }
+
             // Bytes that were on their way when a link was cut must not count as a later contact.
-            receiver
-                .heard
-                .lock()
-                .entry(from)
-                .and_modify(|last| *last = sent.max(*last))
-                .or_insert(sent);
+            let mut heard = receiver.heard.lock();
+            let last = heard.entry(from).or_insert(segment.sent);
+            *last = segment.sent.max(*last);
         }
     };
-    tokio::join!(send, arrive);
+    tokio::join!(send, deliver);
 }
 
 /// Returns the inode of the local TCP socket with the address `socket`, which is connected to `peer`. `None` if it was
@@ -203,21 +240,15 @@ fn inode(socket: SocketAddr, peer: SocketAddr) -> Option<u64> {
         socket.port(),
         peer.port()
     ))?;
-    rest.split_whitespace()
-        .nth(6)?
-        .parse()
-        .ok()
-        .filter(|inode| *inode > 0)
+    let inode = rest.split_whitespace().nth(6)?.parse().ok()?;
+    (inode > 0).then_some(inode)
 }
 
 /// Returns whether a process has this socket open.
 fn owns(pid: i32, inode: u64) -> bool {
     let socket = format!("socket:[{inode}]");
-    let files = fs::read_dir(format!("/proc/{pid}/fd"))
-        .into_iter()
-        .flatten()
-        .flatten();
-    files.into_iter().any(|file| {
+    let descriptors = format!("/proc/{pid}/fd");
+    entries(Path::new(&descriptors)).any(|file| {
         fs::read_link(file.path()).is_ok_and(|link| link.as_os_str() == socket.as_str())
     })
 }

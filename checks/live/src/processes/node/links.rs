@@ -48,17 +48,17 @@ impl Links {
 
     fn request(&self, server: NodeId, way: Way) -> Option<ChaosRequest> {
         let fault = self.0.get(&way).copied().unwrap_or_default();
-        let (peer, direction, link) = match way {
-            (from, to) if from == server => (to, Direction::Out, fault),
-            (from, to) if to == server => (
-                from,
-                Direction::In,
-                LinkFault {
-                    cut: fault.cut,
-                    ..LinkFault::default()
-                },
-            ),
-            _ => return None,
+        let (from, to) = way;
+        let (peer, direction, link) = if server == from {
+            (to, Direction::Out, fault)
+        } else if server == to {
+            let only_cut = LinkFault {
+                cut: fault.cut,
+                ..LinkFault::default()
+            };
+            (from, Direction::In, only_cut)
+        } else {
+            return None;
         };
         Some(ChaosRequest::Link {
             peer: Some(peer.to_string()),

@@ -1,7 +1,8 @@
 // A key-value server on hashicorp/raft, with the HTTP API of raftlab's own servers (impl/node/src/api.rs).
 //
-// `raftlab run SCENARIO --on hashicorp` builds and starts it. To build it with the newest hashicorp/raft instead of Debian's,
-// run `go build -mod=mod -o kv .` in this directory, and choose it with `--set hashicorp=PATH`.
+// `raftlab run SCENARIO --on hashicorp` builds and starts it. To build it with the newest hashicorp/raft
+// instead of Debian's, run `go build -mod=mod -o kv .` in this directory, and choose it with
+// `--set hashicorp=PATH`.
 package main
 
 import (
@@ -52,13 +53,20 @@ func main() {
 	advertised := flag.String("advertise-peer", "", "address that other servers use (default: --listen-peer)")
 	source := flag.String("dial-from", "", "IP address from which this server connects to others (default: any)")
 	address := flag.String("listen-http", "127.0.0.1:8000", "address for clients")
-	cluster := flag.String("initial-cluster", "", "initial voters, as n1=ADDRESS,n2=ADDRESS; empty to join a cluster")
-	journal := flag.String("journal", "", "file that lists every entry, term and vote that is written to the log")
-	election := flag.Duration("election-timeout", config.ElectionTimeout, "heartbeat and election timeout; the leader's lease is half of it")
-	flag.Uint64Var(&config.SnapshotThreshold, "snapshot-threshold", config.SnapshotThreshold, "number of entries until a snapshot is taken")
-	flag.Uint64Var(&config.TrailingLogs, "trailing-logs", config.TrailingLogs, "number of entries that stay in the log after a snapshot")
-	flag.DurationVar(&config.SnapshotInterval, "snapshot-interval", time.Second, "how often the number of entries is checked")
-	isFast := flag.Bool("fast-heartbeats", true, "handle heartbeats outside the main loop, as Consul does; they can race with an election")
+	cluster := flag.String("initial-cluster", "",
+		"initial voters, as n1=ADDRESS,n2=ADDRESS; empty to join a cluster")
+	journal := flag.String("journal", "",
+		"file that lists every entry, term and vote that is written to the log")
+	election := flag.Duration("election-timeout", config.ElectionTimeout,
+		"heartbeat and election timeout; the leader's lease is half of it")
+	flag.Uint64Var(&config.SnapshotThreshold, "snapshot-threshold", config.SnapshotThreshold,
+		"number of entries until a snapshot is taken")
+	flag.Uint64Var(&config.TrailingLogs, "trailing-logs", config.TrailingLogs,
+		"number of entries that stay in the log after a snapshot")
+	flag.DurationVar(&config.SnapshotInterval, "snapshot-interval", time.Second,
+		"how often the number of entries is checked")
+	isFast := flag.Bool("fast-heartbeats", true,
+		"handle heartbeats outside the main loop, as Consul does; they can race with an election")
 	shows := flag.Bool("version", false, "print the version of hashicorp/raft")
 	flag.Parse()
 	if *shows {
@@ -69,7 +77,9 @@ func main() {
 		*advertised = *listen
 	}
 	config.LocalID = raft.ServerID(*name)
-	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = *election, *election, *election/2
+	config.HeartbeatTimeout = *election
+	config.ElectionTimeout = *election
+	config.LeaderLeaseTimeout = *election / 2
 	// As in Consul: a removed server keeps running, and becomes a follower.
 	config.ShutdownOnRemove = false
 	config.Logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Debug, JSONFormat: true, Output: os.Stderr})
@@ -96,7 +106,8 @@ func main() {
 	connections := &connections{Listener: listener, advertised: peer, source: net.ParseIP(*source)}
 	network := raft.NewNetworkTransportWithLogger(connections, 3, 10*time.Second, config.Logger)
 	transport := &transport{
-		NetworkTransport: network, http: *address, leaders: map[raft.ServerAddress]string{}, peers: map[raft.ServerID]progress{},
+		NetworkTransport: network, http: *address,
+		leaders: map[raft.ServerAddress]string{}, peers: map[raft.ServerID]progress{},
 	}
 	logs, err := raft.NewLogCache(512, disk)
 	check(err)
@@ -106,7 +117,8 @@ func main() {
 		var voters raft.Configuration
 		for _, voter := range strings.Split(*cluster, ",") {
 			parts := strings.SplitN(voter, "=", 2)
-			voters.Servers = append(voters.Servers, raft.Server{ID: raft.ServerID(parts[0]), Address: raft.ServerAddress(parts[1])})
+			member := raft.Server{ID: raft.ServerID(parts[0]), Address: raft.ServerAddress(parts[1])}
+			voters.Servers = append(voters.Servers, member)
 		}
 		check(raft.BootstrapCluster(config, logs, disk, snapshots, transport, voters))
 	}
@@ -123,7 +135,8 @@ func main() {
 	http.HandleFunc("/v1/members", server.change)
 	http.HandleFunc("/status", func(w http.ResponseWriter, _ *http.Request) {
 		if node.State() == raft.Shutdown {
-			respond(w, http.StatusServiceUnavailable, object{"code": "stopping", "error": "this server is shutting down"})
+			respond(w, http.StatusServiceUnavailable,
+				object{"code": "stopping", "error": "this server is shutting down"})
 			return
 		}
 		respond(w, http.StatusOK, server.status())
@@ -347,7 +360,8 @@ func (s *server) fail(w http.ResponseWriter, err error, isRead bool) {
 	respond(w, status, answer)
 }
 
-// within returns the result of an operation, or an error if it takes too long. The operation continues nevertheless.
+// within returns the result of an operation, or an error if it takes too long. The operation continues
+// nevertheless.
 func within(timeout time.Duration, operation func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- operation() }()
@@ -402,7 +416,8 @@ func (s *server) keyValue(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// verify returns an error unless this server's state contains every acknowledged write, as for Consul's consistent reads.
+// verify returns an error unless this server's state contains every acknowledged write, as for Consul's
+// consistent reads.
 func (s *server) verify() error {
 	term := s.disk.currentTerm()
 	s.reads.Lock()
@@ -488,7 +503,9 @@ func (s *server) members() object {
 			standing = "voter"
 			voters++
 		}
-		members = append(members, object{"server": server.ID, "standing": standing, "peer": server.Address, "http": nil})
+		members = append(members, object{
+			"server": server.ID, "standing": standing, "peer": server.Address, "http": nil,
+		})
 	}
 	sort.Slice(members, func(i, j int) bool {
 		return members[i]["server"].(raft.ServerID) < members[j]["server"].(raft.ServerID)
@@ -531,9 +548,11 @@ func (s *server) status() object {
 	p50, p99 := s.disk.latencies()
 	return object{
 		"server": s.name, "cluster": "", "version": "hashicorp/raft " + libraryVersion(), "pid": os.Getpid(),
-		"uptime_ms": time.Since(s.start).Milliseconds(), "role": strings.ToLower(stats["state"]), "term": number("term"),
+		"uptime_ms": time.Since(s.start).Milliseconds(), "role": strings.ToLower(stats["state"]),
+		"term": number("term"),
 		"leader": leader, "commit": number("commit_index"), "applied": number("applied_index"), "last": last,
-		"base": number("last_snapshot_index"), "members": s.members(), "waiting": 0, "keys": keys, "read_mode": "index",
+		"base": number("last_snapshot_index"), "members": s.members(), "waiting": 0, "keys": keys,
+		"read_mode": "index",
 		"fsync_p50_us": p50, "fsync_p99_us": p99, "peers": peers,
 	}
 }
@@ -647,7 +666,9 @@ func (s *store) writeEntry(entry *raft.Log) {
 	hash := fnv.New64a()
 	hash.Write(append([]byte{byte(entry.Type)}, entry.Data...))
 	kind, value := describe(entry)
-	s.write("entry", object{"index": entry.Index, "term": entry.Term, "kind": kind, "value": value, "digest": hash.Sum64()})
+	s.write("entry", object{
+		"index": entry.Index, "term": entry.Term, "kind": kind, "value": value, "digest": hash.Sum64(),
+	})
 }
 
 func (s *store) writeState() {
@@ -779,7 +800,13 @@ type snapshotStore struct {
 	disk *store
 }
 
-func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, at uint64, transport raft.Transport) (raft.SnapshotSink, error) {
+func (s *snapshotStore) Create(
+	version raft.SnapshotVersion,
+	index, term uint64,
+	configuration raft.Configuration,
+	at uint64,
+	transport raft.Transport,
+) (raft.SnapshotSink, error) {
 	s.disk.write("snapshot", object{"index": index, "term": term})
 	return s.SnapshotStore.Create(version, index, term, configuration, at, transport)
 }
@@ -820,8 +847,8 @@ type progress struct {
 	roundTrip     time.Duration
 }
 
-// EncodePeer describes this server in every message: with its name, so that votes have names, and with its address for
-// clients, so that followers can redirect them.
+// EncodePeer describes this server in every message: with its name, so that votes have names, and with
+// its address for clients, so that followers can redirect them.
 func (t *transport) EncodePeer(id raft.ServerID, address raft.ServerAddress) []byte {
 	return []byte(string(id) + "@" + string(address) + "@" + t.http)
 }
@@ -844,7 +871,12 @@ func (t *transport) httpOf(leader raft.ServerAddress) string {
 	return t.leaders[leader]
 }
 
-func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
+func (t *transport) AppendEntries(
+	id raft.ServerID,
+	target raft.ServerAddress,
+	request *raft.AppendEntriesRequest,
+	response *raft.AppendEntriesResponse,
+) error {
 	start := time.Now()
 	err := t.NetworkTransport.AppendEntries(id, target, request, response)
 	if err == nil {
@@ -853,14 +885,20 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r
 	return err
 }
 
-func (t *transport) confirm(id raft.ServerID, start time.Time, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) {
+func (t *transport) confirm(
+	id raft.ServerID,
+	start time.Time,
+	request *raft.AppendEntriesRequest,
+	response *raft.AppendEntriesResponse,
+) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	peer := t.peers[id]
 	if peer.term != request.Term {
 		peer = progress{term: request.Term}
 	}
-	if matched := request.PrevLogEntry + uint64(len(request.Entries)); response.Success && matched > peer.matched {
+	matched := request.PrevLogEntry + uint64(len(request.Entries))
+	if response.Success && matched > peer.matched {
 		peer.matched = matched
 	}
 	// An answer proves contact only since its request: the link may have been cut meanwhile.
@@ -871,7 +909,10 @@ func (t *transport) confirm(id raft.ServerID, start time.Time, request *raft.App
 	t.peers[id] = peer
 }
 
-func (t *transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
+func (t *transport) AppendEntriesPipeline(
+	id raft.ServerID,
+	target raft.ServerAddress,
+) (raft.AppendPipeline, error) {
 	inner, err := t.NetworkTransport.AppendEntriesPipeline(id, target)
 	if err != nil {
 		return nil, err

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# What the scripts here have in common: reading arguments, and the table of spin.sh and tlc.sh. Sourced, after `usage`.
+# The functions that the scripts here share: they read arguments, and print the table of spin.sh and tlc.sh.
+# A script defines `usage`, and then sources this file.
 
 # wrong WHY: ends with exit 2.
 wrong() {
@@ -15,8 +16,9 @@ number() {
     printf '%d' "$((10#$2))"
 }
 
-# read_arguments "$@": reads the arguments that spin.sh and tlc.sh share into `terms`, `timeouts`, `proposals`, `memory`
-# and `own_term_check`. Each other argument and its value go to the script's function `read_option`.
+# read_arguments "$@": reads the arguments that spin.sh and tlc.sh share into `terms`, `timeouts`,
+# `proposals`, `memory` and `own_term_check`. Any other argument goes to the script's function `read_option`,
+# together with its value.
 read_arguments() {
     terms='' timeouts='' proposals='' memory=4096 own_term_check=TRUE
     while (($#)); do
@@ -58,16 +60,19 @@ row() {
     printf '%-10s %-8s %12s %13s %6s %9s %9s %10s %8s %-10s %s\n' "$@"
 }
 
-# result_row BOUNDS SEARCH STATES TRANSITIONS DEPTH BYTES EXHAUSTED FOUND: the line of the last `timed` search.
+# result_row BOUNDS SEARCH STATES TRANSITIONS DEPTH BYTES EXHAUSTED FOUND: prints the line of the last
+# `timed` search.
 result_row() {
     local times
-    read -ra times < <(awk -v states="$3" '{ printf "%s %.2f %.0f\n", $1, $2 + $3, states / ($2 + $3 + 0.001) }' took)
+    read -ra times < <(
+        awk -v states="$3" '{ printf "%s %.2f %.0f\n", $1, $2 + $3, states / ($2 + $3 + 0.001) }' took
+    )
     row "${@:1:5}" "${times[@]}" "${@:6}"
     [[ -z $8 || $own_term_check == FALSE ]] || violated=yes
 }
 
-# table 'TERMS TIMEOUTS PROPOSALS'...: calls the script's function `run` in a temporary directory, with the size that
-# the arguments ask for, or else with each of these.
+# table 'TERMS TIMEOUTS PROPOSALS'...: calls the script's function `run` in a temporary directory, with the
+# size that the command line asks for, or else with each of these sizes.
 table() {
     work=$(mktemp -d) violated=no
     trap 'rm -rf "$work"' EXIT

@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
-# Measures three raftlab servers and three etcd members in turn: 25 ms apart, with packet loss, and with a large store.
-# Prints one table in Markdown, with a goal for each row. Without etcd, `ip` or root it says `skipped` and exits 0.
+# Measures three raftlab servers and three etcd members in turn: 25 ms apart, with packet loss, and with a
+# large store. Prints one table in Markdown, with a goal for each row. Without etcd, `ip` or root, it prints
+# `skipped` and exits with 0.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 usage() {
     cat <<'TEXT'
-usage: checks/bench/distance.sh [--only LIST] [--system NAME] [--seconds N] [--store-mb N] [--rounds N] [--dir DIR]
+usage: checks/bench/distance.sh [--only LIST] [--system NAME] [--seconds N] [--store-mb N] [--rounds N]
+                                [--dir DIR]
 
   --only LIST    groups of rows to measure (distance,far,loss,store)
   --system NAME  `raftlab` or `etcd` (both)

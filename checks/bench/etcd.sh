@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Puts and linearizable reads a second of three raftlab servers and of three etcd members, on this machine, in turn, by
-# one load driver. README.md says what is compared. Without etcd it says `skipped` and exits 0.
+# Measures how many puts and linearizable reads per second three raftlab servers and three etcd members
+# handle. They run on this machine in turn, under the same load driver. README.md says what is compared.
+# Without etcd, the script prints `skipped` and exits with 0.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -43,29 +44,34 @@ finish() {
 }
 trap finish EXIT INT TERM
 
-# start SYSTEM DIR: three servers in DIR; their processes in `pids`, the leader's address for clients in `leader`, its
-# process in `leads`.
+# start SYSTEM DIR: starts three servers in DIR. Sets `pids` to their processes, `leader` to the leader's
+# address for clients, and `leads` to its process.
 start() {
     rm -rf "$2" && mkdir -p "$2"
     pids=() leader='' leads=''
     local i
     for i in 1 2 3; do
         if [[ $1 == raftlab ]]; then
-            "$server" --name "n$i" --data-dir "$2/n$i" --listen-peer "127.0.0.1:2740$i" --listen-http "127.0.0.1:2750$i" \
+            "$server" --name "n$i" --data-dir "$2/n$i" \
+                --listen-peer "127.0.0.1:2740$i" --listen-http "127.0.0.1:2750$i" \
                 --initial-cluster n1=127.0.0.1:27401,n2=127.0.0.1:27402,n3=127.0.0.1:27403 \
                 --snapshot-count 100000 --log-level warn 2>"$2/n$i.log" &
         else
             etcd --name "n$i" --data-dir "$2/n$i" --log-level error \
-                --listen-peer-urls "http://127.0.0.1:2740$i" --initial-advertise-peer-urls "http://127.0.0.1:2740$i" \
-                --listen-client-urls "http://127.0.0.1:2750$i" --advertise-client-urls "http://127.0.0.1:2750$i" \
-                --initial-cluster n1=http://127.0.0.1:27401,n2=http://127.0.0.1:27402,n3=http://127.0.0.1:27403 \
+                --listen-peer-urls "http://127.0.0.1:2740$i" \
+                --initial-advertise-peer-urls "http://127.0.0.1:2740$i" \
+                --listen-client-urls "http://127.0.0.1:2750$i" \
+                --advertise-client-urls "http://127.0.0.1:2750$i" \
+                --initial-cluster \
+                n1=http://127.0.0.1:27401,n2=http://127.0.0.1:27402,n3=http://127.0.0.1:27403 \
                 >"$2/n$i.log" 2>&1 &
         fi
         pids+=($!)
     done
     for _ in {1..200}; do
         for i in 1 2 3; do
-            if curl -s "http://127.0.0.1:2750$i/metrics" | grep -qE '^(raftlab|etcd_server)_is_leader 1$'; then
+            if curl -s "http://127.0.0.1:2750$i/metrics" |
+                grep -qE '^(raftlab|etcd_server)_is_leader 1$'; then
                 leader=127.0.0.1:2750$i leads=${pids[i - 1]}
                 sleep 1
                 return
@@ -111,14 +117,20 @@ drive() {
         --seconds "$seconds" "$@")
     after=$(ticks "$leads")
     local cpu=$(((after - before) / (seconds + 1)))
-    printf '%s,"medium":"%s","leader_cpu_percent":%d,"fsync_p50_us":%s}\n' "${line%\}}" "$medium" "$cpu" "$(fsync_p50)"
+    printf '%s,"medium":"%s","leader_cpu_percent":%d,"fsync_p50_us":%s}\n' \
+        "${line%\}}" "$medium" "$cpu" "$(fsync_p50)"
 }
 
-# better LINE LINE: the one with more operations a second. etcd's clients may share connections: what suits it best
-# is what counts.
+# better LINE LINE: prints the result with more operations per second. etcd's clients may or may not share
+# connections, and whichever suits etcd best counts.
 better() {
-    printf '%s\n%s\n' "$1" "$2" | awk '{ match($0, /"per_second":[0-9.]+/); rate = substr($0, RSTART + 13, RLENGTH - 13) + 0
-        if (rate > best) { best = rate; line = $0 } } END { print line }'
+    printf '%s\n%s\n' "$1" "$2" | awk '
+        {
+            match($0, /"per_second":[0-9.]+/)
+            rate = substr($0, RSTART + 13, RLENGTH - 13) + 0
+            if (rate > best) { best = rate; line = $0 }
+        }
+        END { print line }'
 }
 
 measure() {

@@ -15,10 +15,12 @@ Usage: spin.sh [--terms T [--timeouts E] [--proposals P]] [--search depth|compac
                   breadth  breadth first, one event a transition: the shortest way to what is violated
   --memory MB     what Spin may take; 4096 if absent
   --without-own-term-check
-                  a leader commits by counting replicas whatever the entry's term: Figure 8, found breadth first
+                  let a leader commit an entry of any term by counting replicas. A breadth-first search
+                  then finds Figure 8
 
 Without --terms: four sizes, one after the other; T4 E4 P0 without the own-term check.
-Exit 0: all is as expected, or there is no Spin. 1: something failed. 2: wrong arguments. 12: a property is violated.
+Exit codes: 0 if all is as expected or Spin is missing, 1 if something failed, 2 for wrong arguments,
+and 12 if a property is violated.
 END
 }
 
@@ -61,9 +63,9 @@ run() {
     local bounds="T$1 E${2:--} P$3" define=(-DTERMS="$1" -DPROPOSALS="$3") compile=()
     [[ -z $2 ]] || define+=(-DTIMEOUTS="$2")
     [[ $own_term_check == TRUE ]] || define+=(-DNO_OWN_TERM_CHECK)
-    # Partial order reduction finds nothing to reduce where all variables are shared; masking states costs more than it
-    # saves, but hash-compaction needs it. The program of one event a transition is long: -O1, or compiling takes longer
-    # than running.
+    # Partial order reduction finds nothing to reduce, because all variables are shared. Masking states costs
+    # more than it saves, but hash-compaction needs it. With one transition for each event, the program is
+    # long: above -O1, compiling it takes longer than running it.
     case $search in
         depth) compile=(-O2 -DNOCOMP) ;;
         compact) compile=(-O2 -DHC4) ;;
@@ -71,7 +73,9 @@ run() {
     esac
     rm -f pan* ./*.trail
     compile+=(-w -DSAFETY -DNOREDUCE -DMEMLIM="$memory")
-    if ! { spin -a "${define[@]}" "$here/raft.pml" && "$cc" "${compile[@]}" -o pan pan.c; } >compiled 2>&1; then
+    if ! {
+        spin -a "${define[@]}" "$here/raft.pml" && "$cc" "${compile[@]}" -o pan pan.c
+    } >compiled 2>&1; then
         fail compiled "$bounds does not compile"
     fi
     timed ./pan -m2000 -w"$slots"
@@ -85,13 +89,15 @@ run() {
     [[ $search != compact ]] || exhausted='but misses'
     if ((errors > 0)); then
         exhausted='no'
-        trace=$(./pan -r raft.pml.trail -S 2>&1 | sed -n -e '/^violates /{p;q}' -e '/^[a-z]* n[0-9]/p' || true)
+        trace=$(./pan -r raft.pml.trail -S 2>&1 |
+            sed -n -e '/^violates /{p;q}' -e '/^[a-z]* n[0-9]/p' || true)
         found=$(sed -n 's/^violates //p' <<<"$trace")
         found="${found:-an assertion of the encoding}, $(grep -c ' n[0-9]' <<<"$trace" || true) events"
     elif grep -q 'Search not completed\|max search depth too small\|out of memory' report; then
         exhausted='no: limit'
     fi
-    result_row "$bounds" "$search" "$states" "$transitions" "$depth" "$(bytes "$states")" "$exhausted" "$found"
+    result_row "$bounds" "$search" "$states" "$transitions" "$depth" "$(bytes "$states")" \
+        "$exhausted" "$found"
     [[ -z $trace ]] || awk '{ printf "  %3s  %s\n", /^violates/ ? "" : NR, $0 }' <<<"$trace"
 }
 

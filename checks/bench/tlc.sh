@@ -18,7 +18,8 @@ Usage: tlc.sh --jar tla2tools.jar [--terms T [--timeouts E] [--proposals P]] [--
                   a leader commits by counting replicas whatever the entry's term: Figure 8
 
 Without --terms: T2 E2 P0, T2 E2 P1 and T3 E3 P0, one after the other; T4 E4 P0 without the own-term check.
-Exit 0: all is as expected, or there is no jar. 1: something failed. 2: wrong arguments. 12: a property is violated.
+Exit codes: 0 if all is as expected or the jar is missing, 1 if something failed, 2 for wrong arguments,
+and 12 if a property is violated.
 END
 }
 
@@ -45,10 +46,15 @@ jar=$(cd "$(dirname "$jar")" && pwd)/$(basename "$jar")
 # run TERMS TIMEOUTS PROPOSALS: one line.
 run() {
     local bounds="T$1 E${2:--} P$3"
-    sed -e "s/^\( *Terms = \).*/\1$1/" -e "s/^\( *Timeouts = \).*/\1${2:-0}/" -e "s/^\( *Proposals = \).*/\1$3/" \
-        -e "s/^\( *Window = \).*/\1$window/" -e "s/^\( *OwnTermCheck = \).*/\1$own_term_check/" "$here/raft.cfg" >raft.cfg
+    sed -e "s/^\( *Terms = \).*/\1$1/" \
+        -e "s/^\( *Timeouts = \).*/\1${2:-0}/" \
+        -e "s/^\( *Proposals = \).*/\1$3/" \
+        -e "s/^\( *Window = \).*/\1$window/" \
+        -e "s/^\( *OwnTermCheck = \).*/\1$own_term_check/" \
+        "$here/raft.cfg" >raft.cfg
     cp "$here/raft.tla" .
-    # At the end everything was delivered: no deadlock. TLC unpacks its modules into Java's temporary directory.
+    # A state in which everything was delivered is no deadlock. TLC unpacks its modules into Java's temporary
+    # directory.
     timed java -XX:+UseParallelGC -Xmx"$memory"m -Djava.io.tmpdir="$work" -cp "$jar" tlc2.TLC -deadlock \
         -workers "$workers" -metadir "$work/states" raft.tla
 

@@ -1,4 +1,5 @@
-// A server around etcd's Raft library, for `check node`. checks/check/NODE.md specifies what it reads and writes.
+// A server around etcd's Raft library, for `check node`. checks/check/NODE.md specifies what it reads
+// and writes.
 package main
 
 import (
@@ -114,7 +115,8 @@ func (s *server) input(input string) {
 	}
 }
 
-// handleReady does what the library asks for, in the order of its documentation. It returns the messages to send.
+// handleReady does what the library asks for, in the order of its documentation. It returns the
+// messages to send.
 func (s *server) handleReady() []any {
 	sent := []any{}
 	for s.raw.HasReady() {

@@ -41,7 +41,8 @@ cargo build --quiet --bin check --bin raftlab
 
 # is_harmless NUMBER: whether the bug has a test of its harm, and passes it.
 is_harmless() {
-    [[ $patch != planted ]] && cargo test --quiet -p raftlab-node --test main "real_bugs::bug_$1" >/dev/null 2>&1
+    [[ $patch != planted ]] &&
+        cargo test --quiet -p raftlab-node --test main "real_bugs::bug_$1" >/dev/null 2>&1
 }
 if [[ $patch != planted ]] && ! is_harmless ''; then
     echo "the tests fail without any bug: run \`cargo test -p raftlab-node real_bugs\` in $copy" >&2

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Repeats rows of the README with Debian's version of the library. The argument is the path of the program `check`.
+# Repeats rows of the README with Debian's version of the library. The argument is the path of the
+# program `check`.
 set -euo pipefail
 check=$(realpath "$1")
 out=$(mktemp -d)

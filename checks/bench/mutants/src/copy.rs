@@ -37,16 +37,18 @@ pub fn write(dir: &Path) -> Result<Copied> {
     let fingerprint = hasher.finish();
 
     let path = dir.join("mutants.json");
-    if let Some(copied) = fs::read(&path)
-        .ok()
-        .and_then(|json| serde_json::from_slice::<Copied>(&json).ok())
+    if let Ok(json) = fs::read(&path)
+        && let Ok(copied) = serde_json::from_slice::<Copied>(&json)
         && copied.sources == fingerprint
     {
         return Ok(copied);
     }
+
     let mut mutants = list::mutants(&sources, dir)?;
     let copy = dir.join("copy");
     link_workspace(&copy)?;
+
+    // Not every mutant compiles. Drop those that do not, until the rest does.
     loop {
         let files = write_core(&copy.join("impl/core/src"), &sources, &mutants)?;
         let errors = errors(&copy, &files)?;
@@ -63,6 +65,7 @@ pub fn write(dir: &Path) -> Result<Copied> {
             mutant.is_condition &= !errors.contains(&Part::Comparison(mutant.number));
         }
     }
+
     let copied = Copied {
         sources: fingerprint,
         mutants,
@@ -96,6 +99,7 @@ fn write_core<'a>(
     mutants: &[Mutant],
 ) -> Result<Vec<(&'a str, Mutated)>> {
     fs::write(src.join("mutant.rs"), MODULE)?;
+
     let mut files = Vec::new();
     for source in sources {
         let in_file: Vec<&Mutant> = mutants
@@ -130,6 +134,7 @@ fn errors(copy: &Path, files: &[(&str, Mutated)]) -> Result<Vec<Part>> {
         "json",
     ]);
     let output = check.stderr(Stdio::null()).output()?;
+
     let mut errors = Vec::new();
     for line in String::from_utf8(output.stdout)?.lines() {
         let message = &serde_json::from_str::<Value>(line)?["message"];
@@ -140,6 +145,7 @@ fn errors(copy: &Path, files: &[(&str, Mutated)]) -> Result<Vec<Part>> {
             })?);
         }
     }
+
     ensure!(
         output.status.success() || !errors.is_empty(),
         "`cargo check` fails in {}",
@@ -155,7 +161,8 @@ fn blamed(message: &Value, files: &[(&str, Mutated)]) -> Option<Part> {
     spans.into_iter().find_map(|span| {
         let (_, name) = span["file_name"].as_str()?.rsplit_once("core/src/")?;
         let (_, file) = files.iter().find(|(known, _)| name == *known)?;
-        file.part_at(usize::try_from(span["byte_start"].as_u64()?).ok()?)
+        let byte = usize::try_from(span["byte_start"].as_u64()?).ok()?;
+        file.part_at(byte)
     })
 }
 

@@ -11,31 +11,31 @@ use crate::list::Mutant;
 /// In `text`, each name stands at the start of a line. The indented line below one or more names justifies them. Lines that
 /// start with `#` are comments.
 pub fn parse(text: &str, mutants: &[Mutant]) -> Result<BTreeMap<String, String>> {
-    let mut arguments: BTreeMap<String, String> = BTreeMap::new();
-    for (at, line) in text
-        .lines()
-        .enumerate()
-        .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
-    {
+    let mut reasons: BTreeMap<String, String> = BTreeMap::new();
+    for (line_number, line) in (1..).zip(text.lines()) {
+        if line.is_empty() || line.starts_with('#') {
+            continue;
+        }
+
         if line.starts_with(' ') {
-            let open = arguments
-                .values_mut()
-                .filter(|argument| argument.is_empty());
-            open.for_each(|argument| *argument = line.trim().to_string());
+            // The line justifies all names that have no reason yet.
+            for reason in reasons.values_mut().filter(|reason| reason.is_empty()) {
+                *reason = line.trim().to_string();
+            }
         } else if mutants.iter().any(|mutant| mutant.name == line) {
-            arguments.insert(line.to_string(), String::new());
+            reasons.insert(line.to_string(), String::new());
         } else {
             bail!(
-                "equivalent.txt, line {}: no mutant has this name; remove it if the code has changed",
-                at + 1
+                "equivalent.txt, line {line_number}: no mutant has this name; remove it if the code has changed"
             );
         }
     }
-    for (name, argument) in &arguments {
+
+    for (name, reason) in &reasons {
         ensure!(
-            !argument.is_empty(),
+            !reason.is_empty(),
             "equivalent.txt: `{name}` has no reason; add it on an indented line"
         );
     }
-    Ok(arguments)
+    Ok(reasons)
 }

@@ -59,7 +59,7 @@ impl<T: Clone + Serialize + DeserializeOwned + Send> Journal<T> {
             .map(|line| &line.result)
     }
 
-    /// Adds a result for each task. `work` runs on several threads, and `print` after each result.
+    /// Adds a result for each task. `work` runs on several threads. `print` gets each result, and the number of results so far.
     pub fn add_all<Task: Send>(
         &mut self,
         threads: usize,
@@ -67,24 +67,28 @@ impl<T: Clone + Serialize + DeserializeOwned + Send> Journal<T> {
         work: impl Fn(Task) -> Result<T> + Sync,
         print: impl Fn(usize, &T) + Sync,
     ) -> Result<()> {
+        let earlier_lines = self.lines.len();
         let tasks = Mutex::new(tasks.into_iter());
-        let journal = Mutex::new((self, 0));
+        let journal = Mutex::new(self);
+        let worker = || -> Result<()> {
+            loop {
+                let task = tasks.lock().unwrap_or_else(PoisonError::into_inner).next();
+                let Some(task) = task else { return Ok(()) };
+                let result = work(task)?;
+
+                let mut journal = journal.lock().unwrap_or_else(PoisonError::into_inner);
+                let done = journal.lines.len() - earlier_lines + 1;
+                print(done, &result);
+                journal.add(result)?;
+            }
+        };
+
         std::thread::scope(|scope| {
-            let worker = || -> Result<()> {
-                loop {
-                    let task = tasks.lock().unwrap_or_else(PoisonError::into_inner).next();
-                    let Some(task) = task else { return Ok(()) };
-                    let result = work(task)?;
-                    let mut journal = journal.lock().unwrap_or_else(PoisonError::into_inner);
-                    journal.1 += 1;
-                    print(journal.1, &result);
-                    journal.0.add(result)?;
-                }
-            };
             let workers: Vec<_> = (0..threads).map(|_| scope.spawn(worker)).collect();
-            workers
-                .into_iter()
-                .try_for_each(|worker| worker.join().expect("a worker does not panic"))
+            for worker in workers {
+                worker.join().expect("a worker does not panic")?;
+            }
+            Ok(())
         })
     }
 

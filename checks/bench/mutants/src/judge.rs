@@ -99,13 +99,10 @@ impl Checker {
             .args(["list", "checks", "-w", "json"])
             .output()?;
         let list: Value = serde_json::from_slice(&output.stdout).context("check list checks")?;
+        let rows = list["rows"].as_array().into_iter().flatten();
+
         let mut worlds: Vec<(String, usize)> = Vec::new();
-        for row in list["rows"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter(|row| row["tier"] == "quick")
-        {
+        for row in rows.filter(|row| row["tier"] == "quick") {
             let check = row["check"].as_str().unwrap_or_default().to_string();
             let number = worlds.iter().filter(|(known, _)| *known == check).count() + 1;
             worlds.push((check, number));
@@ -117,12 +114,14 @@ impl Checker {
     pub fn explore(&self, check: String, number: usize) -> Result<World> {
         let dir = self.dir.join(format!("{check}-{number}"));
         fs::create_dir_all(&dir)?;
+
         let start = Instant::now();
         let differing = differing(
             self.search(&check, number, &dir),
             &dir.join("differing.txt"),
         )
         .with_context(|| format!("check run {check} --world {number}"))?;
+
         let report = report(&dir)?;
         let states = report["states"].as_u64().context("states")?;
         Ok(World {
@@ -140,21 +139,24 @@ impl Checker {
         if dir.exists() {
             fs::remove_dir_all(&dir)?;
         }
+
         let mut search = self.search(&world.check, world.number, &dir);
         let max_states = (world.states * MAX_GROWTH + 10_000).to_string();
         search
             .args(["--max-states", &max_states])
             .env("MUTANT", mutant.number.to_string());
         let limit = Duration::from_secs_f64(60.0 + world.seconds * MAX_SLOWDOWN);
+
         let start = Instant::now();
         let (verdict, what) = match exit_within(&mut search, limit)? {
-            Some(_) => report(&dir).map_or(
-                (Ending::Error, "`check` wrote no report".to_string()),
-                |report| ending(&report),
-            ),
+            Some(_) => match report(&dir) {
+                Ok(report) => ending(&report),
+                Err(_) => (Ending::Error, "`check` wrote no report".to_string()),
+            },
             None => (Ending::Incomplete, "out of time or memory".to_string()),
         };
         let seconds = start.elapsed().as_secs_f64();
+
         Ok(Trial {
             mutant: mutant.name.clone(),
             world: world.name(),
@@ -166,18 +168,8 @@ impl Checker {
 
     fn search(&self, check: &str, world: usize, dir: &Path) -> Command {
         let mut search = with_memory_limit(&self.program);
-        search
-            .args([
-                "run",
-                check,
-                "--world",
-                &world.to_string(),
-                "--threads",
-                "1",
-                "--quiet",
-                "--out",
-            ])
-            .arg(dir);
+        search.args(["run", check, "--world", &world.to_string()]);
+        search.args(["--threads", "1", "--quiet", "--out"]).arg(dir);
         search
     }
 }
@@ -230,37 +222,28 @@ fn report(dir: &Path) -> Result<Value> {
 
 /// Returns the verdict of a report, and its reason.
 fn ending(report: &Value) -> (Ending, String) {
-    let list = |name: &str| {
-        report[name]
-            .as_array()
-            .cloned()
-            .unwrap_or_default()
-            .into_iter()
+    let list = |name: &str| report[name].as_array().into_iter().flatten();
+    let failed = || list("properties").filter(|property| property["holds"] == false);
+    let violated = failed().find(|property| property["kind"] != "sometimes");
+
+    let reported = serde_json::from_value(report["verdict"].clone()).unwrap_or(Ending::Error);
+    let verdict = if reported == Ending::Incomplete && violated.is_some() {
+        Ending::Endless
+    } else {
+        reported
     };
-    let violated = list("properties")
-        .find(|property| property["holds"] == false && property["kind"] != "sometimes");
-    let verdict = match serde_json::from_value(report["verdict"].clone()).unwrap_or(Ending::Error) {
-        Ending::Incomplete if violated.is_some() => Ending::Endless,
-        verdict => verdict,
+
+    let reason = match verdict {
+        Ending::Violated | Ending::Endless => violated.map(|property| &property["name"]),
+        Ending::Vacuous => {
+            let never_taken = list("actions").find(|action| action["taken"] == 0);
+            let unreached = failed().next().or(never_taken);
+            unreached.map(|unreached| &unreached["name"])
+        }
+        Ending::Incomplete => report.get("limit"),
+        Ending::Verified | Ending::Error => report.get("error"),
     };
-    let what = match verdict {
-        Ending::Violated | Ending::Endless => violated,
-        Ending::Vacuous => list("properties")
-            .find(|property| property["holds"] == false)
-            .or_else(|| list("actions").find(|action| action["taken"] == 0)),
-        Ending::Incomplete => report["limit"].as_str().map(Value::from),
-        _ => report["error"].as_str().map(Value::from),
-    };
-    let what = what.map(|what| {
-        what["name"]
-            .as_str()
-            .or(what.as_str())
-            .unwrap_or_default()
-            .to_string()
-    });
+    let reason = reason.and_then(Value::as_str).unwrap_or_default();
     // Errors may print whole states.
-    (
-        verdict,
-        what.unwrap_or_default().chars().take(100).collect(),
-    )
+    (verdict, reason.chars().take(100).collect())
 }

@@ -61,24 +61,18 @@ impl Detection {
 
 /// Runs one seed with the correct core, which must pass. `dir` is for reports.
 pub fn run_correct(program: &Path, number: u32, dir: &Path) -> Result<Seed> {
-    let differing = differing(
-        random(program, number, dir),
-        &dir.join(format!("reports/seed-{number}.txt")),
-    );
-    Ok(Seed {
-        number,
-        differing: differing
-            .with_context(|| format!("raftlab random --seeds 1 --seed {number}"))?,
-    })
+    let file = dir.join(format!("reports/seed-{number}.txt"));
+    let differing = differing(random(program, number, dir), &file)
+        .with_context(|| format!("raftlab random --seeds 1 --seed {number}"))?;
+    Ok(Seed { number, differing })
 }
 
 /// Runs the seeds in which this mutant makes a difference, until one does not pass.
 pub fn run(program: &Path, mutant: usize, seeds: &[&Seed], dir: &Path) -> Result<Detection> {
     for seed in seeds.iter().filter(|seed| seed.differing.contains(&mutant)) {
-        match exit_within(
-            random(program, seed.number, dir).env("MUTANT", mutant.to_string()),
-            LIMIT,
-        )? {
+        let mut command = random(program, seed.number, dir);
+        command.env("MUTANT", mutant.to_string());
+        match exit_within(&mut command, LIMIT)? {
             Some(0) => {}
             Some(code) if VIOLATIONS.contains(&code) => return Ok(Detection::Caught),
             _ => return Ok(Detection::NoVerdict),
@@ -89,15 +83,8 @@ pub fn run(program: &Path, mutant: usize, seeds: &[&Seed], dir: &Path) -> Result
 
 fn random(program: &Path, seed: u32, dir: &Path) -> Command {
     let mut random = with_memory_limit(program);
-    random.args([
-        "random",
-        "--seeds",
-        "1",
-        "--seed",
-        &seed.to_string(),
-        "--no-shrink",
-        "--quiet",
-    ]);
+    random.args(["random", "--seeds", "1", "--seed", &seed.to_string()]);
+    random.args(["--no-shrink", "--quiet"]);
     random.current_dir(dir).env("RAYON_NUM_THREADS", "1");
     random
 }

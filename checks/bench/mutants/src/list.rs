@@ -77,7 +77,19 @@ struct Listed {
     function: Option<Function>,
     span: Span,
     replacement: String,
-    genre: String,
+    genre: Genre,
+}
+
+/// The kind of change that a mutant makes.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+enum Genre {
+    /// The body of a function is replaced by a value.
+    FnValue,
+    BinaryOperator,
+    UnaryOperator,
+    MatchArmGuard,
+    #[serde(other)]
+    Other,
 }
 
 #[derive(Deserialize)]
@@ -101,7 +113,8 @@ struct Position {
 
 /// Reads the source files in `dir` and its subdirectories, in alphabetical order.
 pub fn sources(dir: &Path) -> Result<Vec<Source>> {
-    let (mut sources, mut paths) = (Vec::new(), vec![dir.to_path_buf()]);
+    let mut sources = Vec::new();
+    let mut paths = vec![dir.to_path_buf()];
     while let Some(path) = paths.pop() {
         if let Ok(entries) = fs::read_dir(&path) {
             paths.extend(entries.flatten().map(|entry| entry.path()));
@@ -112,7 +125,7 @@ pub fn sources(dir: &Path) -> Result<Vec<Source>> {
         let plain = without_macros(&text).with_context(|| path.display().to_string())?;
         sources.push(Source { name, text, plain });
     }
-    sources.sort_by(|one, other| one.name.cmp(&other.name));
+    sources.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(sources)
 }
 
@@ -132,10 +145,11 @@ impl Source {
 pub fn mutants(sources: &[Source], dir: &Path) -> Result<Vec<Mutant>> {
     let mut mutants = Vec::new();
     let listed = listed(sources, dir)?;
-    for source in sources
-        .iter()
-        .filter(|source| !SKIPPED_FILES.contains(&source.name.as_str()))
-    {
+    for source in sources {
+        if SKIPPED_FILES.contains(&source.name.as_str()) {
+            continue;
+        }
+
         let mut expressions = Expressions::default();
         visit_file(&mut expressions, &syn::parse_file(&source.plain)?);
         let path = format!("src/{}", source.name);
@@ -160,6 +174,7 @@ fn listed(sources: &[Source], dir: &Path) -> Result<Vec<Listed>> {
     for source in sources {
         source.write(&package.join("src"), &source.plain)?;
     }
+
     let mut list = Command::new(cargo_mutants(dir)?);
     list.args(["mutants", "--list", "--json", "--no-config", "--dir"])
         .arg(&package);
@@ -175,39 +190,34 @@ fn listed(sources: &[Source], dir: &Path) -> Result<Vec<Listed>> {
 /// Returns the program `cargo-mutants`, and installs it in `dir` if necessary.
 fn cargo_mutants(dir: &Path) -> Result<PathBuf> {
     let program = dir.join("bin/cargo-mutants");
-    if !program.exists() {
-        eprintln!(
-            "installing cargo-mutants {VERSION} in {}: takes some minutes, once",
-            dir.display()
-        );
-        let mut install = Command::new("cargo");
-        install
-            .args([
-                "install",
-                "--quiet",
-                "--debug",
-                "--locked",
-                "cargo-mutants",
-                "--version",
-                VERSION,
-                "--root",
-            ])
-            .arg(dir);
-        ensure!(
-            install.status()?.success(),
-            "cargo install cargo-mutants failed"
-        );
+    if program.exists() {
+        return Ok(program);
     }
+
+    eprintln!(
+        "installing cargo-mutants {VERSION} in {}: takes some minutes, once",
+        dir.display()
+    );
+    let mut install = Command::new("cargo");
+    install.args(["install", "--quiet", "--debug", "--locked", "cargo-mutants"]);
+    install.args(["--version", VERSION, "--root"]).arg(dir);
+    ensure!(
+        install.status()?.success(),
+        "cargo install cargo-mutants failed"
+    );
     Ok(program)
 }
 
 impl Listed {
+    fn return_type(&self) -> &str {
+        self.function
+            .as_ref()
+            .map_or("", |function| &function.return_type)
+    }
+
     /// Returns whether the function only makes text for people.
     fn makes_text(&self) -> bool {
-        let returned = self
-            .function
-            .as_ref()
-            .map_or("", |function| &function.return_type);
+        let returned = self.return_type();
         ["fmt::Result", "Display", "str", "String"]
             .iter()
             .any(|text| returned.ends_with(text))
@@ -215,50 +225,57 @@ impl Listed {
 
     /// Returns the mutant with its place in the code, or `None` if it could not compile.
     fn mutant(&self, source: &Source, expressions: &Expressions, number: usize) -> Option<Mutant> {
-        let range = offset(&source.plain, &self.span.start)..offset(&source.plain, &self.span.end);
-        let function = self
-            .function
-            .as_ref()
-            .map_or("", |function| &function.function_name);
-        // cargo-mutants prints `file:line:column: change in function`.
-        let change = self.name.splitn(4, ':').last().unwrap_or_default().trim();
-        let change = change
-            .strip_suffix(&format!(" in {function}"))
-            .unwrap_or(change);
-        let expression = if self.genre == "FnValue" {
-            None
-        } else {
-            Some(expressions.around(&range)?)
-        };
-        let returned = self
-            .function
-            .as_ref()
-            .map_or("", |function| &function.return_type);
-        if expression.is_none() && returned.starts_with("-> impl") {
+        let start = offset(&source.plain, &self.span.start);
+        let end = offset(&source.plain, &self.span.end);
+        let range = start..end;
+
+        let expression = match self.genre {
             // `impl Iterator` stands for one type, and `::std::iter::empty()` has another one than the original value.
-            return None;
-        }
-        let name = match (&expression, self.genre.as_str()) {
-            (None, _) => change.to_string(),
-            (Some(expression), "BinaryOperator" | "UnaryOperator") => {
-                format!(
-                    "{function}: {change}: {}",
-                    code_around(&source.text, &expression.range, &range)
-                )
-            }
-            _ => format!("{function}: {change}"),
+            Genre::FnValue if self.return_type().starts_with("-> impl") => return None,
+            Genre::FnValue => None,
+            _ => Some(expressions.around(&range)?),
         };
+
         Some(Mutant {
             number,
-            name,
+            name: self.stable_name(source, expression.as_ref(), &range),
             file: source.name.clone(),
             line: self.span.start.line,
             range,
             replacement: self.replacement.clone(),
             expression,
-            is_condition: self.genre == "MatchArmGuard"
+            is_condition: self.genre == Genre::MatchArmGuard
                 || CONDITIONS.contains(&self.replacement.as_str()),
         })
+    }
+
+    /// Returns a name for the mutant that stays the same when lines move.
+    fn stable_name(
+        &self,
+        source: &Source,
+        expression: Option<&Expression>,
+        range: &Range<usize>,
+    ) -> String {
+        // cargo-mutants prints `file:line:column: change in function`.
+        let function = self
+            .function
+            .as_ref()
+            .map_or("", |function| &function.function_name);
+        let change = self.name.splitn(4, ':').last().unwrap_or_default().trim();
+        let change = change
+            .strip_suffix(&format!(" in {function}"))
+            .unwrap_or(change);
+
+        let Some(expression) = expression else {
+            return change.to_string();
+        };
+        if matches!(self.genre, Genre::BinaryOperator | Genre::UnaryOperator) {
+            // A function may have the same operator several times.
+            let code = code_around(&source.text, &expression.range, range);
+            format!("{function}: {change}: {code}")
+        } else {
+            format!("{function}: {change}")
+        }
     }
 }
 
@@ -277,20 +294,18 @@ fn offset(text: &str, position: &Position) -> usize {
 fn code_around(text: &str, expression: &Range<usize>, change: &Range<usize>) -> String {
     let one_line =
         |range: Range<usize>| text[range].split_whitespace().collect::<Vec<_>>().join(" ");
-    let before = one_line(expression.start..change.start);
-    let after = one_line(change.end..expression.end);
+
+    let mut before = one_line(expression.start..change.start);
     let skipped = before.chars().count().saturating_sub(CONTEXT);
-    let before = if skipped > 0 {
-        format!("…{}", before.chars().skip(skipped).collect::<String>())
-    } else {
-        before
-    };
-    let is_long = after.chars().count() > CONTEXT;
-    let after = if is_long {
-        format!("{}…", after.chars().take(CONTEXT).collect::<String>())
-    } else {
-        after
-    };
+    if skipped > 0 {
+        before = format!("…{}", before.chars().skip(skipped).collect::<String>());
+    }
+
+    let mut after = one_line(change.end..expression.end);
+    if after.chars().count() > CONTEXT {
+        after = format!("{}…", after.chars().take(CONTEXT).collect::<String>());
+    }
+
     let operator = &text[change.clone()];
     if before.is_empty() {
         format!("{operator}{after}")
@@ -318,10 +333,12 @@ impl Expressions {
             .iter()
             .filter(|range| contains(range))
             .min_by_key(|range| range.len())?;
-        let is_statement = self.statements.contains(around);
-        (!self.conditions.contains(around)).then(|| Expression {
+        if self.conditions.contains(around) {
+            return None;
+        }
+        Some(Expression {
             range: around.clone(),
-            is_statement,
+            is_statement: self.statements.contains(around),
         })
     }
 }

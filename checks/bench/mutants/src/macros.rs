@@ -22,11 +22,13 @@ pub fn without_macros(text: &str) -> Result<String> {
         if macros.0.is_empty() {
             return Ok(text);
         }
+
         let mut bytes = text.into_bytes();
-        for (all, kept) in macros.0 {
-            for at in all.filter(|at| !kept.iter().any(|kept| kept.contains(at))) {
-                if bytes[at] != b'\n' {
-                    bytes[at] = b' ';
+        for (call, kept) in macros.0 {
+            for index in call {
+                let is_kept = kept.iter().any(|range| range.contains(&index));
+                if !is_kept && bytes[index] != b'\n' {
+                    bytes[index] = b' ';
                 }
             }
         }
@@ -48,11 +50,12 @@ impl Visit<'_> for Macros {
         let Ok(operands) = parser.parse2(call.tokens.clone()) else {
             return;
         };
-        let (open, close) = (call.delimiter.span().open(), call.delimiter.span().close());
+
+        let delimiters = call.delimiter.span();
         let mut kept = vec![
             call.path.span().byte_range(),
-            open.byte_range(),
-            close.byte_range(),
+            delimiters.open().byte_range(),
+            delimiters.close().byte_range(),
         ];
         kept.extend(operands);
         self.0.push((call.span().byte_range(), kept));

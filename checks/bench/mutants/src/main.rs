@@ -33,24 +33,24 @@ use self::lab::{Detection, InLab, Seed};
 /// Path of the list of equivalent mutants. It is not compiled in, because a change of this program rebuilds the mutated copy.
 const EQUIVALENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/equivalent.txt");
 
-/// Counts how many small changes of the Raft core `check` notices
+/// Counts how many small changes to the Raft core `check` notices
 ///
-/// The command can be interrupted. The next one continues, unless the core or the checks have changed.
+/// You can interrupt the command. The next run continues where it stopped, unless the core or the checks have changed.
 #[derive(Debug, Parser)]
 struct Flags {
     /// Seed for the random choice of mutants
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Number of mutants
+    /// Number of mutants to test
     #[arg(long, default_value_t = 200)]
     count: usize,
-    /// Test only mutants with this text in their names or in those of their files, instead of a random sample
+    /// Instead of a random sample, test the mutants that have this text in their name or in the name of their file
     #[arg(long, value_name = "TEXT")]
     name: Option<String>,
     /// Leave out mutants that an earlier version of the checks has caught
     #[arg(long)]
     missed: bool,
-    /// Explore only worlds with at most this many states: a first impression in a fraction of the time
+    /// Explore only worlds with at most this many states, to get a first impression quickly
     #[arg(long, value_name = "N", default_value_t = u64::MAX, hide_default_value = true)]
     max_states: u64,
     /// For comparison, also run `raftlab random` with 300 seeds on each mutant
@@ -90,22 +90,20 @@ fn main() -> Result<()> {
         let caught: BTreeSet<&str> = caught(journal.history());
         mutants.retain(|mutant| !caught.contains(mutant.name.as_str()));
     }
+
+    // Each round gives every mutant that is not caught yet one more search.
     loop {
         let tasks = order::next_searches(&mutants, &copied.mutants, &worlds, &journal);
         if tasks.is_empty() {
             break;
         }
         println!("{} mutants are not caught yet", tasks.len());
-        journal.add_all(
-            threads,
-            tasks,
-            |(mutant, world)| checker.judge(mutant, world),
-            |_, trial| {
-                if trial.verdict.is_caught() {
-                    println!("    {}: {}  {}", trial.world, trial.what, trial.mutant);
-                }
-            },
-        )?;
+        let search = |(mutant, world)| checker.judge(mutant, world);
+        journal.add_all(threads, tasks, search, |_, trial| {
+            if trial.verdict.is_caught() {
+                println!("    {}: {}  {}", trial.world, trial.what, trial.mutant);
+            }
+        })?;
     }
 
     let results = table::results(&mutants, journal.results(), &worlds);
@@ -139,6 +137,8 @@ fn caught<'a>(trials: impl Iterator<Item = &'a Trial>) -> BTreeSet<&'a str> {
 fn random(mutants: &[&Mutant], dir: &Path, threads: usize) -> Result<BTreeMap<String, Detection>> {
     let program = copy::build(dir, "raftlab-lab", "raftlab")?;
     let build = fingerprint(&program)?;
+
+    // A first run of each seed, with the correct core, shows which mutants can make a difference in it.
     let mut seeds: Journal<Seed> = Journal::open(&dir.join("seeds.jsonl"), build)?;
     let open = (1..=lab::SEEDS)
         .filter(|number| seeds.results().all(|seed| seed.number != *number))
@@ -200,14 +200,12 @@ fn worlds(
     let mut journal: Journal<World> = Journal::open(&dir.join("worlds.jsonl"), build)?;
     let mut open = checker.worlds()?;
     open.retain(|(check, number)| {
-        let is_it = |world: &&World| (&world.check, world.number) == (check, *number);
-        let is_large = journal
-            .history()
-            .filter(is_it)
-            .last()
-            .is_some_and(|world| world.states > max_states);
-        !is_large && !journal.results().any(|world| is_it(&world))
+        let is_same = |world: &World| world.check == *check && world.number == *number;
+        let earlier = journal.history().filter(|world| is_same(world)).last();
+        let is_large = earlier.is_some_and(|world| world.states > max_states);
+        !is_large && !journal.results().any(is_same)
     });
+
     let count = open.len();
     let explore = |(check, number): (String, usize)| checker.explore(check, number);
     journal.add_all(threads, open, explore, |done, world| {
@@ -216,6 +214,7 @@ fn worlds(
             world.check, world.number
         );
     })?;
+
     Ok(journal
         .results()
         .filter(|world| world.states <= max_states)

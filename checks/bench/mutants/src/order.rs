@@ -21,10 +21,49 @@ pub fn next_searches<'a>(
     worlds: &'a [World],
     journal: &Journal<Trial>,
 ) -> Vec<(&'a Mutant, &'a World)> {
+    let records = records(all, journal);
+    // Estimated chance that this world catches the mutant, per second of search.
+    let gain = |mutant: &Mutant, world: &World| {
+        let record = records
+            .get(&(mutant.file.as_str(), &world.name()))
+            .copied()
+            .unwrap_or_default();
+        let chance = (f64::from(record.caught) + 0.1) / (f64::from(record.judged) + 1.0);
+        chance / (world.seconds + 0.2)
+    };
+
+    let caught = crate::caught(journal.results());
+    let judged: BTreeSet<(&str, &str)> = journal
+        .results()
+        .map(|trial| (trial.mutant.as_str(), trial.world.as_str()))
+        .collect();
+
+    let mut searches = Vec::new();
+    for &mutant in mutants {
+        if caught.contains(mutant.name.as_str()) {
+            continue;
+        }
+        let untried = worlds.iter().filter(|world| {
+            world.differing.contains(&mutant.number)
+                && !judged.contains(&(mutant.name.as_str(), &world.name()))
+        });
+        if let Some(best) = untried.max_by(|a, b| gain(mutant, a).total_cmp(&gain(mutant, b))) {
+            searches.push((mutant, best));
+        }
+    }
+    searches
+}
+
+/// Counts the results of all builds, by the mutant's file and the world.
+fn records<'a>(
+    all: &'a [Mutant],
+    journal: &'a Journal<Trial>,
+) -> BTreeMap<(&'a str, &'a str), Record> {
     let files: BTreeMap<&str, &str> = all
         .iter()
         .map(|mutant| (mutant.name.as_str(), mutant.file.as_str()))
         .collect();
+
     let mut records: BTreeMap<(&str, &str), Record> = BTreeMap::new();
     for trial in journal.history().chain(journal.results()) {
         if let Some(file) = files.get(trial.mutant.as_str()) {
@@ -33,31 +72,5 @@ pub fn next_searches<'a>(
             record.caught += u32::from(trial.verdict.is_caught());
         }
     }
-    let caught = crate::caught(journal.results());
-    let judged: BTreeSet<(&str, &str)> = journal
-        .results()
-        .map(|trial| (trial.mutant.as_str(), trial.world.as_str()))
-        .collect();
-    // Estimated chance that this world catches the mutant, per second of search.
-    let gain = |mutant: &Mutant, world: &World| {
-        let record = records
-            .get(&(mutant.file.as_str(), &world.name()))
-            .copied()
-            .unwrap_or_default();
-        (f64::from(record.caught) + 0.1) / (f64::from(record.judged) + 1.0) / (world.seconds + 0.2)
-    };
-    let next = |mutant: &&'a Mutant| {
-        let is_open = |world: &&World| {
-            world.differing.contains(&mutant.number)
-                && !judged.contains(&(mutant.name.as_str(), &world.name()))
-        };
-        let open = worlds.iter().filter(is_open);
-        let best = open.max_by(|one, other| gain(mutant, one).total_cmp(&gain(mutant, other)));
-        best.map(|world| (*mutant, world))
-    };
-    mutants
-        .iter()
-        .filter(|mutant| !caught.contains(mutant.name.as_str()))
-        .filter_map(next)
-        .collect()
+    records
 }

@@ -3,6 +3,7 @@
 //! `a > b` becomes `(if crate::mutant::is(7, || …) { a >= b } else { a > b })`. So one build is enough for all.
 //! The closure compares the mutant with the original. In a world where they never differ, no check can notice it.
 
+use std::cmp::Reverse;
 use std::ops::Range;
 
 use crate::list::{Expression, Mutant, Source};
@@ -26,34 +27,43 @@ pub enum Part {
     Comparison(usize),
 }
 
-/// New code before byte `at` of the original text.
+/// New code before the byte `offset` of the original text.
 struct Insertion {
-    at: usize,
-    /// Order of insertions at the same place: the end of an inner expression comes before that of an outer one, and
-    /// all starts after that, in reverse.
-    order: (bool, usize),
+    offset: usize,
+    order: Order,
     text: String,
     part: Option<Part>,
+}
+
+/// The order of insertions at the same place, which keeps expressions nested. Each has the length of its expression.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Order {
+    /// Ends come first, that of an inner expression before that of an outer one.
+    End(usize),
+    /// The start of an outer expression comes before that of an inner one.
+    Start(Reverse<usize>),
 }
 
 impl Mutated {
     /// Writes these mutants into the file. All of them must belong to it.
     pub fn new(source: &Source, mutants: &[&Mutant]) -> Mutated {
         let mut insertions = insertions(&source.text, mutants);
-        insertions.sort_by_key(|insertion| (insertion.at, insertion.order));
+        insertions.sort_by_key(|insertion| (insertion.offset, insertion.order));
+
         let mut mutated = Mutated {
             text: String::new(),
             places: Vec::new(),
         };
         let mut copied = 0;
-        for Insertion { at, text, part, .. } in insertions {
-            mutated.text += &source.text[copied..at];
-            copied = at;
+        for insertion in insertions {
+            mutated.text += &source.text[copied..insertion.offset];
+            copied = insertion.offset;
+
             let start = mutated.text.len();
-            mutated.text += &text;
-            mutated
-                .places
-                .extend(part.map(|part| (start..mutated.text.len(), part)));
+            mutated.text += &insertion.text;
+            if let Some(part) = insertion.part {
+                mutated.places.push((start..mutated.text.len(), part));
+            }
         }
         mutated.text += &source.text[copied..];
         mutated
@@ -72,88 +82,85 @@ fn insertions(text: &str, mutants: &[&Mutant]) -> Vec<Insertion> {
     let mut insertions = Vec::new();
     let mut expressions: Vec<&Expression> = Vec::new();
     for mutant in mutants {
-        let Mutant {
-            number,
-            range,
-            replacement,
-            ..
-        } = mutant;
-        if let Some(expression) = &mutant.expression {
-            expressions.push(expression);
-        } else {
-            let text =
-                format!("if crate::mutant::is({number}, || true) {{ return {replacement}; }} ");
-            let part = Some(Part::Mutant(*number));
-            insertions.push(Insertion {
-                at: range.start,
-                order: before(range),
-                text,
-                part,
-            });
+        match &mutant.expression {
+            Some(expression) => expressions.push(expression),
+            None => insertions.push(early_return(mutant)),
         }
     }
+
+    // All mutants of an expression share one chain of `if` and `else`.
     expressions.sort_by_key(|expression| (expression.range.start, expression.range.end));
     expressions.dedup();
     for expression in expressions {
-        let Range { start, end } = expression.range;
-        let mut insert = |text: &str, part| {
-            let order = before(&expression.range);
-            insertions.push(Insertion {
-                at: start,
-                order,
-                text: text.to_string(),
-                part,
-            });
-        };
-        let (open, close) = if expression.is_statement {
-            ("", " }")
-        } else {
-            ("(", " })")
-        };
-        insert(open, None);
-        for mutant in mutants
-            .iter()
-            .filter(|mutant| mutant.expression.as_ref() == Some(expression))
-        {
-            let (original, mutated) = (&text[start..end], mutated(text, mutant, expression));
-            insert(
-                &format!("if crate::mutant::is({}, || ", mutant.number),
-                Some(Part::Mutant(mutant.number)),
-            );
-            if mutant.is_condition {
-                insert(
-                    &format!("({mutated}) != ({original})"),
-                    Some(Part::Comparison(mutant.number)),
-                );
-            } else {
-                insert("true", None);
-            }
-            insert(
-                &format!(") {{ {mutated} }} else "),
-                Some(Part::Mutant(mutant.number)),
-            );
-        }
-        insert("{ ", None);
-        insertions.push(Insertion {
-            at: end,
-            order: (false, end - start),
-            text: close.to_string(),
-            part: None,
-        });
+        insertions.extend(switch(text, expression, mutants));
     }
     insertions
 }
 
-/// Returns the sort key of an insertion at the start of `range`: outer expressions come before inner ones.
-fn before(range: &Range<usize>) -> (bool, usize) {
-    (true, usize::MAX - range.len())
+/// Returns the code for a mutant that replaces the body of a function.
+fn early_return(mutant: &Mutant) -> Insertion {
+    let number = mutant.number;
+    let value = &mutant.replacement;
+    Insertion {
+        offset: mutant.range.start,
+        order: Order::Start(Reverse(mutant.range.len())),
+        text: format!("if crate::mutant::is({number}, || true) {{ return {value}; }} "),
+        part: Some(Part::Mutant(number)),
+    }
+}
+
+/// Returns the code around an expression that chooses between its mutants and the original.
+fn switch(text: &str, expression: &Expression, mutants: &[&Mutant]) -> Vec<Insertion> {
+    let range = &expression.range;
+    let original = &text[range.clone()];
+    let (open, close) = if expression.is_statement {
+        ("", " }")
+    } else {
+        ("(", " })")
+    };
+
+    let mut insertions = Vec::new();
+    let mut prepend = |text: &str, part| {
+        insertions.push(Insertion {
+            offset: range.start,
+            order: Order::Start(Reverse(range.len())),
+            text: text.to_string(),
+            part,
+        });
+    };
+    prepend(open, None);
+    for mutant in mutants {
+        if mutant.expression.as_ref() != Some(expression) {
+            continue;
+        }
+
+        let number = mutant.number;
+        let mutated = mutated(text, mutant, expression);
+        let part = Some(Part::Mutant(number));
+        prepend(&format!("if crate::mutant::is({number}, || "), part);
+        if mutant.is_condition {
+            let comparison = format!("({mutated}) != ({original})");
+            prepend(&comparison, Some(Part::Comparison(number)));
+        } else {
+            prepend("true", None);
+        }
+        prepend(&format!(") {{ {mutated} }} else "), part);
+    }
+
+    // The original stays where it is, as the last branch.
+    prepend("{ ", None);
+    insertions.push(Insertion {
+        offset: range.end,
+        order: Order::End(range.len()),
+        text: close.to_string(),
+        part: None,
+    });
+    insertions
 }
 
 /// Returns the expression after the change.
 fn mutated(text: &str, mutant: &Mutant, expression: &Expression) -> String {
-    let (before, after) = (
-        expression.range.start..mutant.range.start,
-        mutant.range.end..expression.range.end,
-    );
-    format!("{}{}{}", &text[before], mutant.replacement, &text[after])
+    let before = &text[expression.range.start..mutant.range.start];
+    let after = &text[mutant.range.end..expression.range.end];
+    format!("{before}{}{after}", mutant.replacement)
 }

@@ -8,10 +8,33 @@ use crate::judge::{Ending, Trial, World};
 use crate::lab::Detection;
 use mutants::list::Mutant;
 
-const NOT_NOTICED: &str = "missed, although they make a difference in at least one world";
-const NO_DIFFERENCE: &str = "missed, because they make no difference in any world";
-const ENDLESS: &str = "not caught: a search did not end";
-const FAILED: &str = "not caught: a search failed";
+/// The reason why a mutant was not caught.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Miss {
+    NotNoticed,
+    NoDifference,
+    Endless,
+    Failed,
+}
+
+impl Miss {
+    /// All reasons, in the order of the summary.
+    const ALL: [Miss; 4] = [
+        Miss::NotNoticed,
+        Miss::NoDifference,
+        Miss::Endless,
+        Miss::Failed,
+    ];
+
+    fn heading(self) -> &'static str {
+        match self {
+            Miss::NotNoticed => "missed, although they make a difference in at least one world",
+            Miss::NoDifference => "missed, because they make no difference in any world",
+            Miss::Endless => "not caught: a search did not end",
+            Miss::Failed => "not caught: a search failed",
+        }
+    }
+}
 
 /// A mutant, and the most important trial about it.
 pub struct Judged<'a> {
@@ -25,13 +48,14 @@ pub struct Judged<'a> {
 }
 
 impl Judged<'_> {
-    /// Returns the heading for this mutant if it is not caught.
-    fn heading(&self) -> &'static str {
+    /// Returns why the mutant was not caught, or `None` if it was.
+    fn miss(&self) -> Option<Miss> {
         match self.trial.map(|trial| trial.verdict) {
-            None if self.open == 0 => NO_DIFFERENCE,
-            Some(Ending::Incomplete) => ENDLESS,
-            Some(Ending::Error) => FAILED,
-            _ => NOT_NOTICED,
+            Some(Ending::Violated | Ending::Vacuous | Ending::Endless) => None,
+            Some(Ending::Incomplete) => Some(Miss::Endless),
+            Some(Ending::Error) => Some(Miss::Failed),
+            None if self.open == 0 => Some(Miss::NoDifference),
+            None | Some(Ending::Verified) => Some(Miss::NotNoticed),
         }
     }
 
@@ -59,6 +83,7 @@ pub fn results<'a>(
     for trial in trials {
         by_name.entry(&trial.mutant).or_default().push(trial);
     }
+
     let judged = |mutant: &&'a Mutant| {
         let trials = by_name
             .get(mutant.name.as_str())
@@ -91,22 +116,47 @@ pub fn summary(results: &[Judged], in_lab: &BTreeMap<String, Detection>) -> Stri
         permille / 10,
         permille % 10
     );
-    if !in_lab.is_empty() {
-        text += "            check  raftlab random\n";
-        for outcome in [Detection::Caught, Detection::NoVerdict, Detection::Missed] {
-            let check = results
-                .iter()
-                .filter(|judged| judged.outcome() == outcome)
-                .count();
-            let lab = results
-                .iter()
-                .filter(|judged| in_lab.get(&judged.mutant.name) == Some(&outcome))
-                .count();
-            let _ = writeln!(text, "{:<10}  {check:>5}  {lab:>10}", outcome.name());
-        }
-        text += "\n";
-    }
 
+    if !in_lab.is_empty() {
+        text += &comparison_with_lab(results, in_lab);
+    }
+    text += &caught_by(results);
+
+    for miss in Miss::ALL {
+        let mut listed: Vec<&Judged> = results
+            .iter()
+            .filter(|judged| judged.miss() == Some(miss))
+            .collect();
+        listed.sort_by_key(|judged| judged.mutant.number);
+        if !listed.is_empty() {
+            let _ = writeln!(text, "\n{} {}", listed.len(), miss.heading());
+        }
+        for judged in listed {
+            text += &missed_mutant(judged, in_lab);
+        }
+    }
+    text
+}
+
+/// Returns a table of how many mutants have each outcome in `check` and in `raftlab random`.
+fn comparison_with_lab(results: &[Judged], in_lab: &BTreeMap<String, Detection>) -> String {
+    let mut text = String::from("            check  raftlab random\n");
+    for outcome in [Detection::Caught, Detection::NoVerdict, Detection::Missed] {
+        let check = results
+            .iter()
+            .filter(|judged| judged.outcome() == outcome)
+            .count();
+        let lab = results
+            .iter()
+            .filter(|judged| in_lab.get(&judged.mutant.name) == Some(&outcome))
+            .count();
+        let _ = writeln!(text, "{:<10}  {check:>5}  {lab:>10}", outcome.name());
+    }
+    text + "\n"
+}
+
+/// Returns a table of the properties that caught mutants: how many each one caught, and the longest time that it took.
+fn caught_by(results: &[Judged]) -> String {
     let mut reasons: BTreeMap<(Reverse<Ending>, &str), Vec<f64>> = BTreeMap::new();
     for judged in results.iter().filter(|judged| judged.is_caught()) {
         if let Some(Trial { verdict, what, .. }) = judged.trial {
@@ -118,7 +168,8 @@ pub fn summary(results: &[Judged], in_lab: &BTreeMap<String, Detection>) -> Stri
     }
     let mut reasons: Vec<_> = reasons.into_iter().collect();
     reasons.sort_by_key(|((verdict, _), seconds)| (*verdict, Reverse(seconds.len())));
-    let _ = writeln!(text, "mutants  longest  caught by");
+
+    let mut text = String::from("mutants  longest  caught by\n");
     for ((Reverse(verdict), what), seconds) in reasons {
         let longest = seconds.iter().copied().fold(0.0, f64::max);
         let kind = if verdict == Ending::Vacuous {
@@ -128,39 +179,22 @@ pub fn summary(results: &[Judged], in_lab: &BTreeMap<String, Detection>) -> Stri
         };
         let _ = writeln!(text, "{:>7}  {longest:>5.1} s  {kind}{what}", seconds.len());
     }
-    for heading in [NOT_NOTICED, NO_DIFFERENCE, ENDLESS, FAILED] {
-        let is_listed = |judged: &&Judged| !judged.is_caught() && judged.heading() == heading;
-        let mut listed: Vec<&Judged> = results.iter().filter(is_listed).collect();
-        listed.sort_by_key(|judged| judged.mutant.number);
-        if !listed.is_empty() {
-            let _ = writeln!(text, "\n{} {heading}", listed.len());
-        }
-        for judged in listed {
-            text += &missed_mutant(judged, in_lab);
-        }
-    }
     text
 }
 
 /// Returns the place of a mutant and what is known about it, then its name on a line of its own.
-fn missed_mutant(
-    Judged {
-        mutant,
-        trial,
-        open,
-        ..
-    }: &Judged,
-    in_lab: &BTreeMap<String, Detection>,
-) -> String {
+fn missed_mutant(judged: &Judged, in_lab: &BTreeMap<String, Detection>) -> String {
     let Mutant {
         name, file, line, ..
-    } = mutant;
+    } = judged.mutant;
     let mut text = format!("  impl/core/src/{file}:{line}");
-    if let Some(Trial { what, world, .. }) = trial.filter(|trial| !trial.what.is_empty()) {
-        let _ = write!(text, " · {what} ({world})");
+    if let Some(trial) = judged.trial
+        && !trial.what.is_empty()
+    {
+        let _ = write!(text, " · {} ({})", trial.what, trial.world);
     }
-    if *open > 0 {
-        let _ = write!(text, " · worlds not explored yet: {open}");
+    if judged.open > 0 {
+        let _ = write!(text, " · worlds not explored yet: {}", judged.open);
     }
     if let Some(outcome) = in_lab.get(name) {
         let _ = write!(text, " · `raftlab random`: {}", outcome.name());

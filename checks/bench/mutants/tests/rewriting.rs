@@ -19,6 +19,7 @@ fn each_name_needs_a_mutant_and_an_argument() {
     };
     let result =
         |text| parse(text, std::slice::from_ref(&mutant)).map_err(|error| error.to_string());
+
     let equivalent = result("# Comment\nf: replace > with >=: a > b\n    They are never equal.\n");
     assert_eq!(equivalent.unwrap()[&mutant.name], "They are never equal.");
     assert!(
@@ -91,12 +92,14 @@ fn one_text_contains_all_mutants() {
         mutant(text, 3, "+", "-", Some("a + b")),
         mutant(text, 4, "+", "*", Some("a + b")),
     ];
+
     let mutated = Mutated::new(&source, &mutants.iter().collect::<Vec<_>>());
     let expected = "fn f() -> bool { if crate::mutant::is(1, || true) { return true; } \
         g((if crate::mutant::is(2, || (a + b || c) != (a + b && c)) { a + b || c } else { \
         (if crate::mutant::is(3, || true) { a - b } else if crate::mutant::is(4, || true) { a * b } \
         else { a + b }) && c })) }";
     assert_eq!(mutated.text, expected);
+
     let part_at = |code| mutated.part_at(expected.find(code).unwrap());
     assert_eq!(part_at("a - b"), Some(Part::Mutant(3)));
     assert_eq!(part_at(" != ("), Some(Part::Comparison(2)));

@@ -31,17 +31,21 @@ fn explorations(criterion: &mut Criterion) {
     group
         .sample_size(10)
         .measurement_time(Duration::from_secs(3));
+
     let paxos = paxos(2, 3, Network::new_unordered_nonduplicating([]));
     let raft = raft(3, Network::new_unordered_nonduplicating([]));
     let fingerprints = Mode::Fingerprints { seed: 1 };
+
     group.throughput(Throughput::Elements(16_668));
     group.bench_function("paxos, 2 clients, 3 servers", |bencher| {
         bencher.iter(|| assert_eq!(explored(&paxos, Mode::Exact, None), 16_668));
     });
+
     group.throughput(Throughput::Elements(5_332));
     group.bench_function("raft, few states a row", |bencher| {
         bencher.iter(|| assert_eq!(explored(&raft, Mode::Exact, Some(5)), 5_332));
     });
+
     group.throughput(Throughput::Elements(277_096));
     for (name, mode) in [
         ("raft, exact", Mode::Exact),
@@ -51,6 +55,7 @@ fn explorations(criterion: &mut Criterion) {
             bencher.iter(|| assert_eq!(explored(&raft, mode, Some(8)), 277_096));
         });
     }
+
     group.bench_function("raft, symmetric", |bencher| {
         bencher.iter(|| {
             explore(&raft)

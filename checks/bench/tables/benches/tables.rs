@@ -72,8 +72,11 @@ fn inserts(criterion: &mut Criterion) {
         // Initial fill level. The benchmark itself adds little.
         let filled = PLACES as u64 * percent / 100;
         let visited = Visited::new(PLACES + PLACES / 2);
-        (0..filled * 3 / 2)
-            .for_each(|word| visited.put(hash::mix(word).max(1), hash::mix(word).max(1)));
+        for number in 0..filled * 3 / 2 {
+            let word = hash::mix(number).max(1);
+            visited.put(word, word);
+        }
+
         let known = words(filled / 2);
         group.bench_with_input(
             BenchmarkId::new("known, one by one", percent),
@@ -90,6 +93,7 @@ fn inserts(criterion: &mut Criterion) {
             },
         );
     }
+
     // Each iteration uses an empty table, which would otherwise fill up. It is filled to a quarter.
     let new = words(1);
     for (name, insert) in [
@@ -111,7 +115,7 @@ fn inserts(criterion: &mut Criterion) {
 fn interning(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("interner");
     let keys: Vec<u128> = (0..1 << 16)
-        .map(|at| u128::from(hash::mix(at)) << 64 | u128::from(at))
+        .map(|number| u128::from(hash::mix(number)) << 64 | u128::from(number))
         .collect();
     group
         .throughput(Throughput::Elements(keys.len() as u64))
@@ -120,6 +124,7 @@ fn interning(criterion: &mut Criterion) {
         keys.iter()
             .fold(0, |sum, &key| sum ^ interner.intern(key, || 1).0)
     };
+
     group.bench_function("new", |bencher| {
         bencher.iter_batched_ref(
             Interner::new,
@@ -127,6 +132,7 @@ fn interning(criterion: &mut Criterion) {
             BatchSize::LargeInput,
         );
     });
+
     let known = Interner::new();
     fill(&known);
     group.bench_function("known", |bencher| bencher.iter(|| fill(&known)));

@@ -62,7 +62,7 @@ mod sync {
 
         pub(crate) fn get_or_init(&self, make: impl FnOnce() -> T) -> &T {
             if self.get().is_none() {
-                let _one = self.initializing.lock().expect("not poisoned");
+                let _initializing = self.initializing.lock().expect("not poisoned");
                 if self.get().is_none() {
                     let _ = self.set(make());
                 }
@@ -117,7 +117,10 @@ fn words_that_overflow_a_bucket_are_all_stored() {
     // The first bucket has one free slot for three words.
     loom::model(|| {
         let visited = Arc::new(Visited::new(16));
-        (1..8).for_each(|word| assert!(put(&visited, word)));
+        for word in 1..8 {
+            assert!(put(&visited, word));
+        }
+
         let other = Arc::clone(&visited);
         let thread = thread::spawn(move || {
             [20, 21]
@@ -129,6 +132,7 @@ fn words_that_overflow_a_bucket_are_all_stored() {
             .into_iter()
             .filter(|&word| put(&visited, word))
             .count();
+
         assert_eq!(first + thread.join().expect("a thread"), 3);
         let mut words: Vec<_> = visited.words().collect();
         words.sort_unstable();

@@ -31,16 +31,16 @@ pub struct Flags {
     /// System to measure, by default both
     #[arg(long)]
     system: Option<System>,
-    /// Duration of each load on the network in seconds, after the warm-up
+    /// Duration of each load on the network in seconds, not counting the warm-up
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
     /// Size of the large store in MB
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u64).range(1..=4000))]
     store_mb: u64,
-    /// Number of times that each row is measured; medians are printed
+    /// Number of times to measure each row. The table shows the medians
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=99))]
     rounds: u64,
-    /// Directory on the disk to measure; the last logs of the servers stay in its subdirectory `distance`
+    /// A directory on the disk that you want to measure. The servers' last logs are kept in its subdirectory `distance`
     #[arg(long, default_value = "target/bench")]
     dir: PathBuf,
 }
@@ -68,11 +68,13 @@ async fn measure(flags: &Flags) -> Result<()> {
     } else {
         &flags.only
     };
-    let systems = flags
-        .system
-        .as_ref()
-        .map_or(System::value_variants(), std::slice::from_ref);
-    let (mut results, mut failures) = (Results::default(), 0);
+    let systems = match &flags.system {
+        Some(system) => std::slice::from_ref(system),
+        None => System::value_variants(),
+    };
+
+    let mut results = Results::default();
+    let mut failures = 0;
     for round in 1..=flags.rounds {
         for &scenario in scenarios {
             for &system in systems {
@@ -81,20 +83,19 @@ async fn measure(flags: &Flags) -> Result<()> {
                     flags.rounds,
                     system.name()
                 );
-                if let Err(error) = (Run {
+                let mut run = Run {
                     flags,
                     system,
                     results: &mut results,
-                })
-                .measure(scenario)
-                .await
-                {
+                };
+                if let Err(error) = run.measure(scenario).await {
                     eprintln!("  failed: {error:#}");
                     failures += 1;
                 }
             }
         }
     }
+
     results.print(flags.store_mb);
     let logs = flags.dir.join("distance");
     ensure!(

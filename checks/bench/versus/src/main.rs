@@ -93,13 +93,15 @@ fn fsync_latency(dir: &Path) -> std::io::Result<String> {
     // Allocate the space first, as a write-ahead log does.
     file.write_all_at(&vec![0; 1 << 20], 0)?;
     file.sync_all()?;
+
     let mut micros = Vec::new();
-    for at in 0..SYNCS {
+    for index in 0..SYNCS {
         let start = Instant::now();
-        file.write_all_at(&[7; 512], at * 512)?;
+        file.write_all_at(&[7; 512], index * 512)?;
         file.sync_data()?;
         micros.push(start.elapsed().as_micros());
     }
+
     std::fs::remove_file(path)?;
     micros.sort_unstable();
     Ok(format!(
@@ -128,25 +130,31 @@ async fn drive(flags: &Flags) -> anyhow::Result<()> {
         duration,
         operations: None,
     };
+
     let connections = flags.connections.unwrap_or(flags.clients);
     let mut running = flags
         .system
         .start(&flags.endpoints, &plan, limits, connections, |_| {})
         .await?;
     let report = running.wait().await;
+
     // In a mix, the throughput includes the writes, and the latencies are those of the reads.
     let (operation, latencies) = match flags.read_percent {
         0 => ("put", &report.writes),
         1..100 => ("mix", &report.reads),
         _ => ("get", &report.reads),
     };
-    println!(
-        "{}",
-        json!({
-            "system": flags.system.name(), "operation": operation, "clients": flags.clients,
-            "per_second": report.per_second(), "p50_ms": latencies.percentile_ms(50.0), "p99_ms": latencies.percentile_ms(99.0),
-            "p999_ms": latencies.percentile_ms(99.9), "errors": report.failed(), "error_kinds": report.errors,
-        })
-    );
+    let result = json!({
+        "system": flags.system.name(),
+        "operation": operation,
+        "clients": flags.clients,
+        "per_second": report.per_second(),
+        "p50_ms": latencies.percentile_ms(50.0),
+        "p99_ms": latencies.percentile_ms(99.0),
+        "p999_ms": latencies.percentile_ms(99.9),
+        "errors": report.failed(),
+        "error_kinds": report.errors,
+    });
+    println!("{result}");
     Ok(())
 }

@@ -70,37 +70,45 @@ impl System {
         plan: &Plan,
         connections: usize,
     ) -> Result<Vec<AnyClient>> {
-        let ids = plan.clients.clone();
-        if self == System::Raftlab {
-            let options = Options {
-                in_session: false,
-                timeout: TIMEOUT,
-                attempt_timeout: TIMEOUT,
-                ..Options::default()
-            };
-            let client = |id| {
-                Client::new(
-                    endpoints,
-                    Options {
-                        seed: plan.seed + id,
-                        ..options.clone()
-                    },
-                )
-            };
-            return ids
-                .map(|id| Ok(AnyClient::Raftlab(Box::new(client(id)?))))
-                .collect();
+        match self {
+            System::Raftlab => raftlab_clients(endpoints, plan),
+            System::Etcd => etcd_clients(endpoints, plan, connections).await,
         }
-        let leader = *endpoints.first().context("--endpoints is missing")?;
-        let mut channels = Vec::new();
-        for _ in ids.clone().take(connections.max(1)) {
-            channels.push(Etcd::connect(&leader.to_string()).await?);
-        }
-        Ok(ids
-            .zip(channels.into_iter().cycle())
-            .map(|(_, etcd)| AnyClient::Etcd(Connection(etcd, leader)))
-            .collect())
     }
+}
+
+fn raftlab_clients(endpoints: &[SocketAddr], plan: &Plan) -> Result<Vec<AnyClient>> {
+    let mut clients = Vec::new();
+    for id in plan.clients.clone() {
+        let options = Options {
+            in_session: false,
+            timeout: TIMEOUT,
+            attempt_timeout: TIMEOUT,
+            seed: plan.seed + id,
+            ..Options::default()
+        };
+        let client = Client::new(endpoints, options)?;
+        clients.push(AnyClient::Raftlab(Box::new(client)));
+    }
+    Ok(clients)
+}
+
+async fn etcd_clients(
+    endpoints: &[SocketAddr],
+    plan: &Plan,
+    connections: usize,
+) -> Result<Vec<AnyClient>> {
+    let leader = *endpoints.first().context("--endpoints is missing")?;
+    let count = plan.clients.clone().count();
+    let mut channels = Vec::new();
+    for _ in 0..connections.max(1).min(count) {
+        channels.push(Etcd::connect(&leader.to_string()).await?);
+    }
+
+    let shared = channels.into_iter().cycle().take(count);
+    Ok(shared
+        .map(|etcd| AnyClient::Etcd(Connection(etcd, leader)))
+        .collect())
 }
 
 impl Target for AnyClient {
@@ -115,43 +123,34 @@ impl Target for AnyClient {
 impl Target for Connection {
     async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, RequestError> {
         let Connection(etcd, server) = self;
-        let reason = |status: tonic::Status| {
-            let code = match status.code() {
-                tonic::Code::DeadlineExceeded => Code::TimedOut,
-                tonic::Code::ResourceExhausted => Code::Busy,
-                tonic::Code::Unavailable => {
-                    return Reason::ConnectionLost {
-                        server: *server,
-                        error: status.to_string(),
-                    };
-                }
-                _ => Code::Unknown,
-            };
-            Reason::ErrorResponse {
-                server: *server,
-                code,
-                error: status.to_string(),
-                leader: None,
-            }
-        };
         match action {
-            Action::Put(value) => {
-                etcd.put(key, value)
-                    .await
-                    .map_err(reason)
-                    .map_err(RequestError::Unknown)?;
-                Ok(Outcome::Done)
-            }
-            Action::Get => {
-                let exists = etcd
-                    .get(key)
-                    .await
-                    .map_err(reason)
-                    .map_err(RequestError::NotDone)?;
+            Action::Put(value) => match etcd.put(key, value).await {
+                Ok(()) => Ok(Outcome::Done),
+                Err(status) => Err(RequestError::Unknown(reason(*server, &status))),
+            },
+            Action::Get => match etcd.get(key).await {
                 // The benchmark does not need the value itself.
-                Ok(Outcome::Read(exists.then(String::new)))
-            }
+                Ok(exists) => Ok(Outcome::Read(exists.then(String::new))),
+                Err(status) => Err(RequestError::NotDone(reason(*server, &status))),
+            },
             Action::Cas { .. } | Action::Delete => unreachable!("the benchmark only puts and gets"),
         }
+    }
+}
+
+/// Translates an error of gRPC into the terms of raftlab's client.
+fn reason(server: SocketAddr, status: &tonic::Status) -> Reason {
+    let error = status.to_string();
+    let code = match status.code() {
+        tonic::Code::Unavailable => return Reason::ConnectionLost { server, error },
+        tonic::Code::DeadlineExceeded => Code::TimedOut,
+        tonic::Code::ResourceExhausted => Code::Busy,
+        _ => Code::Unknown,
+    };
+    Reason::ErrorResponse {
+        server,
+        code,
+        error,
+        leader: None,
     }
 }

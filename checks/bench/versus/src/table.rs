@@ -4,8 +4,16 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-/// The key of a row: storage medium, operation, and number of clients.
-type Row = (String, String, u64);
+/// The conditions that the runs in one row share.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Row {
+    medium: String,
+    operation: String,
+    clients: u64,
+}
+
+/// The results of runs, by the name of their system.
+type Runs = BTreeMap<String, Vec<Value>>;
 
 /// The pairs of columns after the ratio: heading, field of a run, and decimal places.
 const PAIRS: [(&str, &str, usize); 4] = [
@@ -17,59 +25,57 @@ const PAIRS: [(&str, &str, usize); 4] = [
 
 /// Prints the table for lines of JSON.
 pub fn print(lines: &str) -> Result<(), serde_json::Error> {
-    let mut runs: BTreeMap<Row, BTreeMap<String, Vec<Value>>> = BTreeMap::new();
+    let mut rows: BTreeMap<Row, Runs> = BTreeMap::new();
     for line in lines.lines().filter(|line| !line.trim().is_empty()) {
         let run: Value = serde_json::from_str(line)?;
         let text = |name: &str| run[name].as_str().unwrap_or_default().to_string();
-        let row = (
-            text("medium"),
-            text("operation"),
-            run["clients"].as_u64().unwrap_or(0),
-        );
-        runs.entry(row)
-            .or_default()
-            .entry(text("system"))
-            .or_default()
-            .push(run);
+        let row = Row {
+            medium: text("medium"),
+            operation: text("operation"),
+            clients: run["clients"].as_u64().unwrap_or(0),
+        };
+        let runs = rows.entry(row).or_default();
+        runs.entry(text("system")).or_default().push(run);
     }
+
     let headings = PAIRS
         .map(|(heading, ..)| format!("   {heading:>12} {heading:>12}"))
         .concat();
     println!("medium   op     clients    raftlab/s       etcd/s  ratio{headings}  runs");
-    for ((medium, operation, clients), systems) in &runs {
-        let value = |system: &str, field: &str| {
-            median(
-                systems
-                    .get(system)
-                    .into_iter()
-                    .flatten()
-                    .filter_map(|run| run[field].as_f64()),
-            )
-        };
-        let (ours, theirs) = (value("raftlab", "per_second"), value("etcd", "per_second"));
-        print!(
-            "{medium:8} {operation:5} {clients:>8} {ours:>12.0} {theirs:>12.0} {:>6.2}",
-            ours / theirs
-        );
-        for (_, field, places) in PAIRS {
-            print!(
-                "   {:>12.places$} {:>12.places$}",
-                value("raftlab", field),
-                value("etcd", field)
-            );
-        }
-        println!(" {:>5}", systems.values().map(Vec::len).min().unwrap_or(0));
+    for (row, runs) in &rows {
+        print_row(row, runs);
     }
-    let errors: u64 = runs
-        .values()
-        .flat_map(BTreeMap::values)
-        .flatten()
-        .filter_map(|run| run["errors"].as_u64())
-        .sum();
+
+    let all_runs = rows.values().flat_map(BTreeMap::values).flatten();
+    let errors: u64 = all_runs.filter_map(|run| run["errors"].as_u64()).sum();
     println!(
         "\nIn each pair of columns, raftlab is on the left and etcd on the right. Failed operations: {errors}."
     );
     Ok(())
+}
+
+fn print_row(row: &Row, runs: &Runs) {
+    let value = |system: &str, field: &str| {
+        let of_system = runs.get(system).into_iter().flatten();
+        median(of_system.filter_map(|run| run[field].as_f64()))
+    };
+
+    let Row {
+        medium,
+        operation,
+        clients,
+    } = row;
+    let ours = value("raftlab", "per_second");
+    let theirs = value("etcd", "per_second");
+    let ratio = ours / theirs;
+    print!("{medium:8} {operation:5} {clients:>8} {ours:>12.0} {theirs:>12.0} {ratio:>6.2}");
+
+    for (_, field, places) in PAIRS {
+        let ours = value("raftlab", field);
+        let theirs = value("etcd", field);
+        print!("   {ours:>12.places$} {theirs:>12.places$}");
+    }
+    println!(" {:>5}", runs.values().map(Vec::len).min().unwrap_or(0));
 }
 
 /// Returns the median, or NaN if there are no values.

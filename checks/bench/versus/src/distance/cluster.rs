@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::time::Duration;
 
@@ -43,6 +43,12 @@ pub struct Cluster {
     servers: Vec<Child>,
 }
 
+/// The addresses on which a server listens.
+struct Endpoints {
+    peer: SocketAddr,
+    client: SocketAddr,
+}
+
 /// Raft state of one server.
 pub struct Status {
     pub is_leader: bool,
@@ -62,9 +68,11 @@ impl Cluster {
         } else {
             std::path::absolute(&flags.server)?
         };
+
         let dir = flags.dir.join("distance");
         let _ = fs::remove_dir_all(dir.join("data"));
         fs::create_dir_all(dir.join("data"))?;
+
         let mut cluster = Cluster {
             system,
             network,
@@ -72,74 +80,68 @@ impl Cluster {
             dir,
             servers: Vec::new(),
         };
-        let mut key = File::options()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(cluster.dir.join("data/key"))?;
-        write!(
-            key,
-            "{:032x}{:032x}",
-            fastrand::u128(..),
-            fastrand::u128(..)
-        )?;
-        (0..VOTERS).try_for_each(|_| cluster.start_server())?;
+        write_key(&cluster.dir.join("data/key"))?;
+        for _ in 0..VOTERS {
+            cluster.start_server()?;
+        }
         Ok(cluster)
     }
 
     /// Starts the next server. After the voters, it joins the existing cluster.
     pub fn start_server(&mut self) -> Result<()> {
         let server = self.servers.len();
-        let (number, peer, client) = (server + 1, self.peer(server), self.client(server));
-        let members: Vec<_> = (0..VOTERS.max(number))
-            .map(|at| format!("n{}={}", at + 1, self.peer(at)))
-            .collect();
-        let (members, own_flags) = match self.system {
-            System::Raftlab => (
-                &members[..VOTERS],
-                format!(
-                    "--listen-peer {peer} --listen-http {client} --insecure --cluster-key-file data/key"
-                ),
-            ),
-            System::Etcd => (
-                &members[..],
-                format!(
-                    "--listen-peer-urls {peer} --initial-advertise-peer-urls {peer} {ETCD_FLAGS} \
-                     --listen-client-urls http://{client} --advertise-client-urls http://{client}"
-                ),
-            ),
-        };
-        let state = if server < VOTERS { "new" } else { "existing" };
+
         // The kernel kills the server if this process dies without dropping the cluster.
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL"]);
         if self.network.is_some() {
             command.args(["ip", "netns", "exec", &network::namespace(server)]);
         }
-        command.arg(&self.program).args(own_flags.split(' '));
-        command.args([
-            "--name",
-            &format!("n{number}"),
-            "--data-dir",
-            &format!("data/n{number}"),
-        ]);
-        command.args([
-            "--initial-cluster",
-            &members.join(","),
-            "--initial-cluster-state",
-            state,
-        ]);
-        let log = File::create(
-            self.dir
-                .join(format!("{}-n{number}.log", self.system.name())),
-        )?;
+        command
+            .arg(&self.program)
+            .args(self.flags(server).split(' '));
+
+        let log_name = format!("{}-n{}.log", self.system.name(), server + 1);
+        let log = File::create(self.dir.join(log_name))?;
         command
             .current_dir(&self.dir)
             .stdout(log.try_clone()?)
             .stderr(log);
-        self.servers
-            .push(command.spawn().context("cannot run `setpriv`")?);
+        let process = command.spawn().context("cannot run `setpriv`")?;
+        self.servers.push(process);
         Ok(())
+    }
+
+    /// Returns the flags of a server, separated by spaces.
+    fn flags(&self, server: usize) -> String {
+        let number = server + 1;
+        let peer = self.peer(server);
+        let client = self.client(server);
+        let system_flags = match self.system {
+            System::Raftlab => format!(
+                "--listen-peer {peer} --listen-http {client} --insecure --cluster-key-file data/key"
+            ),
+            System::Etcd => format!(
+                "--listen-peer-urls {peer} --initial-advertise-peer-urls {peer} {ETCD_FLAGS} \
+                 --listen-client-urls http://{client} --advertise-client-urls http://{client}"
+            ),
+        };
+
+        // A server that joins etcd must list itself too.
+        let listed = match self.system {
+            System::Raftlab => VOTERS,
+            System::Etcd => VOTERS.max(number),
+        };
+        let members: Vec<_> = (0..listed)
+            .map(|index| format!("n{}={}", index + 1, self.peer(index)))
+            .collect();
+        let members = members.join(",");
+        let state = if server < VOTERS { "new" } else { "existing" };
+
+        format!(
+            "{system_flags} --name n{number} --data-dir data/n{number} \
+             --initial-cluster {members} --initial-cluster-state {state}"
+        )
     }
 
     /// Kills a server with SIGKILL.
@@ -150,8 +152,12 @@ impl Cluster {
 
     /// Asks the leader to add the next server as a learner.
     pub async fn add_learner(&self) -> Result<Value> {
-        let (leader, next) = (self.client(self.leader().await?), self.servers.len());
-        let (name, peer, client) = (format!("n{}", next + 1), self.peer(next), self.client(next));
+        let leader = self.client(self.leader().await?);
+        let next = self.servers.len();
+        let name = format!("n{}", next + 1);
+        let peer = self.peer(next);
+        let client = self.client(next);
+
         let (request, body) = match self.system {
             System::Raftlab => (
                 "POST /v1/members",
@@ -182,7 +188,8 @@ impl Cluster {
     pub async fn term(&self) -> Result<u64> {
         let mut term = 0;
         for server in 0..VOTERS {
-            term = term.max(retry(async || self.status(server).await).await?.term);
+            let status = retry(async || self.status(server).await).await?;
+            term = term.max(status.term);
         }
         Ok(term)
     }
@@ -197,6 +204,7 @@ impl Cluster {
                 ["raftTerm", "raftIndex", "raftAppliedIndex"],
             ),
         };
+
         let status = http(self.client(server), request, body).await?;
         // etcd writes numbers as strings, and omits zeros.
         let [term, commit, applied] = fields.map(|field| {
@@ -206,6 +214,7 @@ impl Cluster {
                 .parse()
                 .unwrap_or(0)
         });
+
         let is_leader = match self.system {
             System::Raftlab => status["role"] == "leader",
             System::Etcd => status["leader"] == status["header"]["member_id"],
@@ -232,7 +241,7 @@ impl Cluster {
 
     /// Returns a server's address for clients.
     pub fn client(&self, server: usize) -> SocketAddr {
-        self.addresses(server)[1]
+        self.endpoints(server).client
     }
 
     /// Returns a server's address for peers, as its system writes it.
@@ -242,41 +251,59 @@ impl Cluster {
         } else {
             ""
         };
-        format!("{scheme}{}", self.addresses(server)[0])
+        format!("{scheme}{}", self.endpoints(server).peer)
     }
 
-    fn addresses(&self, server: usize) -> [SocketAddr; 2] {
+    fn endpoints(&self, server: usize) -> Endpoints {
         let [peer, client] = if self.network.is_some() {
             network::addresses(server)
         } else {
             [Ipv4Addr::LOCALHOST; 2]
         };
         let offset = u16::try_from(server).expect("a cluster is small");
-        [
-            (peer, 27411 + offset).into(),
-            (client, 27511 + offset).into(),
-        ]
+        Endpoints {
+            peer: (peer, 27411 + offset).into(),
+            client: (client, 27511 + offset).into(),
+        }
     }
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        (0..self.servers.len()).for_each(|server| self.kill(server));
+        for server in 0..self.servers.len() {
+            self.kill(server);
+        }
         let _ = fs::remove_dir_all(self.dir.join("data"));
     }
+}
+
+/// Writes a random cluster key to a new file that only its owner can read.
+fn write_key(path: &Path) -> std::io::Result<()> {
+    let mut file = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)?;
+    write!(
+        file,
+        "{:032x}{:032x}",
+        fastrand::u128(..),
+        fastrand::u128(..)
+    )
 }
 
 /// Repeats `attempt` until it succeeds. Returns the last error after [`RETRY_TIMEOUT`].
 pub async fn retry<T>(attempt: impl AsyncFn() -> Result<T>) -> Result<T> {
     let deadline = Instant::now() + RETRY_TIMEOUT;
     loop {
-        match timeout_at(deadline, attempt())
+        let result = timeout_at(deadline, attempt())
             .await
-            .context("a server does not respond")?
-        {
-            Err(_) if Instant::now() + 10 * POLL_INTERVAL < deadline => sleep(POLL_INTERVAL).await,
-            result => return result,
+            .context("a server does not respond")?;
+        let has_time = Instant::now() + 10 * POLL_INTERVAL < deadline;
+        if result.is_ok() || !has_time {
+            return result;
         }
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -293,6 +320,7 @@ async fn http(server: SocketAddr, request: &str, body: &str) -> Result<Value> {
     stream
         .write_all(format!("{request} HTTP/1.0\r\n{headers}\r\n\r\n{body}").as_bytes())
         .await?;
+
     let mut response = String::new();
     stream.read_to_string(&mut response).await?;
     let (head, body) = response.split_once("\r\n\r\n").unwrap_or_default();

@@ -56,16 +56,18 @@ impl Namespace {
     fn create(&self) -> Result<SyncDevice> {
         // A benchmark that was killed with SIGKILL leaves its namespaces behind.
         self.remove();
-        let (name, [peer, client]) = (namespace(self.0), addresses(self.0));
-        let (tun, outer) = (
-            format!("{name}-tun"),
-            Ipv4Addr::from_bits(client.to_bits() - 1),
-        );
+
+        let name = namespace(self.0);
+        let tun = format!("{name}-tun");
         let device = DeviceBuilder::new()
             .name(&tun)
             .build_sync()
             .context("cannot create a TUN device")?;
         device.set_nonblocking(true)?;
+
+        // Clients reach the server through the outer end of the veth pair, which has the address below the server's.
+        let [peer, client] = addresses(self.0);
+        let outer = Ipv4Addr::from_bits(client.to_bits() - 1);
         for command in [
             format!("netns add {name}"),
             format!("link set {tun} netns {name}"),

@@ -36,6 +36,23 @@ pub enum Links {
     Lossy,
 }
 
+/// A packet on a distant link.
+struct Delayed {
+    due: Instant,
+    to: usize,
+    packet: Vec<u8>,
+}
+
+impl Links {
+    fn is_delayed(self, from: usize, to: usize) -> bool {
+        match self {
+            Links::Distant => true,
+            Links::OneDistant(server) => server == from || server == to,
+            Links::Near | Links::Lossy => false,
+        }
+    }
+}
+
 /// A router on a thread of its own. It stops when it is dropped.
 pub struct Router {
     /// IP bytes from each server to the others, including lost packets.
@@ -48,7 +65,8 @@ impl Router {
     /// Starts to forward packets. The address of the device with index `i` must end in `i + 1`.
     pub fn start(devices: Vec<SyncDevice>, links: Links) -> Result<Router> {
         let sent: Arc<[AtomicU64]> = devices.iter().map(|_| AtomicU64::new(0)).collect();
-        let (counters, (stopped, stop)) = (Arc::clone(&sent), std::io::pipe()?);
+        let counters = Arc::clone(&sent);
+        let (stopped, stop) = std::io::pipe()?;
         let thread = std::thread::spawn(move || {
             forward(&devices, links, &counters, &stopped).expect("the devices outlive the router");
         });
@@ -84,18 +102,23 @@ fn forward(
     let mut files: Vec<_> = files
         .map(|file| PollFd::new(file, PollFlags::POLLIN))
         .collect();
+    let is_ready = |file: &PollFd| file.any() == Some(true);
+
     // All delayed links have the same delay, so one queue is in the order of delivery.
-    let mut delayed = VecDeque::<(Instant, usize, Vec<u8>)>::new();
-    let (mut buffer, mut rng) = ([0; MTU as usize], fastrand::Rng::with_seed(1));
-    while files[devices.len()].any() != Some(true) {
+    let mut delayed = VecDeque::<Delayed>::new();
+    let mut buffer = [0; MTU as usize];
+    let mut rng = fastrand::Rng::with_seed(1);
+    while !is_ready(&files[devices.len()]) {
+        // Sleep until a packet arrives, or a delayed one is due.
         let timeout = delayed
             .front()
-            .map(|(due, ..)| due.saturating_duration_since(Instant::now()).into());
+            .map(|next| next.due.saturating_duration_since(Instant::now()).into());
         match ppoll(&mut files, timeout, None) {
             Err(nix::Error::EINTR) => continue,
             result => result?,
         };
-        for from in (0..devices.len()).filter(|&from| files[from].any() == Some(true)) {
+
+        for from in (0..devices.len()).filter(|&from| is_ready(&files[from])) {
             for _ in 0..BATCH_PACKETS_MAX {
                 let packet = match devices[from].recv(&mut buffer) {
                     Err(error) if error.kind() == ErrorKind::WouldBlock => break,
@@ -104,16 +127,24 @@ fn forward(
                 let Some(to) = destination(packet).filter(|&to| to < devices.len()) else {
                     continue;
                 };
+
                 sent[from].fetch_add(packet.len() as u64, Ordering::Relaxed);
-                if links == Links::Distant || [from, to].map(Links::OneDistant).contains(&links) {
-                    delayed.push_back((Instant::now() + DELAY, to, packet.to_vec()));
-                } else if links != Links::Lossy || rng.u8(..100) > 0 {
+                let is_lost = links == Links::Lossy && rng.u8(..100) == 0;
+                if links.is_delayed(from, to) {
+                    delayed.push_back(Delayed {
+                        due: Instant::now() + DELAY,
+                        to,
+                        packet: packet.to_vec(),
+                    });
+                } else if !is_lost {
                     devices[to].send(packet)?;
                 }
             }
         }
+
         let now = Instant::now();
-        for (_, to, packet) in delayed.drain(..delayed.partition_point(|(due, ..)| *due <= now)) {
+        let due_count = delayed.partition_point(|packet| packet.due <= now);
+        for Delayed { to, packet, .. } in delayed.drain(..due_count) {
             devices[to].send(&packet)?;
         }
     }
@@ -122,8 +153,9 @@ fn forward(
 
 /// Returns the index of the server that an IPv4 packet is for. Byte 19 is the last one of the destination address.
 fn destination(packet: &[u8]) -> Option<usize> {
-    let is_ipv4 = packet.first()? >> 4 == 4;
-    usize::from(*packet.get(19)?)
-        .checked_sub(1)
-        .filter(|_| is_ipv4)
+    let version = packet.first()? >> 4;
+    if version != 4 {
+        return None;
+    }
+    usize::from(*packet.get(19)?).checked_sub(1)
 }

@@ -55,7 +55,13 @@ pub enum Row {
 
 /// Values of all rounds. A time is infinite if the benchmark stopped waiting.
 #[derive(Default)]
-pub struct Results(Vec<(Row, System, f64)>);
+pub struct Results(Vec<Measurement>);
+
+struct Measurement {
+    row: Row,
+    system: System,
+    value: f64,
+}
 
 /// A goal for raftlab's value.
 #[derive(Clone, Copy)]
@@ -74,64 +80,73 @@ enum Goal {
 impl Results {
     /// Adds the value of one round.
     pub fn add(&mut self, row: Row, system: System, value: f64) {
-        self.0.push((row, system, value));
+        self.0.push(Measurement { row, system, value });
     }
 
     /// Prints the medians of the rows that were measured. A dash stands for a missing value or verdict.
     pub fn print(&self, store_mb: u64) {
         println!("| row | raftlab | etcd | goal | met? |\n|---|--:|--:|---|---|");
         for (row, title, places, goal) in ROWS {
-            if self.0.iter().any(|(measured, ..)| *measured == row) {
-                let [ours, theirs] = [System::Raftlab, System::Etcd]
-                    .map(|system| cell(row, self.median(row, system), places));
-                let (goal, met) = self.check(row, goal, store_mb);
-                let met = met.map_or("-", |met| if met { "yes" } else { "**no**" });
-                let title = title.replace("{size}", &store_mb.to_string());
-                println!("| {title} | {ours} | {theirs} | {goal} | {met} |");
+            if !self.0.iter().any(|measurement| measurement.row == row) {
+                continue;
             }
+
+            let title = title.replace("{size}", &store_mb.to_string());
+            let ours = cell(row, self.median(row, System::Raftlab), places);
+            let theirs = cell(row, self.median(row, System::Etcd), places);
+            let met = match self.is_met(row, goal, store_mb) {
+                Some(true) => "yes",
+                Some(false) => "**no**",
+                None => "-",
+            };
+            println!("| {title} | {ours} | {theirs} | {} | {met} |", goal.text());
         }
     }
 
-    /// Returns a goal in words, and whether it is met. There is no verdict if a value is missing.
-    fn check(&self, row: Row, goal: Goal, store_mb: u64) -> (String, Option<bool>) {
-        let (ours, etcd) = (
-            self.median(row, System::Raftlab),
-            self.median(row, System::Etcd),
-        );
-        let (text, limit, holds): (_, _, fn(&f64, &f64) -> bool) = match goal {
-            Goal::None => return ("-".into(), None),
-            Goal::TimesEtcd(factor) => {
-                (format!("at least {factor} × etcd"), factor * etcd, f64::ge)
-            }
-            Goal::AtMost(limit) => (format!("at most {limit}"), limit, f64::le),
-            Goal::Below(limit) => (format!("below {limit}"), limit, f64::lt),
-            Goal::HalfOfLossless => (
-                "at least half of that without loss".into(),
-                self.median(Row::WithoutLoss, System::Raftlab) / 2.0,
-                f64::ge,
-            ),
-            Goal::Progress => ("progress".into(), 0.0, f64::gt),
-            Goal::Zero => ("none".into(), 0.0, f64::le),
-            Goal::BelowTimesData(factor) => (
-                format!("below {factor} × the data"),
-                factor * float(store_mb),
-                f64::lt,
-            ),
-            Goal::NoSlowerThanEtcd => ("no slower than etcd".into(), etcd, f64::le),
+    /// Returns whether raftlab meets a goal. `None` if there is no goal, or a value is missing.
+    fn is_met(&self, row: Row, goal: Goal, store_mb: u64) -> Option<bool> {
+        let ours = self.median(row, System::Raftlab);
+        let etcd = self.median(row, System::Etcd);
+        let lossless = self.median(Row::WithoutLoss, System::Raftlab);
+
+        // A missing value is NaN, which has no order.
+        let compared_to = |limit: f64| ours.partial_cmp(&limit);
+        let is_within_limit = match goal {
+            Goal::None => return None,
+            Goal::TimesEtcd(factor) => compared_to(factor * etcd)?.is_ge(),
+            Goal::AtMost(limit) => compared_to(limit)?.is_le(),
+            Goal::Below(limit) => compared_to(limit)?.is_lt(),
+            Goal::HalfOfLossless => compared_to(lossless / 2.0)?.is_ge(),
+            Goal::Progress => compared_to(0.0)?.is_gt(),
+            Goal::Zero => compared_to(0.0)?.is_le(),
+            Goal::BelowTimesData(factor) => compared_to(factor * float(store_mb))?.is_lt(),
+            Goal::NoSlowerThanEtcd => compared_to(etcd)?.is_le(),
         };
-        (
-            text,
-            (!ours.is_nan() && !limit.is_nan()).then(|| ours.is_finite() && holds(&ours, &limit)),
-        )
+        Some(ours.is_finite() && is_within_limit)
     }
 
     fn median(&self, row: Row, system: System) -> f64 {
-        median(
-            self.0
-                .iter()
-                .filter(|result| (result.0, result.1) == (row, system))
-                .map(|result| result.2),
-        )
+        let rounds = self
+            .0
+            .iter()
+            .filter(|measurement| measurement.row == row && measurement.system == system);
+        median(rounds.map(|measurement| measurement.value))
+    }
+}
+
+impl Goal {
+    fn text(self) -> String {
+        match self {
+            Goal::None => "-".into(),
+            Goal::TimesEtcd(factor) => format!("at least {factor} × etcd"),
+            Goal::AtMost(limit) => format!("at most {limit}"),
+            Goal::Below(limit) => format!("below {limit}"),
+            Goal::HalfOfLossless => "at least half of that without loss".into(),
+            Goal::Progress => "progress".into(),
+            Goal::Zero => "none".into(),
+            Goal::BelowTimesData(factor) => format!("below {factor} × the data"),
+            Goal::NoSlowerThanEtcd => "no slower than etcd".into(),
+        }
     }
 }
 

@@ -72,23 +72,24 @@ impl Run<'_> {
     }
 
     async fn distance(&mut self) -> Result<()> {
-        let mut best = self
+        let shared = self
             .throughput(Links::Distant, plan(512, SMALL), SHARED_CONNECTIONS)
-            .await?
-            .per_second;
+            .await?;
+        let mut best = shared.per_second;
         if self.system == System::Etcd {
             // etcd's clients may also have a connection each. The better result counts.
-            best = best.max(
-                self.throughput(Links::Distant, plan(512, SMALL), 512)
-                    .await?
-                    .per_second,
-            );
+            let separate = self
+                .throughput(Links::Distant, plan(512, SMALL), 512)
+                .await?;
+            best = best.max(separate.per_second);
         }
         self.record(Row::ManyClients, best);
+
         let large = self
             .throughput(Links::Distant, plan(64, LARGE), SHARED_CONNECTIONS)
             .await?;
         self.record(Row::LargeValues, large.per_second);
+
         let small = self
             .throughput(Links::Distant, plan(64, SMALL), SHARED_CONNECTIONS)
             .await?;
@@ -104,7 +105,9 @@ impl Run<'_> {
             ..plan(32, LARGE)
         };
         let writes = Writes::start(&cluster, &plan, SHARED_CONNECTIONS).await?;
-        let (start, mut lag) = (Instant::now(), 0);
+
+        let start = Instant::now();
+        let mut lag = 0;
         while start.elapsed() < self.duration() {
             let both = async || tokio::try_join!(cluster.status(leader), cluster.status(FAR));
             let (ahead, behind) = retry(both).await?;
@@ -129,14 +132,12 @@ impl Run<'_> {
             sleep(POLL_INTERVAL).await;
         }
         let gap = writes.longest_gap();
-        self.record(
-            Row::Outage,
-            if gap < OUTAGE_MAX {
-                gap.as_secs_f64()
-            } else {
-                f64::INFINITY
-            },
-        );
+        let outage = if gap < OUTAGE_MAX {
+            gap.as_secs_f64()
+        } else {
+            f64::INFINITY
+        };
+        self.record(Row::Outage, outage);
         Ok(())
     }
 
@@ -150,6 +151,7 @@ impl Run<'_> {
                 .await?;
             self.record(row, small.per_second);
         }
+
         let large = self
             .throughput(Links::Lossy, plan(64, LARGE), SHARED_CONNECTIONS)
             .await?;
@@ -166,13 +168,18 @@ impl Run<'_> {
             ..plan(16, LARGE)
         };
         writes::fill(&cluster, &plan, LARGE).await?;
-        let (term, leader) = (cluster.term().await?, cluster.leader().await?);
+
+        // Overwrite the store one and a half times.
+        let term = cluster.term().await?;
+        let leader = cluster.leader().await?;
         let writes = Writes::start(&cluster, &plan, SHARED_CONNECTIONS).await?;
         let disk_bytes = || cluster.process_counter(leader, "io", "write_bytes:");
-        let (start, disk_before) = (Instant::now(), disk_bytes()?);
+        let start = Instant::now();
+        let disk_before = disk_bytes()?;
         while writes.count() < plan.keys * 3 / 2 && start.elapsed() < OVERWRITE_MAX {
             sleep(POLL_INTERVAL).await;
         }
+
         let new_bytes = writes.count() * LARGE as u64;
         eprintln!(
             "  overwrote {} MB in {:.1?}",
@@ -180,45 +187,51 @@ impl Run<'_> {
             start.elapsed()
         );
         self.record(Row::StoreGap, writes.longest_gap().as_secs_f64());
-        self.record(
-            Row::DiskBytes,
-            float(disk_bytes()? - disk_before) / float(new_bytes),
-        );
-        let peak_kb = |peak: u64, server| {
-            cluster
-                .process_counter(server, "status", "VmHWM:")
-                .map(|kb| peak.max(kb))
-        };
-        self.record(
-            Row::Memory,
-            float((0..VOTERS).try_fold(0, peak_kb)?) / 1024.0,
-        );
+        let written_bytes = disk_bytes()? - disk_before;
+        self.record(Row::DiskBytes, float(written_bytes) / float(new_bytes));
+
+        let mut peak_kb = 0;
+        for server in 0..VOTERS {
+            peak_kb = peak_kb.max(cluster.process_counter(server, "status", "VmHWM:")?);
+        }
+        self.record(Row::Memory, float(peak_kb) / 1024.0);
         self.record(Row::StoreElections, float(cluster.term().await? - term));
 
+        self.join(&mut cluster).await
+    }
+
+    /// Adds an empty server as a learner, and records how long it takes to catch up.
+    async fn join(&mut self, cluster: &mut Cluster) -> Result<()> {
         retry(async || cluster.add_learner().await).await?;
         let start = Instant::now();
         cluster.start_server()?;
-        let joined = timeout(JOIN_MAX, async { while !has_caught_up(&cluster).await {} }).await;
-        self.record(
-            Row::Join,
-            joined.map_or(f64::INFINITY, |()| start.elapsed().as_secs_f64()),
-        );
+
+        let catch_up = async { while !has_caught_up(cluster).await {} };
+        let seconds = match timeout(JOIN_MAX, catch_up).await {
+            Ok(()) => start.elapsed().as_secs_f64(),
+            Err(_) => f64::INFINITY,
+        };
+        self.record(Row::Join, seconds);
         Ok(())
     }
 
     /// Runs a load on a new cluster. Elections count from the start of the warm-up.
     async fn throughput(&self, links: Links, plan: Plan, connections: usize) -> Result<Throughput> {
         let cluster = Cluster::start(self.flags, self.system, Some(links))?;
-        let (leader, term) = (cluster.leader().await?, cluster.term().await?);
+        let leader = cluster.leader().await?;
+        let term = cluster.term().await?;
         let sent = || {
             cluster
                 .network
                 .as_ref()
                 .map_or(0, |network| network.router.sent_bytes(leader))
         };
+
         let writes = Writes::start(&cluster, &plan, connections).await?;
-        let (start, sent_before) = (Instant::now(), sent());
+        let start = Instant::now();
+        let sent_before = sent();
         sleep(self.duration()).await;
+
         let count = float(writes.count());
         let per_second = count / start.elapsed().as_secs_f64();
         let bytes_per_write = float(sent() - sent_before) / count / float(VOTERS as u64 - 1);

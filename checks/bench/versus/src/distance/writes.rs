@@ -37,13 +37,12 @@ struct Acknowledged {
 
 /// Returns a plan of writes to 10,000 keys, without a limit on the rate.
 pub fn plan(clients: u64, value_bytes: usize) -> Plan {
-    let (mix, reads) = (Mix::Puts, (0, 1));
     Plan {
         clients: 0..clients,
         keys: 10_000,
         key_prefix: "k",
-        reads,
-        mix,
+        reads: (0, 1),
+        mix: Mix::Puts,
         value_bytes,
         rate: None,
         seed: 1,
@@ -57,9 +56,13 @@ pub async fn fill(cluster: &Cluster, plan: &Plan, value_bytes: usize) -> Result<
         .system
         .connect(&leader, plan, SHARED_CONNECTIONS)
         .await?;
-    let (step, mut tasks) = (clients.len(), JoinSet::new());
+
+    // The clients take turns with the keys.
+    let step = clients.len();
+    let mut tasks = JoinSet::new();
     for (first, mut client) in (0..).zip(clients) {
-        let (plan, put) = (plan.clone(), Action::Put(".".repeat(value_bytes)));
+        let plan = plan.clone();
+        let put = Action::Put(".".repeat(value_bytes));
         tasks.spawn(async move {
             for number in (first..plan.keys).step_by(step) {
                 while client.operate(&plan.key(number), &put).await.is_err() {
@@ -84,6 +87,7 @@ impl Writes {
                 shared.lock().expect("counting does not panic").add();
             }
         };
+
         let leader = [cluster.client(cluster.leader().await?)];
         let running = cluster
             .system
@@ -93,6 +97,7 @@ impl Writes {
             acknowledged,
             _running: running,
         };
+
         sleep(WARM_UP).await;
         writes.reset();
         Ok(writes)

@@ -20,11 +20,13 @@ fn changes_in_an_assignment_are_found() {
         let text = [output.stdout, output.stderr].concat();
         (output.status.code(), String::from_utf8(text).unwrap())
     };
-    let (written, dir) = (home.join("written"), home.join("handed-in"));
+
+    let written = home.join("written");
     assert_eq!(lab(&written, &[]).0, Some(0));
     let (exit, text) = lab(&written, &[]);
     assert_eq!(exit, Some(65));
     wording(&text);
+
     let page = fs::read_to_string(written.join("index.html")).unwrap();
     assert!(
         page.contains("<td>A committed entry survives its leader</td><td>Leader Completeness</td>")
@@ -42,6 +44,8 @@ fn changes_in_an_assignment_are_found() {
         "code is marked with raw backquotes"
     );
 
+    // The example is handed in with changes to its evidence.
+    let dir = home.join("handed-in");
     fs::rename(&written, &dir).unwrap();
     let change = |name: &str, before: &str, after: &str| {
         let text = fs::read_to_string(dir.join(name)).unwrap();
@@ -69,11 +73,8 @@ fn changes_in_an_assignment_are_found() {
         "snapshot/journals/n1-1.journal",
     ];
     assert_eq!(changed.len(), expected.len(), "{text}");
-    assert!(
-        expected
-            .iter()
-            .all(|file| changed.iter().any(|line| line.contains(file))),
-        "{text}"
-    );
+    for file in expected {
+        assert!(changed.iter().any(|line| line.contains(file)), "{text}");
+    }
     fs::remove_dir_all(&home).unwrap();
 }

@@ -29,19 +29,17 @@ fn only_old_runs_are_deleted() {
         ("../elsewhere", true),
     ] {
         fs::create_dir_all(runs.join(name)).unwrap();
-        fs::write(
-            runs.join(name).join(if has_ended {
-                "report.json"
-            } else {
-                "record.jsonl"
-            }),
-            "",
-        )
-        .unwrap();
+        let file = if has_ended {
+            "report.json"
+        } else {
+            "record.jsonl"
+        };
+        fs::write(runs.join(name).join(file), "").unwrap();
     }
     fs::create_dir(runs.join("2026-notes-999999999")).unwrap();
     symlink("../elsewhere", runs.join("20260101T000000Z-link-1")).unwrap();
     symlink("20260104T000000Z-newest-1", runs.join("latest")).unwrap();
+
     let clean = |arguments: &[&str]| {
         let output = crate::lab()
             .current_dir(&home)
@@ -52,9 +50,11 @@ fn only_old_runs_are_deleted() {
         assert!(output.status.success(), "{output:?}");
         String::from_utf8(output.stdout).unwrap()
     };
+
     let mut expected = names(&runs);
     assert!(clean(&["--dry-run"]).contains("2 runs would be deleted"));
     assert_eq!(names(&runs), expected);
+
     assert!(clean(&[]).contains("2 runs deleted"));
     expected.retain(|name| !name.contains("killed") && !name.contains("old"));
     assert_eq!(names(&runs), expected);

@@ -17,6 +17,7 @@ fn a_socket_works_in_a_directory_with_a_very_long_name() {
         std::process::id()
     ));
     fs::create_dir_all(&dir).unwrap();
+
     runtime.block_on(async {
         assert!(Connection::open(Some(&dir)).is_err());
         let listener = listen(&dir).unwrap();

@@ -33,7 +33,8 @@ fn lab(args: &[&str]) -> Output {
 fn run(scenario: &str, seed: u64, set: &[&str]) -> PathBuf {
     let dir = fresh(&format!("{scenario}-{seed}-{}", set.join("-")));
     fs::remove_dir_all(&dir).expect("it is there");
-    let (seed, path) = (seed.to_string(), dir.to_str().expect("UTF-8"));
+    let seed = seed.to_string();
+    let path = dir.to_str().expect("UTF-8");
     let mut args = vec!["run", scenario, "--dir", path, "--seed", &seed, "-q"];
     args.extend(set.iter().flat_map(|set| ["--set", set]));
     lab(&args);
@@ -64,6 +65,7 @@ fn check(scenario: &str, cause: &str, server: Option<&str>, not: &[&str]) {
             // These name all their servers.
             continue;
         }
+
         let diagnosis = diagnose(&run(scenario, seed, set));
         let text = diagnosis.to_string();
         assert_eq!(
@@ -72,11 +74,13 @@ fn check(scenario: &str, cause: &str, server: Option<&str>, not: &[&str]) {
             "seed {seed}:\n{text}"
         );
         assert_eq!(diagnosis.health, Health::Explained);
+
         let first = &diagnosis.causes[0];
         assert!(!first.evidence.pro.is_empty() && !first.plan.next.is_empty());
         if let Some(server) = server {
             assert_eq!(first.evidence.servers, [server], "seed {seed}:\n{text}");
         }
+
         for other in &diagnosis.causes {
             if not.contains(&other.cause.name.as_str()) {
                 assert_eq!(
@@ -306,16 +310,16 @@ fn the_diagnosis_is_available_as_json() {
         "{}",
         String::from_utf8_lossy(&output.stderr)
     );
+
     let document: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(document["health"], "explained");
     let first = &document["causes"][0];
-    assert_eq!(
-        (&first["name"], &first["scenario"]),
-        (&"leader-cut-off".into(), &"minority".into())
-    );
+    assert_eq!(first["name"], "leader-cut-off");
+    assert_eq!(first["scenario"], "minority");
     assert_eq!(first["servers"], serde_json::json!(["n1"]));
     assert!(first["pro"].as_array().is_some_and(|signs| signs.len() > 1));
     assert_eq!(document["causes"].as_array().unwrap().len(), causes().len());
+
     let simple = lab(&["diagnose", path, "-w", "simple"]);
     assert_eq!(
         String::from_utf8_lossy(&simple.stdout),
@@ -335,6 +339,7 @@ fn the_report_fits_into_twenty_rows_and_the_rest_follows_with_v() {
             .unwrap();
         String::from_utf8(output.stdout).unwrap()
     };
+
     for name in [
         "etcd/paused",
         "etcd/mismatch",
@@ -384,26 +389,22 @@ fn the_exit_code_is_0_only_without_a_fault() {
         fs::write(dir.join(name), text).unwrap();
         dir.join(name).display().to_string()
     };
+    let quiet = log(
+        "quiet.log",
+        "2026-01-10 10:00:00.000000 I | mvcc: finished compaction\n",
+    );
+    let full = log("full.log", "etcdserver: mvcc: database space exceeded\n");
+    let panic = log("panic.log", "panic: for no known reason\n");
+    let other = log(
+        "other.log",
+        "2026-01-10 10:00:00 UTC [7] LOG:  checkpoint starting\n",
+    );
+
     for (source, exit) in [
-        (
-            &*log(
-                "quiet.log",
-                "2026-01-10 10:00:00.000000 I | mvcc: finished compaction\n",
-            ),
-            0,
-        ),
-        (
-            &log("full.log", "etcdserver: mvcc: database space exceeded\n"),
-            1,
-        ),
-        (&log("panic.log", "panic: for no known reason\n"), 3),
-        (
-            &log(
-                "other.log",
-                "2026-01-10 10:00:00 UTC [7] LOG:  checkpoint starting\n",
-            ),
-            65,
-        ),
+        (quiet.as_str(), 0),
+        (&full, 1),
+        (&panic, 3),
+        (&other, 65),
         ("no/such/thing", 65),
         ("127.0.0.1:1", 69),
     ] {
@@ -413,6 +414,7 @@ fn the_exit_code_is_0_only_without_a_fault() {
             "{source}"
         );
     }
+
     assert_eq!(
         lab(&["diagnose", "--alerts", "etcd"]).stdout,
         raftlab_diagnose::alerts("etcd").as_bytes()

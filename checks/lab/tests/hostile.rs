@@ -52,12 +52,10 @@ fn only_the_command_line_names_a_program_or_a_path() {
         ("udp", "up 1\ntry move-log n1 started"),
     ] {
         let exit = run(&home, scenario, &["--on", on]).status.code();
-        assert_eq!(
-            (exit, home.join("started").exists()),
-            (Some(65), false),
-            "{scenario}"
-        );
+        assert_eq!(exit, Some(65), "{scenario}");
+        assert!(!home.join("started").exists(), "{scenario}");
     }
+
     run(&home, "up 1", &["--on", "etcd", "--set", "etcd=./x"]);
     assert!(home.join("started").exists(), "the command line may");
 }
@@ -74,6 +72,7 @@ fn a_run_directory_names_no_program_and_no_file_outside() {
     run(&home, "up 1\nput x 1\nwait 1s", &["--dir", "run"]);
     let document = fs::read_to_string(home.join("run/record.jsonl")).expect("a run");
     fs::write(home.join("outside"), "mine").expect("a file");
+
     for command in [
         "./x",
         "raftlab run $(./x)",
@@ -100,6 +99,7 @@ fn control_characters_do_not_reach_the_terminal() {
         "# {ESCAPES}\nup 1\nput k{ESCAPES} {ESCAPES} as w\nexpect w done within 5s\nwait 1s"
     );
     fs::write(home.join(format!("n1{ESCAPES}.log")), ESCAPES).expect("a file");
+
     let printed = |output: Output| [output.stdout, output.stderr].concat();
     for (what, text) in [
         (

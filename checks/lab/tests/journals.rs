@@ -34,6 +34,7 @@ fn correct_journals_are_verified() {
     cluster.kill(3);
     cluster.start(3);
     cluster.stop();
+
     let killed = ["--killed", "n3-1"];
     let (exit, text) = lab(&dir, &killed);
     assert_eq!(exit, 0, "{text}");

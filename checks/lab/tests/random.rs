@@ -73,7 +73,8 @@ fn a_server_that_has_lost_data_is_noticed_unless_the_hosts_check_for_it() {
             .iter()
             .filter_map(|name| faults.get(*name))
             .sum();
-        assert_eq!((problem, losses), (None, 1), "{loss:?}");
+        assert_eq!(problem, None, "{loss:?}");
+        assert_eq!(losses, 1, "{loss:?}");
         assert!(
             Trial::of(&without("new-disk-new-name", plan), false)
                 .problem
@@ -160,6 +161,7 @@ fn a_shrunk_run_violates_the_same_property() {
         Some(same),
         "the smaller run is deterministic"
     );
+
     let correct = Plan {
         flags: plan(small.seed).flags,
         ..small
@@ -190,6 +192,7 @@ fn the_text_of_a_failure_repeats_it_exactly_whatever_is_sampled() {
                 .find(|entry| matches!(entry.fact, Fact::Fingerprint(_)));
             (fingerprint.expect("a fingerprint"), record.history)
         };
+
         let original = run(plan.scenario(), Samples::None);
         for samples in [Samples::Status, Samples::All] {
             assert!(

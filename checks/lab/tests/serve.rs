@@ -14,13 +14,13 @@ use serde_json::{Value, json};
 use crate::wording::wording;
 
 /// A running `raftlab serve`.
-struct Server {
+struct WebLab {
     process: Child,
     port: u16,
 }
 
-impl Server {
-    fn start() -> Server {
+impl WebLab {
+    fn start() -> WebLab {
         let args = ["serve", "--no-open", "--quiet", "--addr", "127.0.0.1:0"];
         let mut process = crate::lab()
             .args(args)
@@ -33,20 +33,13 @@ impl Server {
         let port = line
             .and_then(|line| line.ok()?.rsplit(':').next()?.parse().ok())
             .expect("its address");
-        Server { process, port }
+        WebLab { process, port }
     }
 
     fn post(&self, path: &str, body: &Value) -> Value {
-        serde_json::from_str(
-            &receive(send(
-                self.port,
-                &format!("POST {path}"),
-                OWN,
-                &body.to_string(),
-            ))
-            .1,
-        )
-        .expect("JSON")
+        let connection = send(self.port, &format!("POST {path}"), OWN, &body.to_string());
+        let (_, response) = receive(connection);
+        serde_json::from_str(&response).expect("JSON")
     }
 
     /// Returns whether the server uses the processor during the next 300 ms.
@@ -65,7 +58,7 @@ impl Server {
     }
 }
 
-impl Drop for Server {
+impl Drop for WebLab {
     fn drop(&mut self) {
         let _ = self.process.kill();
         let _ = self.process.wait();
@@ -103,19 +96,22 @@ fn receive(mut server: TcpStream) -> (u16, String) {
 
 /// Waits for a value, but gives up before the server's own timeout.
 fn eventually<T>(value: impl Fn() -> Option<T>) -> T {
-    let after_a_while = |_| {
+    for _ in 0..4000 {
         std::thread::sleep(Duration::from_millis(10));
-        value()
-    };
-    (0..4000).find_map(after_a_while).expect("it happens")
+        if let Some(value) = value() {
+            return value;
+        }
+    }
+    panic!("it does not happen")
 }
 
 #[test]
 fn a_click_opens_no_file_and_starts_no_process() {
-    let server = Server::start();
+    let server = WebLab::start();
     let question = json!({"scenario": "up 3\nput x 1\nkill leader\nwait 3s", "rule": "persist-vote", "path": "/0/0"});
     // The first request asks the system for the number of cores.
     server.post("/api/catalogue", &question);
+
     let calls = [
         "-f",
         "-e",
@@ -134,6 +130,7 @@ fn a_click_opens_no_file_and_starts_no_process() {
         .lines()
         .map_while(Result::ok);
     let is_traced = lines.next().is_some_and(|line| line.contains(" attached"));
+
     for call in ["catalogue", "play", "page", "counterexample", "follow"] {
         assert!(
             server
@@ -146,6 +143,7 @@ fn a_click_opens_no_file_and_starts_no_process() {
     // This request does open a directory, which shows that the trace works.
     receive(send(server.port, "GET /api/runs/no-such-run", OWN, ""));
     drop(server);
+
     let calls: Vec<_> = lines
         .filter(|line| line.contains("(\"") || line.contains(", \"") || line.contains("fork("))
         .collect();
@@ -161,7 +159,7 @@ fn a_click_opens_no_file_and_starts_no_process() {
 
 #[test]
 fn a_request_that_is_too_large_is_refused() {
-    let server = Server::start();
+    let server = WebLab::start();
     for call in ["/api/play", "/api/explorer"] {
         let response = server.post(
             call,
@@ -180,7 +178,7 @@ fn a_request_that_is_too_large_is_refused() {
 /// The search would take 30 seconds.
 #[test]
 fn work_ends_when_its_client_leaves() {
-    let server = Server::start();
+    let server = WebLab::start();
     let question = json!({"scenario": "up 9\nwait 1s", "rule": "commit-own-term"});
     let client = send(server.port, "POST /api/break", OWN, &question.to_string());
     eventually(|| server.is_working().then_some(()));
@@ -190,7 +188,7 @@ fn work_ends_when_its_client_leaves() {
 
 #[test]
 fn pages_of_other_sites_are_refused() {
-    let server = Server::start();
+    let server = WebLab::start();
     for request in ["GET /", "GET /api/runs", "POST /api/catalogue"] {
         let ask = |headers| receive(send(server.port, request, headers, "{}"));
         assert_eq!(ask(OWN).0, 200);
@@ -211,13 +209,14 @@ fn pages_of_other_sites_are_refused() {
 
 #[test]
 fn the_explorer_continues_a_session_and_refuses_other_sites() {
-    let server = Server::start();
+    let server = WebLab::start();
     let port = server.post(
         "/api/explorer",
         &json!({"scenario": "up 3\nput x 1 as w1\nwait 1ms\n", "rule": ""}),
     );
     let port = serde_json::from_value(port).expect("a port");
     let ask = |request, headers| receive(send(port, request, headers, ""));
+
     let (_, steps) = ask("GET /.states/0", OWN);
     assert!(steps.contains("\"action\":\"crash n2\""), "{steps}");
     // The leader has just received the write, and has committed nothing but its no-op.
@@ -230,6 +229,7 @@ fn the_explorer_continues_a_session_and_refuses_other_sites() {
         !steps.contains("fill its window"),
         "the leader keeps the window of the simulator: {steps}"
     );
+
     assert_eq!(
         ask("GET /", "Host: 127.0.0.1\r\nSec-Fetch-Site: same-site").0,
         200,
@@ -253,7 +253,7 @@ fn the_explorer_continues_a_session_and_refuses_other_sites() {
 
 #[test]
 fn the_search_of_the_explorer_finds_a_violation() {
-    let server = Server::start();
+    let server = WebLab::start();
     let port = server.post(
         "/api/explorer",
         &json!({"scenario": "", "rule": "persist-vote"}),

@@ -78,6 +78,7 @@ fn each_row_links_to_its_property_rule_check_trace_and_run() {
         let [_, property, rule, check, trace, captured] = &row[..] else {
             panic!("six cells: {row:?}")
         };
+
         let (property, file) = link(property);
         assert!(
             Property::all().any(|known| known.name == property),
@@ -88,6 +89,7 @@ fn each_row_links_to_its_property_rule_check_trace_and_run() {
             "{property} in {}",
             file.display()
         );
+
         let (rule, file) = link(rule);
         assert!(Rule::named(&rule).is_some(), "no rule {rule}");
         assert!(
@@ -95,6 +97,7 @@ fn each_row_links_to_its_property_rule_check_trace_and_run() {
             "{rule} in {}",
             file.display()
         );
+
         let (check, file) = link(check);
         assert!(CHECKS.iter().any(|known| known.name == check), "{check}");
         assert!(
@@ -102,6 +105,7 @@ fn each_row_links_to_its_property_rule_check_trace_and_run() {
             "{check} in {}",
             file.display()
         );
+
         let (_, file) = link(trace);
         let trace = Trace::parse(&read(&file))
             .unwrap_or_else(|error| panic!("{}: {error:?}", file.display()));
@@ -124,6 +128,7 @@ fn each_row_links_to_its_property_rule_check_trace_and_run() {
             "{}",
             file.display()
         );
+
         let captured = links(captured);
         assert!(!captured.is_empty(), "{row:?}");
         for (_, file) in captured {
@@ -136,6 +141,7 @@ fn each_row_links_to_its_property_rule_check_trace_and_run() {
             );
         }
     }
+
     let page = read(&checks_dir().join("PROPERTIES.md"));
     for (name, _) in SCENARIOS {
         assert!(
@@ -154,6 +160,7 @@ fn the_table_of_weakenings_is_complete_and_correct(share: Share) {
             .find(|line| line.split_whitespace().next() == Some(name));
         found.unwrap_or_else(|| panic!("no row for {name}"))
     };
+
     let counterexamples = gallery::all().filter(|counterexample| counterexample.name != "figure-8");
     let is_detected = |line: &str| {
         line.split_whitespace()
@@ -164,6 +171,7 @@ fn the_table_of_weakenings_is_complete_and_correct(share: Share) {
         .filter(|counterexample| is_detected(row(counterexample.name)))
         .count();
     assert!(detected >= 40, "the simulator detects only {detected}");
+
     let tried = table
         .lines()
         .filter(|line| !line.contains("not simulated"))
@@ -173,6 +181,7 @@ fn the_table_of_weakenings_is_complete_and_correct(share: Share) {
         "{detected} of {tried} weakenings were detected in the simulator, within 100 seeds"
     );
     assert_eq!(table.lines().last(), Some(total.as_str()));
+
     let all = table.lines().count() - 2;
     let sentence = format!(
         "Of {all}, {detected} are noticed within 100 runs, and {} are not. The other {} break",
@@ -187,6 +196,7 @@ fn the_table_of_weakenings_is_complete_and_correct(share: Share) {
         readme.contains(&sentence),
         "checks/README.md does not contain: {sentence}"
     );
+
     for rule in share.of([
         "commit-own-term",
         "pre-vote-first",

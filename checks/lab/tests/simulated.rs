@@ -62,6 +62,7 @@ fn every_scenario_meets_its_expectations() {
     assert_eq!(output.status.code(), Some(0), "{text}");
     let passed = text.lines().filter(|line| line.starts_with('✔')).count();
     assert!(passed >= 20 && !text.contains('✗'), "{text}");
+
     let summary = |name: &str| {
         json(&dir.join(name))["summary"]
             .as_str()
@@ -77,6 +78,7 @@ fn every_scenario_meets_its_expectations() {
         passed,
         "two results differ only in numbers: {results:#?}"
     );
+
     let page = dir.join("index.html");
     let violating = SCENARIOS
         .iter()
@@ -160,6 +162,7 @@ fn random_runs_violate_nothing() {
         1,
         "the result is printed once: {text}"
     );
+
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let (_, counts) = words.split_once(" faults ").unwrap();
     let (faults, recoveries) = counts.split_once(" checked ").unwrap();
@@ -225,6 +228,7 @@ fn compare_prints_two_runs_in_one_table() {
     assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
     all_output(&output).lines().chain(["END"]).for_each(wording);
     std::fs::remove_dir_all(&dir_of_both).unwrap();
+
     let dir_of_both = dir("compared-two");
     let output = lab(&[
         "compare",
@@ -244,6 +248,7 @@ fn compare_prints_two_runs_in_one_table() {
     );
     assert_eq!(links(&page), ["a/index.html", "b/index.html"]);
     std::fs::remove_dir_all(&dir_of_both).unwrap();
+
     for same in [
         &["compare", "rejoin"][..],
         &[
@@ -313,6 +318,7 @@ fn a_drill_does_not_reveal_the_fault() {
             && !text.contains("leader-cut-off"),
         "{text}"
     );
+
     let diagnosed = lab(&["diagnose", files.to_str().unwrap()]);
     assert!(
         all_output(&diagnosed).contains("leader-cut-off"),
@@ -333,7 +339,8 @@ fn every_drill_is_diagnosed_from_metrics_and_logs_alone() {
         .filter_map(|line| line.split_once("  ")?.0.parse::<u64>().ok());
     let mut diagnosed = 0;
     for number in numbers {
-        let (files, seed) = (dir(&format!("drill-{number}")), number + 2);
+        let files = dir(&format!("drill-{number}"));
+        let seed = number + 2;
         let path = files.to_str().unwrap();
         let arguments = [
             "drill",
@@ -345,6 +352,7 @@ fn every_drill_is_diagnosed_from_metrics_and_logs_alone() {
             "--answer",
         ];
         let text = all_output(&lab(&arguments));
+
         let answer = |word: &str| {
             let line = text.lines().find_map(|line| line.strip_prefix(word));
             line.unwrap_or_else(|| panic!("{word}: {text}"))
@@ -352,7 +360,9 @@ fn every_drill_is_diagnosed_from_metrics_and_logs_alone() {
                 .next()
                 .unwrap()
         };
-        let (cause, scenario) = (answer("cause   "), answer("was     raftlab run "));
+        let cause = answer("cause   ");
+        let scenario = answer("was     raftlab run ");
+
         for entry in std::fs::read_dir(&files).unwrap() {
             let path = entry.unwrap().path();
             let name = path.file_name().unwrap().to_str().unwrap();
@@ -374,6 +384,7 @@ fn every_drill_is_diagnosed_from_metrics_and_logs_alone() {
                 assert!(!text.contains(word), "{scenario}: {word} in {name}");
             }
         }
+
         let diagnosis =
             Diagnosis::of(Input::gather(&[path.into()], &Options::default(), |_| {}).unwrap());
         std::fs::remove_dir_all(&files).unwrap();
@@ -413,6 +424,7 @@ fn run_lines(name: &str, lines: &str) -> Option<i32> {
             .output()
             .unwrap()
     };
+
     let output = lab(&["run", "a.scenario", "--dir", "run"]);
     if dir.join("run/report.json").exists() {
         assert_eq!(
@@ -421,6 +433,7 @@ fn run_lines(name: &str, lines: &str) -> Option<i32> {
             "{lines}: the report has another verdict"
         );
     }
+
     std::fs::remove_dir_all(&dir).unwrap();
     let text = all_output(&output);
     text.lines()
@@ -449,13 +462,14 @@ fn failed_expectations_show_the_cluster_state() {
         "kill n1\nexpect same leader for 4s",
         "kill n1\nexpect same leader for 300ms",
     ];
-    for (at, lines) in missed.iter().enumerate() {
+    for (index, lines) in missed.iter().enumerate() {
         assert_eq!(
-            run_lines(&format!("missed-{at}"), lines),
+            run_lines(&format!("missed-{index}"), lines),
             Some(20),
             "{lines}"
         );
     }
+
     let lines = "get x as read\nexpect read reads 1 within 1s\nexpect x = 1 on all within 1s";
     assert_eq!(run_lines("reads", lines), Some(0));
 }
@@ -495,6 +509,7 @@ fn missing_and_unexpected_violations_fail_a_run() {
             Some(20)
         );
     }
+
     let bypassed = include_str!("../../scenario/scenarios/bypassed.scenario");
     for (undeclared, exit) in [("violates safety", 12), ("violates linearizability", 12)] {
         let file =

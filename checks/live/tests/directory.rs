@@ -12,10 +12,8 @@ use tempfile::TempDir;
 fn saved() -> (TempDir, Report) {
     let script =
         "up 3\nput x 1 as one\nexpect one done within 2s\nkill n3\nstart n3\nget x\nwait 2s\n";
-    let (dir, setup) = (
-        TempDir::new().unwrap(),
-        Setup::new(Scenario::parse("saved", script).unwrap()),
-    );
+    let dir = TempDir::new().unwrap();
+    let setup = Setup::new(Scenario::parse("saved", script).unwrap());
     let report = supervise::simulate(dir.path(), setup, Box::new(|_| {})).unwrap();
     assert_eq!(report.verdict.verdict, Verdict::Verified);
     (dir, report)

@@ -14,6 +14,7 @@ fn a_moved_log_leaves_its_lock_and_disk_faults_behind() {
     for name in ["1.segment", LOCK, PROFILE] {
         fs::write(from.join(name), name).unwrap();
     }
+
     let to = move_log(&from, &dir, None).unwrap();
     assert_eq!(to, dir.join("log-2"));
     let names = |dir: &Path| {
@@ -24,6 +25,7 @@ fn a_moved_log_leaves_its_lock_and_disk_faults_behind() {
         names.sort();
         names
     };
+
     assert_eq!(names(&to), ["1.segment"]);
     assert_eq!(names(&from), [PROFILE, LOCK]);
     assert_eq!(move_log(&from, &dir, None).unwrap(), dir.join("log-3"));

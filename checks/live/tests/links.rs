@@ -27,7 +27,8 @@ fn link(peer: &str, direction: Direction, link: LinkFault) -> ChaosRequest {
 
 #[test]
 fn both_ends_cut_a_link_and_only_the_sender_delays() {
-    let (mut links, way) = (Links::default(), (NodeId(1), NodeId(2)));
+    let mut links = Links::default();
+    let way = (NodeId(1), NodeId(2));
     links.set(way, CUT);
     assert_eq!(
         links.requests(NodeId(1), [way]),
@@ -38,6 +39,7 @@ fn both_ends_cut_a_link_and_only_the_sender_delays() {
         [link("n1", Direction::In, CUT)]
     );
     assert_eq!(links.requests(NodeId(3), [way]), []);
+
     links.set(way, SLOW);
     assert_eq!(
         links.requests(NodeId(1), [way]),

@@ -84,6 +84,8 @@ fn learn(page: &Page, count: usize) {
                 page.click("Next");
             }
         }
+
+        // The task.
         attempt(page, wrong);
         page.see("Not yet.");
         page.check_screens();
@@ -105,6 +107,7 @@ fn a_learner_takes_the_course_and_hands_in_one_page() {
             ),
             json!([])
         );
+
         page.visit(&lab.url);
         page.click("Hand-in");
         page.fill("Your name", "Ada <Lovelace>");
@@ -114,10 +117,9 @@ fn a_learner_takes_the_course_and_hands_in_one_page() {
             page.fill(&Lesson::open(name).expect(name).title, &words);
         }
         page.click("Save the hand-in");
-        let (saved, file) = (
-            lab.saved(page, "hand-in.html"),
-            lab.dir.path().join("hand-in.html"),
-        );
+
+        let saved = lab.saved(page, "hand-in.html");
+        let file = lab.dir.path().join("hand-in.html");
         fs::write(
             concat!(env!("CARGO_TARGET_TMPDIR"), "/hand-in.html"),
             &saved,
@@ -125,13 +127,9 @@ fn a_learner_takes_the_course_and_hands_in_one_page() {
         .expect("a copy to look at");
         page.visit(&format!("file://{}", file.display()));
         page.see("Ada <Lovelace>");
-        assert_eq!(
-            (
-                page.text().matches(&words[..200]).count(),
-                saved.matches("not shown").count()
-            ),
-            (COURSE.len(), 0)
-        );
+        assert_eq!(page.text().matches(&words[..200]).count(), COURSE.len());
+        assert_eq!(saved.matches("not shown").count(), 0);
+
         // A4 and Letter, in inches.
         for (width, height) in [(8.27, 11.69), (8.5, 11.0)] {
             let pdf = page.devtools(
@@ -147,6 +145,8 @@ fn a_learner_takes_the_course_and_hands_in_one_page() {
                 "pages"
             );
         }
+
+        // The check ignores a changed name, but notices a changed session.
         for (from, to, exit, said) in [
             ("Ada", "Grace", 0, "15 of the course's 15"),
             (
@@ -199,7 +199,8 @@ fn a_task_is_solved_with_five_servers_and_the_keyboard_alone() {
     at_width(1280, &Lab::file(), |_, page| {
         let enter = |name: &str| {
             let is_focused = format!(
-                "((one) => one.tabIndex >= 0 && (one.ariaLabel || one.textContent).includes('{name}'))(document.activeElement)"
+                "((element) => element.tabIndex >= 0 && (element.ariaLabel || element.textContent).includes('{name}'))\
+                 (document.activeElement)"
             );
             page.wait(name, || {
                 let is_there = page.evaluate(&is_focused) == true;
@@ -207,11 +208,13 @@ fn a_task_is_solved_with_five_servers_and_the_keyboard_alone() {
                 is_there.then_some(())
             });
         };
+
         enter("Start the course");
         for slide in 1..7 {
             page.see(&format!("{slide} of 7"));
             enter("Next");
         }
+
         enter("Start over");
         enter("A new cluster of 5");
         page.see("5 voters");
@@ -221,7 +224,9 @@ fn a_task_is_solved_with_five_servers_and_the_keyboard_alone() {
             &[": Down", "Start again"],
             &["Check"],
         ] {
-            action.iter().copied().for_each(enter);
+            for name in action {
+                enter(name);
+            }
             page.until("document.body.ariaBusy === 'false'");
             page.press(END);
         }
@@ -246,6 +251,7 @@ fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
             .as_str()
             .expect("a link")
             .to_string();
+
         page.visit("about:blank");
         page.visit(&link[..link.len() - 20]);
         page.see("Its end is cut off");
@@ -255,6 +261,8 @@ fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
         page.click("Next");
         page.see("Your turn");
         attempt(page, "n2 > Crash");
+
+        // A link with a mistake is explained, and leaves the session as it was.
         for (parts, sentence) in [
             (json!({ "lesson": "figure8" }), "did you mean figure-8"),
             (
@@ -280,6 +288,7 @@ fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
             page.see(sentence);
             assert!(page.servers()[1].starts_with("n2: Down"));
         }
+
         page.evaluate("location.reload()");
         page.click("Check");
         page.see("Solved.");
@@ -300,6 +309,7 @@ fn a_refused_change_is_explained_and_a_new_partition_replaces_the_old_one() {
         page.see("n2 n3 n5: 3 of 5, has quorum 3");
         page.link(&json!({ "scenario": "up 3 --check-quorum false\nmove-leader n1\nisolate n1\npropose remove n2\nwait 200ms", "at": 9_000_000 }));
         page.see("A simulated cluster");
+
         page.click("n3");
         page.click("Remove");
         page.see("try again");

@@ -80,32 +80,34 @@ fn a_session_is_the_same_run_in_the_browser_as_with_raftlab_run() {
                 .and_then(|(_, rest)| rest.split_once("</script>"));
             serde_json::from_str(data.expect("a stream").0).expect("JSON")
         };
+
         let random = (1..=10).map(|seed| {
             let mut plan = Plan::simulated(seed, std::time::Duration::from_secs(5));
-            plan.flags += if seed > 6 {
-                " --without majority-commits"
-            } else {
-                ""
-            };
+            if seed > 6 {
+                plan.flags += " --without majority-commits";
+            }
             plan.text()
         });
+
         start_cluster(page);
         open_text(page);
-        for text in raftlab_web::lesson::COURSE
+        let lessons = raftlab_web::lesson::COURSE
             .iter()
-            .map(|(_, text)| text.to_string())
-            .chain(random)
-        {
+            .map(|(_, text)| text.to_string());
+        for text in lessons.chain(random) {
             page.evaluate(&format!(
                 "document.querySelector('#text textarea').value = {}",
                 json!(text)
             ));
+
             page.click("Save as a report");
             let in_browser = stream(&lab.saved(page, "session.html"));
             fs::remove_file(lab.dir.path().join("session.html")).expect("a file");
+
             fs::write(lab.dir.path().join("session.scenario"), &text).expect("a file");
             lab.run(&["run", "session.scenario"]);
             let native = stream(&lab.saved(page, "runs/latest/index.html"));
+
             assert!(native["events"][0].is_object());
             for part in ["events", "faults", "curves"] {
                 assert!(
@@ -143,6 +145,7 @@ fn an_execution_that_ends_in_a_loop_plays_it_again() {
             .replace(r#"id="data">{"#, r#"id="data">{"loop_start":5,"#);
         let file = lab.dir.path().join("loop.html");
         fs::write(&file, with_loop).expect("a file");
+
         page.visit(&format!("file://{}", file.display()));
         page.see("↺ loop");
         page.press(END);
@@ -279,6 +282,7 @@ fn a_change_in_the_past_replaces_the_future(_: &Lab, page: &Page) {
     {
         page.press(LEFT);
     }
+
     page.click(&leader);
     page.see("You are in the past");
     page.click("Isolate");
@@ -345,6 +349,7 @@ fn a_recorded_run_opens_even_if_its_journals_were_deleted(lab: &Lab, page: &Page
     page.click("survives");
     page.see("← Course");
     page.see("VERIFIED");
+
     let record = lab.dir.path().join("runs/latest/record.jsonl");
     let trimmed =
         fs::read_to_string(&record).expect("a record") + "{\"at_us\":0,\"fact\":\"trimmed\"}\n";

@@ -147,6 +147,7 @@ impl Page {
         if profile.path().metadata().is_ok_and(|dir| dir.uid() == 0) {
             flags.push("--no-sandbox".into());
         }
+
         let is_phone = width < 500;
         let screen = json!({ "width": width, "height": 800, "pixelRatio": 1, "touch": is_phone, "mobile": is_phone });
         let capabilities = json!({
@@ -157,6 +158,7 @@ impl Page {
             },
             "goog:loggingPrefs": { "browser": "ALL" },
         });
+
         let (driver, port) = Process::start(
             Command::new("chromedriver").arg("--port=0"),
             "started successfully on port ",
@@ -169,6 +171,7 @@ impl Page {
             _driver: driver,
             _profile: profile,
         };
+
         let started = page
             .post(
                 "",
@@ -231,6 +234,7 @@ impl Page {
         let driver = TcpStream::connect(("127.0.0.1", self.port))
             .map_err(|error| json!(error.to_string()))?;
         let mut driver = BufReader::new(driver);
+
         let head = format!(
             "{method} {}{path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}",
             self.session,
@@ -240,18 +244,17 @@ impl Page {
             .get_mut()
             .write_all(format!("{head}\r\n\r\n{body}").as_bytes())
             .expect("a request");
+
         let head: Vec<_> = driver
             .by_ref()
             .lines()
             .map_while(Result::ok)
             .take_while(|line| !line.is_empty())
             .collect();
+
         let length = |line: &String| {
-            line.to_lowercase()
-                .strip_prefix("content-length:")?
-                .trim()
-                .parse()
-                .ok()
+            let line = line.to_lowercase();
+            line.strip_prefix("content-length:")?.trim().parse().ok()
         };
         let body = driver.take(head.iter().find_map(length).expect("a length"));
         let value = serde_json::from_reader::<_, Value>(body).expect("JSON")["value"].take();
@@ -335,11 +338,13 @@ impl Page {
                 self.command("GET", &format!("{element}/displayed"), "") == Ok(true.into())
             };
             let visible = found.as_array()?.iter().map(element).find(is_visible)?;
-            let clicked = self.post(&format!("{visible}/click"), &json!({})).ok()?;
-            keys.map_or(Some(clicked), |keys| {
+
+            self.post(&format!("{visible}/click"), &json!({})).ok()?;
+            if let Some(keys) = keys {
                 self.post(&format!("{visible}/value"), &json!({ "text": keys }))
-                    .ok()
-            })
+                    .ok()?;
+            }
+            Some(())
         });
     }
 
@@ -356,7 +361,7 @@ impl Page {
     /// Returns the labels of the servers on the stage, such as `n1: Leader, term 1`.
     pub fn servers(&self) -> Vec<String> {
         let labels = self.evaluate(
-            "[...document.querySelectorAll('.rv-server:not([style*=none])')].map((one) => one.ariaLabel || '')",
+            "[...document.querySelectorAll('.rv-server:not([style*=none])')].map((server) => server.ariaLabel || '')",
         );
         let labels = labels
             .as_array()
@@ -386,7 +391,7 @@ impl Page {
     pub fn outcome(&self, request: &str) -> String {
         let list = "[...document.querySelectorAll('[aria-label=\"Requests of clients\"] li')]";
         let outcomes = format!(
-            "Object.fromEntries({list}.map((one) => [one.firstChild.textContent, one.className.slice(3)]))"
+            "Object.fromEntries({list}.map((item) => [item.firstChild.textContent, item.className.slice(3)]))"
         );
         self.wait(request, || {
             let outcome = self.evaluate(&outcomes)[request].as_str()?.to_string();

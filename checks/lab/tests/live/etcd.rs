@@ -40,6 +40,7 @@ fn scenarios_run_on_etcd() {
     let home = fresh_dir("etcd");
     check_truncated(&home, "etcd");
     run_patiently(&home, "election", "etcd");
+
     // `membership` also needs two requests to arrive in order within 20 ms, which a busy machine cannot promise.
     let script = "up 3\nload 4 clients rate 50\nadd n4\nadd n5\nremove follower\nremove leader\n\
                   expect 3 voters within 30s\nexpect a request succeeds within 30s\ndown\n";
@@ -52,8 +53,10 @@ fn scenarios_run_on_etcd() {
             .any(|configuration| configuration.members.voters.len() == 5),
         "{configurations:?}"
     );
+
     // A slow disk. Debian's version waits for it.
     run_patiently(&home, "lost-write", "etcd");
+
     let output = run_lab(&home, &["run", "lease", "--on", "etcd"]);
     let text = all_output(&output);
     assert_eq!(output.status.code(), Some(3), "{text}");
@@ -111,6 +114,7 @@ fn etcd_ends_when_its_supervisor_is_killed() {
     .stdout(Stdio::null())
     .spawn();
     let mut run = run.expect("raftlab run starts");
+
     let pids = || {
         let output = run_lab(&home, &["-w", "json", "--dir", "run", "status"]);
         let status: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
@@ -125,11 +129,13 @@ fn etcd_ends_when_its_supervisor_is_killed() {
             .collect();
         (is_paused && pids.len() == 3).then_some(pids)
     };
+
     assert!(
         wait_until(Duration::from_secs(30), || pids().is_some()),
         "the cluster does not start"
     );
     let pids = pids().expect("three servers");
+
     run.kill().expect("kill -9");
     run.wait().expect("raftlab run ends");
     assert!(

@@ -32,6 +32,7 @@ fn every_verb_and_condition_is_in_a_scenario_for_real_processes() {
         .flat_map(|scenario| scenario.steps)
         .collect();
     let lines: Vec<_> = steps.iter().map(|step| step.command.to_string()).collect();
+
     let [(_, commands), (_, faults), _procedures, (_, conditions)] = syntax();
     for (usage, _) in commands.into_iter().chain(faults) {
         let is_used = lines
@@ -39,6 +40,7 @@ fn every_verb_and_condition_is_in_a_scenario_for_real_processes() {
             .any(|line| line.split(' ').next() == usage.split(' ').next());
         assert!(is_used, "add a line with `{usage}` to every-line.scenario");
     }
+
     for (usage, _) in conditions {
         let is_value =
             |word: &str| word.contains(|c: char| c.is_ascii_digit() || c.is_ascii_uppercase());
@@ -149,6 +151,7 @@ fn the_curl_command_of_the_readme_works_at_every_server() {
     }
     let cluster = Lab::up_with("curl", &[]);
     // After a write, the followers have heard from the leader.
+
     cluster.run_ok(&["put", "greeting", "first"]);
     let put = readme_block("/v1/kv").lines().next().expect("a command");
     for server in cluster.status()["servers"].as_array().expect("servers") {
@@ -166,8 +169,10 @@ fn the_curl_command_of_the_readme_works_at_every_server() {
 
 #[test]
 fn a_stored_value_cannot_control_the_terminal() {
-    let (cluster, value) = (Lab::up("escapes"), "\u{1b}]0;title\u{7}\u{9b}2J\u{202e}\r");
+    let cluster = Lab::up("escapes");
+    let value = "\u{1b}]0;title\u{7}\u{9b}2J\u{202e}\r";
     cluster.run_ok(&["client", "put", "k", value]);
+
     let log = cluster.dir.join("n1/log").display().to_string();
     for args in [
         &["get", "k"][..],
@@ -183,6 +188,7 @@ fn a_stored_value_cannot_control_the_terminal() {
             "{args:?}: {text:?}"
         );
     }
+
     let exact: Value =
         serde_json::from_str(&cluster.run_ok(&["client", "get", "k", "-w", "json"])).expect("JSON");
     assert_eq!(exact["value"], value);

@@ -50,6 +50,7 @@ fn a_cluster_recovers_from_faults_and_leaves_a_complete_run() {
         killed.starts_with("killed n") && killed.ends_with(" (the leader)\n"),
         "{killed}"
     );
+
     cluster.run_ok(&["expect", "leader", "within", "30s"]);
     assert_eq!(
         cluster
@@ -93,21 +94,18 @@ fn a_cluster_recovers_from_faults_and_leaves_a_complete_run() {
             "{name}"
         );
     }
+
     let record = directory::load(&cluster.dir).expect("a record");
     let windows = fault_windows(&record);
     let kinds: Vec<_> = windows.iter().map(|window| window.kind).collect();
     assert_eq!(kinds, [FaultKind::Down, FaultKind::Link, FaultKind::Pause]);
-    assert_eq!(
-        (
-            windows[0].change.crashed,
-            windows[2].span.us(),
-            record.changes.len()
-        ),
-        (Some(1), 100_000, 5)
-    );
-    assert!(
-        record.setup.seed == 7 && record.history.len() > 100 && !record.monitoring.load.is_empty()
-    );
+    assert_eq!(windows[0].change.crashed, Some(1));
+    assert_eq!(windows[2].span.us(), 100_000);
+
+    assert_eq!(record.changes.len(), 5);
+    assert_eq!(record.setup.seed, 7);
+    assert!(record.history.len() > 100);
+    assert!(!record.monitoring.load.is_empty());
     assert_eq!(
         record
             .fired
@@ -164,6 +162,7 @@ fn servers_join_and_leave_a_running_cluster() {
         second.contains("already running in runs/latest: stop it with `raftlab down`"),
         "{second}"
     );
+
     cluster.run_ok(&["add", "n4"]);
     assert_eq!(cluster.pids().len(), 4);
     let again = cluster.run(&["add", "n4"]);
@@ -173,9 +172,11 @@ fn servers_join_and_leave_a_running_cluster() {
         "{}",
         all_output(&again)
     );
+
     cluster.run_ok(&["move-leader", "n4"]);
     cluster.run_ok(&["move-log", "n4"]);
     assert!(cluster.dir.join("n4/log-2").is_dir());
+
     cluster.run_ok(&["remove", "n1"]);
     assert_eq!(cluster.pids().len(), 3);
     let gone = cluster.run(&["kill", "n1"]);
@@ -184,6 +185,7 @@ fn servers_join_and_leave_a_running_cluster() {
         "{}",
         all_output(&gone)
     );
+
     let down = cluster.run(&["down"]);
     assert_eq!(
         down.status.code(),
@@ -199,15 +201,15 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
     let home = fresh_dir("mistyped");
     let check = |args: &[&str], exit: i32, expected: &str| {
         let output = support::run_lab(&home, args);
-        let (code, text) = (
-            output.status.code().expect("an exit code"),
-            all_output(&output),
-        );
+        let code = output.status.code().expect("an exit code");
+        let text = all_output(&output);
         assert!(
             code == exit && text.contains(expected),
             "{args:?}: exit {code}\n{text}"
         );
     };
+
+    // Mistyped commands.
     check(
         &["kil", "leader"],
         2,
@@ -229,6 +231,8 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
     );
     check(&["pause", "--help"], 0, "Usage: raftlab pause SERVER 500ms");
     check(&["check", "list", "rules"], 0, "persist-vote");
+
+    // Things that do not exist, or are in use.
     check(
         &["kill", "leader"],
         69,
@@ -244,6 +248,7 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
         65,
         "elsewhere is not the directory of a run",
     );
+
     let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = taken.local_addr().expect("an address").to_string();
     check(
@@ -251,6 +256,8 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
         74,
         "Address already in use (os error 98); try another port: --addr",
     );
+
+    // Wrong arguments, scenarios and flags.
     check(&["add", "four"], 2, "`four` is not a server name");
     check(
         &["run", "dmeo"],
@@ -301,10 +308,8 @@ fn run_scenario(name: &str, scenario: &str) -> (Option<i32>, Value, Record) {
 fn a_failed_expectation_ends_the_scenario_and_shows_the_cluster_state() {
     let scenario = "up 1\nload 1 clients rate 100\nexpect a request succeeds within 5s\nexpect 3 voters within 200ms\nkill n1\n";
     let (code, document, record) = run_scenario("unexpected", scenario);
-    assert_eq!(
-        (code, &document["verdict"]),
-        (Some(20), &"UNEXPECTED".into())
-    );
+    assert_eq!(code, Some(20));
+    assert_eq!(document["verdict"], "UNEXPECTED");
     let results: Vec<_> = record
         .expectations
         .iter()
@@ -321,9 +326,6 @@ fn a_failed_expectation_ends_the_scenario_and_shows_the_cluster_state() {
 fn a_fault_that_never_fires_fails_the_run() {
     let scenario = "up 1\nload 1 clients for 300ms\nwait 700ms\nslow-disk n1 50ms\ndown\n";
     let (code, document, _) = run_scenario("silent", scenario);
-    assert_eq!(
-        (code, &document["faults"][0]["fired"]),
-        (Some(15), &0.into()),
-        "{document}"
-    );
+    assert_eq!(code, Some(15), "{document}");
+    assert_eq!(document["faults"][0]["fired"], 0, "{document}");
 }

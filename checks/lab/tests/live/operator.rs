@@ -56,14 +56,11 @@ pub fn machines(count: usize) -> Vec<Machine> {
 
 /// Returns the value of `--initial-cluster` for n1, n2 and so on, on these machines.
 pub fn initial_cluster(machines: &[Machine]) -> String {
-    let entry =
-        |(at, machine): (usize, &Machine)| format!("n{}=127.0.0.1:{}", at + 1, machine.peer);
-    machines
-        .iter()
-        .enumerate()
-        .map(entry)
-        .collect::<Vec<_>>()
-        .join(",")
+    let entries: Vec<_> = (1..)
+        .zip(machines)
+        .map(|(number, machine)| format!("n{number}=127.0.0.1:{}", machine.peer))
+        .collect();
+    entries.join(",")
 }
 
 /// Returns the commands in a message: its indented lines, with their continuations.
@@ -260,7 +257,7 @@ impl Shell {
     pub fn expect_log(&self, name: &str, text: &str) -> String {
         wait_for(&format!("`{text}` in the log of {name}"), || {
             let log = self.log(name);
-            log.rfind(text).map(|at| log[at..].to_string())
+            log.rfind(text).map(|start| log[start..].to_string())
         })
     }
 

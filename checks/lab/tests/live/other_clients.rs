@@ -33,15 +33,16 @@ fn endpoints(run: &Path) -> Vec<String> {
 /// Sends a request as `curl` does, until one of the servers accepts it.
 fn post(endpoints: &[String], path: &str, body: &str) {
     let is_accepted = |endpoint: &String| {
-        let mut response = String::new();
         let head = format!(
             "POST {path} HTTP/1.0\r\nHost: {endpoint}\r\nContent-Length: {}",
             body.len()
         );
-        let _ = TcpStream::connect(endpoint).and_then(|mut stream| {
-            write!(stream, "{head}\r\n\r\n{body}")
-                .and_then(|()| stream.read_to_string(&mut response))
-        });
+        let mut response = String::new();
+        if let Ok(mut stream) = TcpStream::connect(endpoint)
+            && write!(stream, "{head}\r\n\r\n{body}").is_ok()
+        {
+            let _ = stream.read_to_string(&mut response);
+        }
         response.split(' ').nth(1) == Some("200")
     };
     assert!(
@@ -61,6 +62,7 @@ fn no_writer_makes_a_correct_cluster_violated() {
         cluster.run_ok(&[&["client"], &line.split(' ').collect::<Vec<_>>()[..]].concat())
     };
     let elsewhere = format!("--endpoints {} put a 1", all.join(","));
+
     for (line, value) in [
         ("put a 1", "1"),
         ("cas a 2 --expected 1", "2"),
@@ -70,8 +72,10 @@ fn no_writer_makes_a_correct_cluster_violated() {
         client(line);
         assert_eq!(cluster.run_ok(&["get", "a"]).trim(), value);
     }
+
     client("del a");
     cluster.run_ok(&["get", "a"]);
+
     let home = cluster.dir.parent().expect("a parent directory");
     let load = ["do", "load 4 clients for 2s keys 2 rate 300"];
     let mut clients = lab(home, &load)
@@ -86,10 +90,12 @@ fn no_writer_makes_a_correct_cluster_violated() {
         );
         client("del load/1");
     }
+
     cluster.run_ok(&["kill", "leader"]);
     cluster.run_ok(&["start", "all"]);
     post(&all, "/v1/kv", r#"{"op":"put","key":"a","value":"3"}"#);
     assert_eq!(cluster.run_ok(&["get", "a"]).trim(), "3");
+
     cluster.run_ok(&["down"]);
     let page = directory::judge(&cluster.dir).expect("a run").stream();
     assert!(page.events.iter().all(|event| event.violation.is_none()));
@@ -126,14 +132,16 @@ fn a_stale_read_is_found_whoever_wrote_the_newer_value() {
         cluster.run_ok(&["get", "a"]);
         cluster.run_ok(&["skew", "n1", "1%"]);
         cluster.run_ok(&["isolate", "n1"]);
+
         let leads = || {
             cluster.status()["servers"].as_array().expect("servers")[1..]
                 .iter()
-                .any(|own| own["role"].to_string().starts_with("\"leader"))
+                .any(|server| server["role"].to_string().starts_with("\"leader"))
         };
         assert!(wait_until(PATIENCE, leads));
         post(&all[1..], "/v1/kv", newer);
         assert_eq!(cluster.run_ok(&["get", "a", "to", "n1"]).trim(), "1");
+
         let down = cluster.run(&["down"]);
         assert_eq!(down.status.code(), Some(12), "{}", all_output(&down));
         let page = directory::judge(&cluster.dir).expect("a run").stream();
@@ -150,10 +158,9 @@ fn check_system(on: &str, writes: [(&str, &str); 3]) {
                   expect a reads 2 within 30s\nexpect b reads nothing within 30s\nexpect c reads 3 within 30s\n";
     fs::create_dir_all(&home).expect("a directory");
     fs::write(home.join("own.scenario"), script).expect("a file");
-    let (run, arguments) = (
-        home.join("run"),
-        ["run", "own.scenario", "--on", on, "--dir", "run"],
-    );
+
+    let run = home.join("run");
+    let arguments = ["run", "own.scenario", "--on", on, "--dir", "run"];
     let output = std::thread::scope(|scope| {
         scope.spawn(|| {
             let is_ready = || changes(&run) > 0;
@@ -170,6 +177,7 @@ fn check_system(on: &str, writes: [(&str, &str); 3]) {
         "{}",
         all_output(&output)
     );
+
     for read in [Outcome::Read(Some("2".into())), Outcome::Read(None)] {
         let mut record = directory::load(&run).expect("a record");
         let forged = record

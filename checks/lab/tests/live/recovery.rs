@@ -134,8 +134,8 @@ fn follow_recovery(shell: &mut Shell, steps: &str) {
         .iter()
         .map(|restore| shell.run(restore))
         .collect();
-    for (at, start) in starts.iter().enumerate() {
-        shell.start(&format!("restored-{at}"), start);
+    for (index, start) in starts.iter().enumerate() {
+        shell.start(&format!("restored-{index}"), start);
     }
 }
 
@@ -476,7 +476,9 @@ fn a_restored_server_starts_with_the_backup_or_not_at_all() {
     let start_with_wal_dir = shell.run(&format!(
         "{restore} --data-dir restored-2 --wal-dir wal-2 -- {TIMEOUTS}"
     ));
-    let (start, start_with_wal_dir) = (start.trim(), start_with_wal_dir.trim());
+    let start = start.trim();
+    let start_with_wal_dir = start_with_wal_dir.trim();
+
     let mistakes = [
         (format!("{start} --wal-dir empty"), "Remove --wal-dir"),
         (format!("{start} --wal-dir wal-data/n1"), "cluster"),
@@ -530,6 +532,7 @@ fn a_restored_cluster_gives_out_no_session_id_of_an_earlier_one() {
         )
         .0
     };
+
     cluster.start(&mut shell, &[1]);
     let mut earlier_sessions = vec![open()];
     shell.run(&cluster.client("snapshot save backup"));
@@ -544,6 +547,7 @@ fn a_restored_cluster_gives_out_no_session_id_of_an_earlier_one() {
              --initial-cluster n1=127.0.0.1:{peer}@127.0.0.1:{http} -- {TIMEOUTS}"
         ));
         shell.start(dir, &start);
+
         let sessions: Vec<u64> = (0..10).map(|_| open()).collect();
         assert!(
             sessions

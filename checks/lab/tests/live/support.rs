@@ -76,12 +76,8 @@ pub fn run_patiently(home: &Path, name: &str, on: &str) -> Report {
         // One late answer of the leader would end `same leader`.
         None => line.replace("expect same leader for", "wait") + "\n",
     };
-    run_script(
-        home,
-        name,
-        &script.lines().map(patient).collect::<String>(),
-        on,
-    )
+    let script: String = script.lines().map(patient).collect();
+    run_script(home, name, &script, on)
 }
 
 /// Runs a script on another system, and returns its report. The run must succeed.
@@ -89,20 +85,16 @@ pub fn run_script(home: &Path, name: &str, script: &str, on: &str) -> Report {
     let file = format!("{name}.scenario");
     fs::create_dir_all(home).expect("a directory");
     fs::write(home.join(&file), script).expect("a file");
+
     // A race of hashicorp/raft itself can lower a term, and the lab would rightly report that.
     let flags: &[&str] = if on == "hashicorp" {
         &["--", "--fast-heartbeats=false"]
     } else {
         &[]
     };
-    let output = run_lab(
-        home,
-        &[
-            &["run", &file, "--on", on, "--dir", name, "--keep-data"],
-            flags,
-        ]
-        .concat(),
-    );
+    let mut arguments = vec!["run", &file, "--on", on, "--dir", name, "--keep-data"];
+    arguments.extend(flags);
+    let output = run_lab(home, &arguments);
     assert_eq!(
         output.status.code(),
         Some(0),
@@ -126,6 +118,7 @@ pub fn check_truncated(home: &Path, on: &str) {
             "{check}"
         );
     }
+
     let events = report.stream().events;
     let truncated = events
         .iter()

@@ -19,13 +19,13 @@ fn check_nearly_true(on: &str) {
         "isolate n1\nexpect leader n1 within 500ms",
         "kill n1\nkill n2\nkill n3\nexpect x = 1 on all within 100ms",
     ];
+
     for (number, lines) in scripts.into_iter().enumerate() {
-        let (home, script) = (
-            fresh_dir(&format!("nearly-{on}-{number}")),
-            format!("{start}{lines}\n"),
-        );
+        let home = fresh_dir(&format!("nearly-{on}-{number}"));
+        let script = format!("{start}{lines}\n");
         fs::create_dir_all(&home).expect("a directory");
         fs::write(home.join("own.scenario"), script).expect("a file");
+
         let output = run_lab(&home, &["run", "own.scenario", "--on", on, "--dir", "run"]);
         let outcomes = directory::load(&home.join("run"))
             .expect("a record")
@@ -72,6 +72,7 @@ fn processes_of_wrapped_etcd(name: &str, then: &str) -> Verdict {
     );
     fs::write(&program, script).expect("a file");
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).expect("a program");
+
     let lines = "up 1\nput x 1 as one\nexpect one done within 30s\npause n1 1ms\nwait 3s\n";
     fs::write(home.join("own.scenario"), lines).expect("a file");
     let program = program.to_str().expect("a path");

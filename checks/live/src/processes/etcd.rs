@@ -498,10 +498,14 @@ impl EtcdMember {
 
 /// Runs etcd with one argument, and returns everything that it prints.
 fn output_of(program: &str, argument: &str) -> Result<String, Failure> {
-    let output = Command::new(program).arg(argument).output().map_err(|error| {
-let advice = "install it with `apt-get install etcd-server`, or choose a file with --set etcd=PATH";
-Failure::data(format!("cannot run {program} ({error}): {advice}"))
-})?;
+    let output = Command::new(program)
+        .arg(argument)
+        .output()
+        .map_err(|error| {
+            let advice = "install it with `apt-get install etcd-server`, \
+                          or choose a file with --set etcd=PATH";
+            Failure::data(format!("cannot run {program} ({error}): {advice}"))
+        })?;
     let text = [output.stdout, output.stderr].concat();
     Ok(String::from_utf8_lossy(&text).into_owned())
 }

@@ -549,11 +549,10 @@ func (s *server) status() object {
 	return object{
 		"server": s.name, "cluster": "", "version": "hashicorp/raft " + libraryVersion(), "pid": os.Getpid(),
 		"uptime_ms": time.Since(s.start).Milliseconds(), "role": strings.ToLower(stats["state"]),
-		"term": number("term"),
-		"leader": leader, "commit": number("commit_index"), "applied": number("applied_index"), "last": last,
+		"term": number("term"), "leader": leader, "commit": number("commit_index"),
+		"applied": number("applied_index"), "last": last,
 		"base": number("last_snapshot_index"), "members": s.members(), "waiting": 0, "keys": keys,
-		"read_mode": "index",
-		"fsync_p50_us": p50, "fsync_p99_us": p99, "peers": peers,
+		"read_mode": "index", "fsync_p50_us": p50, "fsync_p99_us": p99, "peers": peers,
 	}
 }
 

@@ -1,19 +1,21 @@
-//! The public interface: how a model is described, how an exploration is configured, and what it returns.
+//! The vocabulary of the public interface: how a model is described, how an exploration is configured, and what it
+//! returns.
+//!
+//! Nothing here searches. [`Explorer::run`](crate::Explorer::run) calls the trait `Explorable`, which the layers `actors`
+//! and `plain` implement.
 //!
 //! | modules | purpose |
 //! |---|---|
 //! | `explorer`, `settings`, `report`, `error` | configuration, result, errors |
-//! | `system`, `symmetric`, `symmetry`, `reductions` | what a user can declare about a model |
-//! | `actors` | starts the exploration of a `System` |
-//! | `notes`, `network` | what a verdict assumes, and where it differs from stateright's |
+//! | `system`, `symmetric`, `symmetry`, `reductions`, `fairness` | what a user can declare about a model |
+//! | `notes` | what a verdict assumes, and where it differs from stateright's |
 //! | `trace`, `check`, `growth` | what was found, for the browser and for continuous integration |
 
-pub(crate) mod actors;
 pub(crate) mod check;
 pub(crate) mod error;
 pub(crate) mod explorer;
+pub(crate) mod fairness;
 pub(crate) mod growth;
-mod network;
 pub(crate) mod notes;
 pub(crate) mod reductions;
 pub(crate) mod report;

@@ -83,16 +83,25 @@
 //!
 //! # Where to find things
 //!
-//! | folder | purpose |
+//! The modules are layers. Each may use only those below it in this table, which `.ci/imports` reads and enforces.
+//!
+//! | layer | purpose |
 //! |---|---|
+//! | `node` | presents real code as a model of actors |
+//! | `plain` | explores any stateright model, one state at a time |
+//! | `actors` | explores a model of actors, by looking up its steps in tables |
+//! | `compile` | builds those tables from the model's code |
+//! | `walk` | random walks through any kind of model |
+//! | `search` | breadth-first search of any kind of model: threads, limits, liveness, checkpoints, disk, several processes |
 //! | `api` | what a user declares and configures, and the results |
-//! | `node` | nodes that are real code, and not a model |
-//! | `compile` | a model of actors as tables |
-//! | `plain` | any other model |
-//! | `walk`, `watchdog` | random walks; code that does not return |
-//! | `search` | levels, liveness, threads, limits, checkpoints, the disk, several processes |
+//! | `watchdog` | names the model's code that does not return |
 //! | `store` | concurrent data structures |
+//! | `sort`, `panics`, `memory`, `platform` | small helpers |
+//!
+//! A lower layer reaches a higher one only through a trait: `Explorable` in `api`, `Space` in `search`, and `Walkable`
+//! in `walk`.
 
+mod actors;
 mod api;
 mod compile;
 pub mod memory;
@@ -101,6 +110,7 @@ mod panics;
 mod plain;
 mod platform;
 mod search;
+mod sort;
 mod store;
 mod walk;
 mod watchdog;
@@ -110,7 +120,7 @@ pub mod tutorial {}
 
 #[cfg(target_family = "wasm")]
 pub use crate::panics::CATCHER;
-pub use api::actors::explore;
+pub use actors::explore;
 pub use api::check::Vacuity;
 pub use api::error::{ACTORS_MAX, Error, PROPERTIES_MAX};
 pub use api::explorer::{Explorable, Explorer};

@@ -35,16 +35,22 @@ impl Print {
     pub fn set(self) -> Printing {
         static HOOK: Once = Once::new();
         HOOK.call_once(|| {
-            let (print, printed) = (panic::take_hook(), Mutex::new(BTreeSet::new()));
-            panic::set_hook(Box::new(move |panic| match PRINT.get() {
-                // In WebAssembly, the hook is the only way to the message.
-                _ if cfg!(target_family = "wasm") => print(panic),
-                Print::Once
-                    if !printed
-                        .lock()
-                        .insert(panic.location().map(ToString::to_string)) => {}
-                Print::Never => {}
-                Print::Always | Print::Once => print(panic),
+            let default_hook = panic::take_hook();
+            let printed_places = Mutex::new(BTreeSet::new());
+            panic::set_hook(Box::new(move |panic| {
+                let is_printed = match PRINT.get() {
+                    // In WebAssembly, the hook is the only way to the message.
+                    _ if cfg!(target_family = "wasm") => true,
+                    Print::Always => true,
+                    Print::Once => {
+                        let place = panic.location().map(ToString::to_string);
+                        printed_places.lock().insert(place)
+                    }
+                    Print::Never => false,
+                };
+                if is_printed {
+                    default_hook(panic);
+                }
             }));
         });
         Printing(PRINT.replace(self))
@@ -72,7 +78,8 @@ pub(crate) fn catch<T>(function: impl FnOnce() -> T) -> Result<T, String> {
 pub fn catch_panic<T>(function: impl FnOnce() -> T) -> std::thread::Result<T> {
     #[cfg(target_family = "wasm")]
     if let Some(catch) = CATCHER.get() {
-        let (mut function, mut result) = (Some(function), None);
+        let mut function = Some(function);
+        let mut result = None;
         let message = catch(&mut || result = function.take().map(|function| function()));
         return result.ok_or_else(|| Box::new(message) as Box<dyn Any + Send>);
     }

@@ -11,7 +11,6 @@ mod report;
 use std::fmt::Debug;
 use std::hash::{BuildHasher, Hash};
 use std::sync::OnceLock;
-use std::sync::atomic::Ordering;
 
 use foldhash::quality::FixedState;
 use stateright::{Expectation, Model, Property};
@@ -20,13 +19,15 @@ use self::frontier::Frontier;
 use self::kept::Kept;
 pub use self::report::{Plain, explore_model};
 use crate::api::error::Error;
-use crate::api::explorer::Fairness;
-use crate::compile::property::PropertyList;
+use crate::api::fairness::Fairness;
 use crate::panics::catch;
 use crate::search::candidate::{LastStep, StepId};
+use crate::search::facts::PropertyList;
+use crate::search::facts::{Facts, PropertySet};
+use crate::search::known::Fingerprinter;
 use crate::search::liveness::Edge;
-use crate::search::space::{Facts, Fingerprinter, Space};
-use crate::search::worker::{Level, Worker};
+use crate::search::space::Space;
+use crate::search::worker::{LevelContext, Worker};
 use crate::store::hash::{Domain, content_hash};
 use crate::store::records::{NONE, State};
 use crate::watchdog::{self, Call};
@@ -73,6 +74,11 @@ struct PlainSpace<'a, M: Model> {
     error: OnceLock<Error>,
 }
 
+/// The number of states that a thread has inserted, but not yet added to the totals.
+struct Unpublished {
+    states: u64,
+}
+
 /// The states on the path that a thread has repeated last, with their numbers. The next path shares most of them.
 type LastPath<M> = Vec<(u32, <M as Model>::State)>;
 
@@ -95,11 +101,10 @@ fn step_id(index: usize, fingerprint: u64) -> StepId {
 }
 
 impl<M: PlainModel> Space<2> for PlainSpace<'_, M> {
-    /// Number of states that the thread has inserted, but not yet added to the totals.
-    type Cache = u64;
+    type Cache = Unpublished;
 
-    fn cache(&self) -> u64 {
-        0
+    fn cache(&self) -> Unpublished {
+        Unpublished { states: 0 }
     }
 
     fn facts(&self) -> Facts<'_> {
@@ -115,41 +120,46 @@ impl<M: PlainModel> Space<2> for PlainSpace<'_, M> {
         }
     }
 
-    fn begin(&self, worker: &mut Worker<u64>, level: &Level<2>) {
+    fn begin(&self, worker: &mut Worker<Unpublished>, level: &LevelContext<2>) {
         for (index, state) in (0..).zip(&self.initial) {
             self.add(worker, level, state.clone(), NONE, |_| StepId(index));
         }
         publish(worker, level);
     }
 
-    fn expand(&self, worker: &mut Worker<u64>, level: &Level<2>) {
-        let (mut actions, mut path) = (Vec::new(), Vec::new());
+    fn expand(&self, worker: &mut Worker<Unpublished>, level: &LevelContext<2>) {
+        let mut actions = Vec::new();
+        let mut path = Vec::new();
+
         while let Some(unit) = level.take_unit() {
-            for at in unit.clone() {
-                let mut expand = || {
-                    let state = self
-                        .frontier
-                        .take(at)
-                        .or_else(|| self.recompute(level, at, &mut path))?;
-                    self.expand_state(worker, level, at, &state, &mut actions)
+            for number in unit.clone() {
+                let mut try_expand = || {
+                    let stored = self.frontier.take(number);
+                    match stored.or_else(|| self.recompute(level, number, &mut path)) {
+                        Some(state) => {
+                            self.expand_state(worker, level, number, &state, &mut actions)
+                        }
+                        None => false,
+                    }
                 };
-                if level.pause.load(Ordering::Relaxed) || expand().is_none() {
-                    level.left.lock().push(at..unit.end);
+                if level.is_paused() || !try_expand() {
+                    level.unfinished.lock().push(number..unit.end);
                     break;
                 }
-                if at.is_multiple_of(LOOK_EVERY) {
-                    level.look_around();
+
+                if number.is_multiple_of(LOOK_EVERY) {
+                    level.check_limits();
                 }
             }
             publish(worker, level);
         }
     }
 
-    fn add_deferred(&self, worker: &mut Worker<u64>, level: &Level<2>, new: &[u32]) {
+    fn add_deferred(&self, worker: &mut Worker<Unpublished>, level: &LevelContext<2>, new: &[u32]) {
         let mut path = Vec::new();
-        for &at in new {
-            if let Some(state) = self.recompute(level, at, &mut path) {
-                self.check(worker, level, at, &state);
+        for &number in new {
+            if let Some(state) = self.recompute(level, number, &mut path) {
+                self.check(worker, level, number, &state);
             }
         }
     }
@@ -178,86 +188,96 @@ impl<M: PlainModel> Space<2> for PlainSpace<'_, M> {
 }
 
 impl<M: PlainModel> PlainSpace<'_, M> {
-    /// Takes all steps from a state. Returns `None` if the table must grow first.
+    /// Takes all steps from a state. Returns false if the table must grow first.
     fn expand_state(
         &self,
-        worker: &mut Worker<u64>,
-        level: &Level<2>,
-        at: u32,
+        worker: &mut Worker<Unpublished>,
+        level: &LevelContext<2>,
+        number: u32,
         state: &M::State,
         actions: &mut Vec<M::Action>,
-    ) -> Option<()> {
-        let (has_edges, first_edge) = (level.needs_edges(at), worker.log.edges.len());
-        let (generated, mut new) = (worker.tally.generated, 0);
+    ) -> bool {
+        let has_edges = level.needs_edges(number);
+        let first_edge = worker.log.edges.len();
+        let generated_before = worker.tally.generated;
+
         actions.clear();
-        if let Err(panic) =
-            catch(|| watchdog::during(Call::Actions, || self.model.actions(state, actions)))
-        {
-            worker.record_panic(last_step(level, at), &panic);
-            return Some(());
+        let listed =
+            catch(|| watchdog::during(Call::Actions, || self.model.actions(state, actions)));
+        if let Err(panic) = listed {
+            worker.record_panic(last_step(level, number), &panic);
+            return true;
         }
-        if at < AUDITED || at.is_multiple_of(AUDITED * AUDITED) {
+        if number < AUDITED || number.is_multiple_of(AUDITED * AUDITED) {
             self.audit(state, actions);
         }
-        let (mut rest, mut current) = (actions.drain(..).enumerate(), (0, 0));
-        // After a panic, the remaining actions are taken too.
+
+        // One `catch` covers all actions, because that is faster than one for each. After a panic, the loop records the
+        // current action, and continues with the rest.
+        let mut rest = actions.drain(..).enumerate();
+        let mut current_index = 0;
+        let mut current_class = 0;
+        let mut new_states = 0;
         while let Err(panic) = catch(|| {
             for (index, action) in &mut rest {
-                current = (index, if has_edges { self.class(&action) } else { 0 });
+                current_class = if has_edges { self.class(&action) } else { 0 };
+                current_index = index;
                 let Some(next) = self.next(state, action) else {
                     continue;
                 };
-                let to = self.add(worker, level, next, at, |fingerprint| {
-                    step_id(index, fingerprint)
-                });
-                if has_edges && to != at {
+
+                let via = |fingerprint| step_id(index, fingerprint);
+                let to = self.add(worker, level, next, number, via);
+                if has_edges && to != number {
                     worker.log.edges.push(Edge {
                         to,
-                        class: current.1,
+                        class: current_class,
                     });
                 }
-                if worker.own >= PUBLISH_EVERY {
+
+                if worker.cache.states >= PUBLISH_EVERY {
                     publish_states(worker, level);
-                    new += PUBLISH_EVERY;
+                    new_states += PUBLISH_EVERY;
                     // The table has a margin for a few hundred successors. A state with more is expanded again later.
-                    if new > 2 * PUBLISH_EVERY
-                        && level.totals.words() > level.known.visited.slots() as u64 / 5 * 4
-                    {
+                    if new_states > 2 * PUBLISH_EVERY && is_nearly_full(level) {
                         break;
                     }
                 }
             }
         }) {
-            worker.record_panic(
-                LastStep {
-                    parent: at,
-                    via: step_id(current.0, 0),
-                    ..last_step(level, at)
-                },
-                &panic,
-            );
-            worker.log.edges.extend(has_edges.then_some(Edge {
-                to: NONE,
-                class: current.1,
-            }));
+            let last = LastStep {
+                parent: number,
+                via: step_id(current_index, 0),
+                ..last_step(level, number)
+            };
+            worker.record_panic(last, &panic);
+            if has_edges {
+                worker.log.edges.push(Edge {
+                    to: NONE,
+                    class: current_class,
+                });
+            }
         }
+
+        // If the state must be expanded again, its steps must not count twice.
         if rest.len() > 0 {
-            worker.tally.generated = generated;
+            worker.tally.generated = generated_before;
             worker.log.edges.truncate(first_edge);
-            return None;
+            return false;
         }
+
         if has_edges {
-            worker.log.close(at, first_edge);
+            worker.log.close(number, first_edge);
         }
-        Some(())
+        true
     }
 
     /// Inserts and checks a state, unless it is known. Returns its number, or [`NONE`] if it is outside the boundary.
     #[inline]
     fn add(
         &self,
-        worker: &mut Worker<u64>,
-        level: &Level<2>,
+        worker: &mut Worker<Unpublished>,
+        level: &LevelContext<2>,
         state: M::State,
         parent: u32,
         via: impl Fn(u64) -> StepId,
@@ -265,6 +285,7 @@ impl<M: PlainModel> PlainSpace<'_, M> {
         if !self.is_within(&state) {
             return NONE;
         }
+
         worker.tally.generated += 1;
         let representative = self.representative_of(&state);
         let compared = representative.as_ref().unwrap_or(&state);
@@ -273,96 +294,155 @@ impl<M: PlainModel> PlainSpace<'_, M> {
             level.fail(error);
         }
 
-        let Some(at) = level.reserve(&mut worker.cursor) else {
+        let Some(number) = level.reserve(&mut worker.cursor) else {
             return NONE;
         };
-        if let Some(known) = level.known.insert(fingerprint, 0, &words(fingerprint), at) {
+        if let Some(known) = level
+            .known
+            .insert(fingerprint, 0, &words(fingerprint), number)
+        {
             return known;
         }
+
         worker.cursor.advance();
-        worker.own += 1;
-        level.known.records.link(at, parent, via(fingerprint).0);
+        worker.cache.states += 1;
+        level.known.records.link(number, parent, via(fingerprint).0);
         if !level.defers {
-            self.check(worker, level, at, &state);
+            self.check(worker, level, number, &state);
             if !level.is_last {
-                self.frontier.put(at, state);
+                self.frontier.put(number, state);
             }
         }
-        at
+        number
     }
 
     /// Evaluates the properties in a new state.
-    fn check(&self, worker: &mut Worker<u64>, level: &Level<2>, at: u32, state: &M::State) {
-        let findings = catch(|| self.findings(state, level.reported)).unwrap_or_else(|panic| {
-            worker.record_panic(
-                last_step(level, at),
-                &format!("a property panicked: {panic}"),
-            );
-            self.list.goals
-        });
-        level.set_goals(at, findings);
-        if findings & !self.list.goals != 0 {
-            worker.record(findings, &last_step(level, at));
+    fn check(
+        &self,
+        worker: &mut Worker<Unpublished>,
+        level: &LevelContext<2>,
+        number: u32,
+        state: &M::State,
+    ) {
+        let findings = match catch(|| self.findings(state, level.reported)) {
+            Ok(findings) => findings,
+            Err(panic) => {
+                let message = format!("a property panicked: {panic}");
+                worker.record_panic(last_step(level, number), &message);
+                // A goal that panics must not look like one that is missed.
+                self.list.goals
+            }
+        };
+
+        level.set_goals(number, findings);
+        if !findings.without(self.list.goals).is_empty() {
+            worker.record(findings, &last_step(level, number));
         }
     }
 
-    /// Returns the properties that a state violates or reaches, as a bit set, without those that are `reported`.
-    fn findings(&self, state: &M::State, reported: u64) -> u64 {
-        let open = self
-            .properties
-            .iter()
-            .enumerate()
-            .filter(|(at, _)| reported >> at & 1 == 0);
-        open.fold(0, |findings, (at, property)| {
-            let holds = watchdog::during(Call::Property(at), || {
+    /// Returns the properties that a state violates or reaches, except the `skipped`.
+    fn findings(&self, state: &M::State, skipped: PropertySet) -> PropertySet {
+        let mut findings = PropertySet::EMPTY;
+        for (index, property) in self.properties.iter().enumerate() {
+            if skipped.contains(index) {
+                continue;
+            }
+
+            let holds = watchdog::during(Call::Property(index), || {
                 (property.condition)(self.model, state)
             });
-            findings | u64::from(holds != (property.expectation == Expectation::Always)) << at
-        })
+            let is_found = if property.expectation == Expectation::Always {
+                !holds
+            } else {
+                holds
+            };
+            if is_found {
+                findings.insert(index);
+            }
+        }
+        findings
     }
 
     /// Computes a state again from its path. It must be in the same level as the end of `path`. Ends the search if the
     /// model no longer takes these steps.
     #[cold]
-    fn recompute(&self, level: &Level<2>, at: u32, path: &mut LastPath<M>) -> Option<M::State> {
-        let mut repeat = || {
-            let (mut ancestor, mut steps) = (at, Vec::new());
-            while ancestor != NONE && path.last().is_none_or(|(known, _)| *known != ancestor) {
-                path.pop();
-                let (parent, via) = level.known.predecessor(ancestor)?;
-                steps.extend(via.map(|via| (ancestor, StepId(via))));
-                ancestor = parent;
+    fn recompute(
+        &self,
+        level: &LevelContext<2>,
+        number: u32,
+        path: &mut LastPath<M>,
+    ) -> Option<M::State> {
+        match self.repeat_path(level, number, path) {
+            Ok(state) => Some(state),
+            Err(error) => {
+                level.fail(error);
+                None
             }
-            for (number, via) in steps.into_iter().rev() {
-                let next = match path.last() {
-                    Some((_, state)) => self.step(state, via).and_then(|(_, next)| next),
-                    None => self.initial.get(via.0 as usize).cloned(),
-                };
-                path.push((number, next.ok_or(Error::Changed)?));
+        }
+    }
+
+    /// Turns `path` into the path to the state with this number, and returns that state.
+    fn repeat_path(
+        &self,
+        level: &LevelContext<2>,
+        number: u32,
+        path: &mut LastPath<M>,
+    ) -> Result<M::State, Error> {
+        // Go back on both paths until they meet.
+        let mut ancestor = number;
+        let mut steps = Vec::new();
+        while ancestor != NONE && path.last().is_none_or(|(known, _)| *known != ancestor) {
+            path.pop();
+            let (parent, via) = level.known.predecessor(ancestor)?;
+            if let Some(via) = via {
+                steps.push((ancestor, StepId(via)));
             }
-            let (_, state) = &path[path.len() - 1];
-            let is_same = words(self.fingerprint(state)) == level.known.records.read(at);
-            is_same.then(|| state.clone()).ok_or(Error::Changed)
-        };
-        repeat().map_err(|error| level.fail(error)).ok()
+            ancestor = parent;
+        }
+
+        // Take the steps from there. The first one of a path is the index of an initial state.
+        for (reached, via) in steps.into_iter().rev() {
+            let next = match path.last() {
+                Some((_, state)) => self.step(state, via).and_then(|(_, next)| next),
+                None => self.initial.get(via.0 as usize).cloned(),
+            };
+            path.push((reached, next.ok_or(Error::Changed)?));
+        }
+
+        let (_, state) = &path[path.len() - 1];
+        if words(self.fingerprint(state)) != level.known.records.read(number) {
+            return Err(Error::Changed);
+        }
+        Ok(state.clone())
     }
 
     /// Returns the action of a step, and the next state unless the step panics.
     fn step(&self, state: &M::State, via: StepId) -> Option<(M::Action, Option<M::State>)> {
+        // Try the actions whose index fits first. The model may list them in another order now, so then try all.
         let actions = self.actions(state);
         let likely = actions
             .iter()
             .skip((via.0 & INDEX_MASK) as usize)
             .step_by(INDEX_MASK as usize + 1);
-        likely.chain(&actions).find_map(|action| {
+
+        for action in likely.chain(&actions) {
             let take = || {
                 self.next(state, action.clone())
                     .filter(|next| self.is_within(next))
             };
-            let next = catch(take).transpose()?.ok();
-            let fingerprint = next.as_ref().map_or(0, |next| self.fingerprint(next));
-            (step_id(via.0 as usize, fingerprint) == via).then(|| (action.clone(), next))
-        })
+            let (next, fingerprint) = match catch(take) {
+                Ok(Some(next)) => {
+                    let fingerprint = self.fingerprint(&next);
+                    (Some(next), fingerprint)
+                }
+                Ok(None) => continue,
+                Err(_) => (None, 0),
+            };
+            if step_id(via.0 as usize, fingerprint) == via {
+                return Some((action.clone(), next));
+            }
+        }
+        None
     }
 
     /// Tests that each action has the same result twice.
@@ -373,14 +453,15 @@ impl<M: PlainModel> PlainSpace<'_, M> {
                 continue;
             };
             if self.hasher.hash_one(&both[0]) != self.hasher.hash_one(&both[1]) {
-                let (action, state) = (format!("{action:?}"), format!("{state:?}"));
-                let results =
-                    both.map(|next| next.map_or("nothing".into(), |next| format!("{next:?}")));
-                self.error.get_or_init(|| Error::NotDeterministic {
-                    action,
-                    state,
-                    results,
-                });
+                let error = Error::NotDeterministic {
+                    action: format!("{action:?}"),
+                    state: format!("{state:?}"),
+                    results: both.map(|next| match next {
+                        Some(next) => format!("{next:?}"),
+                        None => "nothing".into(),
+                    }),
+                };
+                self.error.get_or_init(|| error);
             }
         }
     }
@@ -414,7 +495,7 @@ impl<M: PlainModel> PlainSpace<'_, M> {
     #[inline]
     fn representative_of(&self, state: &M::State) -> Option<M::State> {
         self.representative
-            .map(|of| watchdog::during(Call::Representative, || of(state)))
+            .map(|representative| watchdog::during(Call::Representative, || representative(state)))
     }
 
     #[inline]
@@ -424,29 +505,33 @@ impl<M: PlainModel> PlainSpace<'_, M> {
 }
 
 /// Returns the step that has led to a state of this level or the previous one.
-fn last_step(level: &Level<2>, at: u32) -> LastStep {
-    let (parent, via) = level.known.records.link_of(at);
+fn last_step(level: &LevelContext<2>, number: u32) -> LastStep {
+    let (parent, via) = level.known.records.link_of(number);
     LastStep {
-        fingerprint: from_words(level.known.records.read(at)),
+        fingerprint: from_words(level.known.records.read(number)),
         parent,
         via: StepId(via),
         panic: None,
     }
 }
 
-fn publish_states(worker: &mut Worker<u64>, level: &Level<2>) {
-    let states = std::mem::take(&mut worker.own);
+/// Returns whether the table has used up even the margins of the threads.
+fn is_nearly_full(level: &LevelContext<2>) -> bool {
+    level.totals.words() > level.known.visited.slots() as u64 / 5 * 4
+}
+
+/// Adds the thread's new states to the totals. If they may be on disk, they count only as words in the table.
+fn publish_states(worker: &mut Worker<Unpublished>, level: &LevelContext<2>) {
+    let states = std::mem::take(&mut worker.cache.states);
     if level.defers {
-        level.count_words(0, states)
+        level.count_words(0, states);
     } else {
-        level.count_words(states, 0)
+        level.count_words(states, 0);
     }
 }
 
-fn publish(worker: &mut Worker<u64>, level: &Level<2>) {
+/// Adds the thread's new states and its steps to the totals.
+fn publish(worker: &mut Worker<Unpublished>, level: &LevelContext<2>) {
     publish_states(worker, level);
-    level.totals.generated.fetch_add(
-        std::mem::take(&mut worker.tally.generated),
-        Ordering::Relaxed,
-    );
+    level.totals.take_steps(&mut worker.tally);
 }

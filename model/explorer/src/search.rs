@@ -1,179 +1,120 @@
 //! Breadth-first search: expands one level after another, with all threads, until no states are left or a limit is
 //! reached.
 //!
+//! The search knows a model only through the trait [`Space`], and a state only as `W` words. [`Search`] consists of
+//! parts that own their data and do not refer back to it. Its own methods say in which order things happen: this file has
+//! the loop over the levels, and three others have what happens in between and at the end.
+//!
 //! | modules | purpose |
 //! |---|---|
-//! | `space`, `worker` | the interface to a kind of model, and what its threads use |
-//! | `actors` | expanding the states of actors, which is the hot path |
-//! | `liveness` | properties of the state graph |
-//! | `known`, `candidate`, `fingerprint`, `cache`, `evaluator`, `tally` | parts of the hot path |
-//! | `capacity`, `spill` | growing the table of known states, and moving it to disk |
-//! | `checkpoint` | saving and resuming a search |
-//! | `result`, `path` | from numbers back to a report and its paths |
-//! | `distributed`, `partition` | one search by several processes |
+//! | `capacity`, `checkpoint`, `result` | methods of `Search`: making room, saving and resuming, the report |
+//! | `states`, `frontier`, `levels`, `findings`, `pool`, `tally`, `peers`, `limits` | the parts of `Search` |
+//! | `space`, `facts` | the interface to a kind of model |
+//! | `worker`, `known`, `candidate`, `partition` | what a model uses while its threads expand a level |
+//! | `liveness`, `growth`, `path` | properties of the state graph, fields without a bound, and stored paths |
+//! | `spill`, `binary` | the files of a search on disk, and of a checkpoint |
+//! | `distributed` | one search by several processes, each of which drives a `Search` |
 
-mod actors;
-mod cache;
+pub(crate) mod binary;
 pub(crate) mod candidate;
 mod capacity;
 mod checkpoint;
 #[cfg(feature = "distributed")]
-mod distributed;
-mod evaluator;
-pub(crate) mod fingerprint;
-mod known;
+pub(crate) mod distributed;
+pub(crate) mod facts;
+mod findings;
+mod frontier;
+pub(crate) mod growth;
+pub(crate) mod known;
+mod levels;
+mod limits;
 pub(crate) mod liveness;
 // Workers always refer to a partition, but only distributed explorations create one.
 #[cfg_attr(not(feature = "distributed"), expect(dead_code))]
-mod partition;
+pub(crate) mod partition;
 pub(crate) mod path;
+mod peers;
+mod pool;
 pub(crate) mod result;
 pub(crate) mod space;
 mod spill;
-mod tally;
+mod states;
+pub(crate) mod tally;
 pub(crate) mod worker;
 
 use std::ops::Range;
 use std::path::Path;
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::thread::ScopedJoinHandle;
 
 use parking_lot::Mutex;
 
-use self::actors::Caches;
-use self::candidate::LastStep;
 use self::capacity::min_slots;
-use self::known::Known;
+use self::facts::Facts;
+use self::findings::Findings;
+use self::frontier::{Frontier, count_states, split_into_units};
+use self::levels::Levels;
+pub(crate) use self::limits::PROGRESS_INTERVAL;
+use self::limits::{Clock, Due, Limits};
 use self::partition::Partition;
+use self::peers::Peers;
+use self::pool::Pool;
 use self::result::Numbered;
-use self::space::{Facts, Space};
-use self::spill::Files;
-use self::tally::Totals;
-use self::worker::{Level, Worker};
+use self::space::Space;
+use self::states::StateStore;
+use self::tally::{Counts, Totals};
+use self::worker::{LevelContext, Worker};
 use crate::api::error::Error;
-use crate::api::report::{Distribution, Level as Depth, Limit, Progress};
-use crate::api::settings::{Mode, Settings, Spill};
+use crate::api::report::{Limit, Progress};
+use crate::api::settings::Settings;
 use crate::memory;
 use crate::panics::{Print, catch};
 use crate::platform::{HAS_THREADS, Instant};
-use crate::store::chunks::Chunks;
-use crate::store::records::Records;
-use crate::store::visited::Visited;
 
-/// Maximum number of states that a thread takes at once.
-const UNIT_STATES: u32 = 256;
-/// Number of states at which liveness is first decided, and the factor from one decision to the next. So a search
-/// without end finds its violations too.
-const DECIDE_AT: (u64, u64) = (1 << 14, 8);
-/// Number of new states that count as a millisecond where there is no clock.
-const STATES_PER_MILLI: u64 = 50;
-/// Interval between progress reports.
-pub(crate) const PROGRESS_INTERVAL: Duration = Duration::from_millis(50);
+/// Number of states at which liveness is first decided. So a search without end finds its violations too.
+const FIRST_DECISION_STATES: u64 = 1 << 14;
+/// Factor by which the number of states must grow until liveness is decided again.
+const DECISION_FACTOR: u64 = 8;
 
-/// A running search.
-pub(crate) struct Search<'a, const W: usize, C = Caches<'a, W>> {
-    pub settings: &'a Settings<'a>,
-    pub space: &'a dyn Space<W, Cache = C>,
-    pub facts: Facts<'a>,
-    /// True if the table has the number of each state, and all states are kept.
-    pub exact: bool,
-    pub visited: Visited,
-    pub records: Records<W>,
-    pub workers: Vec<Worker<C>>,
-    pub frontier: Vec<Range<u32>>,
-    /// Ranges of the numbers of all states found so far. Only kept in exact mode.
-    pub all: Vec<Range<u32>>,
-    pub depth: u32,
-    pub levels: Vec<Depth>,
-    pub totals: Totals,
-    pub first_depths: Vec<Option<u32>>,
-    /// Last step to the discovery of each property. One more place after those of the properties is for a panic.
-    pub found: Vec<Option<LastStep>>,
-    /// Bit set of the properties that have a discovery in any process, by their places in `found`.
-    pub reported: u64,
-    /// Bit set of the liveness goals that each state meets. Empty if there are none.
-    pub goals: Chunks<AtomicU64>,
-    /// States of the level that is being expanded.
-    pub last_level: Vec<Range<u32>>,
-    /// Time at which a thread last looked at the limits, in milliseconds since the start.
-    pub last_look: AtomicU64,
-    /// Limit that a thread has noticed since the last pause.
-    pub noticed: OnceLock<Limit>,
-    /// Number of states and steps before the current level.
-    pub level_before: (u64, u64),
-    /// Time of the last checkpoint, or of the start if there is none.
-    pub last_checkpoint: Instant,
-    /// Files on disk, if spilling is enabled.
-    pub files: Option<Files>,
-    /// Progress of the other processes, as of the last synchronization.
-    pub others: Others,
-    /// Statistics of all processes. Empty unless the exploration is distributed.
-    pub distribution: Distribution,
-    pub limit: Option<Limit>,
-    /// True if states were lost because the search ran out of 32-bit state numbers.
-    pub is_full: bool,
-    /// States below this number were already compared with the fingerprints on disk, to see whether they are new.
-    pub resolved_to: u32,
-    pub peak_bytes: usize,
-    /// Memory of all thread caches, as of the last pause.
-    pub bytes_of_threads: usize,
-    pub start: Instant,
+/// A running search. It stores `W` words for each state, and a cache of type `C` for each thread.
+pub(crate) struct Search<'a, const W: usize, C> {
+    settings: &'a Settings<'a>,
+    space: &'a dyn Space<W, Cache = C>,
+    facts: Facts<'a>,
+
+    states: StateStore<W>,
+    frontier: Frontier,
+    levels: Levels,
+    findings: Findings,
+    pool: Pool<C>,
+    totals: Totals,
+    peers: Peers,
+    limits: Limits,
+    clock: Clock,
 }
 
 /// Function that exchanges messages with other processes while the workers expand states. Returns whether they must pause.
-pub(crate) type Pump<'p, S> = &'p mut dyn FnMut(&S) -> Result<bool, Error>;
+type Pump<'p, S> = &'p mut dyn FnMut(&S) -> Result<bool, Error>;
 
-/// Progress of the other processes in a distributed exploration.
-#[derive(Default)]
-pub(crate) struct Others {
-    pub count: u64,
-    /// Number of states and number of steps of all other processes, as of the last synchronization.
-    pub did: (u64, u64),
-    /// Number of states of this process, as of the last synchronization. Since then, each other process is assumed to
-    /// have found as many new states as this one.
-    pub states_here: u64,
-}
-
+/// The loop over the levels.
 impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
     pub fn new(settings: &'a Settings<'a>, space: &'a dyn Space<W, Cache = C>) -> Self {
         let facts = space.facts();
-        let exact =
-            facts.properties.goals != 0 || (settings.mode == Mode::Exact && !facts.needs_steps);
-        let workers = (0..settings.threads)
-            .map(|_| Worker::new(facts, space.cache()))
-            .collect();
+        let slots = min_slots(settings.threads).max(2 * facts.initial_states);
+
         Search {
-            exact,
-            visited: Visited::new(min_slots(settings.threads).max(2 * facts.initial_states)),
-            records: Records::new(!exact || facts.needs_steps, exact && facts.symmetry > 1),
-            workers,
-            frontier: Vec::new(),
-            all: Vec::new(),
-            depth: 0,
-            levels: Vec::new(),
-            totals: Totals::default(),
-            first_depths: vec![None; facts.kinds.len()],
-            found: vec![None; facts.properties.count + 1],
-            reported: 0,
-            goals: Chunks::new(),
-            last_level: Vec::new(),
-            last_look: AtomicU64::new(0),
-            noticed: OnceLock::new(),
-            level_before: (0, 0),
-            last_checkpoint: Instant::now(),
-            distribution: Distribution::default(),
-            files: None,
-            others: Others::default(),
-            limit: None,
-            is_full: false,
-            resolved_to: 0,
-            peak_bytes: 0,
-            bytes_of_threads: 0,
-            start: Instant::now(),
             settings,
             space,
             facts,
+            pool: Pool::new(settings.threads, facts, || space.cache()),
+            states: StateStore::new(facts, settings.mode, slots),
+            frontier: Frontier::default(),
+            levels: Levels::new(facts.kinds.len()),
+            findings: Findings::new(facts.properties),
+            totals: Totals::default(),
+            peers: Peers::default(),
+            limits: Limits::default(),
+            clock: Clock::new(Instant::now()),
         }
     }
 
@@ -182,29 +123,28 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
         let Search {
             settings,
             space,
-            start,
+            facts,
             ..
         } = self;
+        let start = self.clock.start();
         let is_unchecked = settings.resume.is_some() && !self.trusts_checkpoint();
-        let goals = self.facts.properties.goals;
         let report = self.run_from(settings.resume.as_deref())?;
 
         // The old states may be those of another model. A path to a violation of safety is replayed on this one. But
         // that no state is left, or that a goal is never reached, depends on all old states.
-        let rests_on_old_states = report.limit.is_none()
-            || report
-                .discoveries
-                .iter()
-                .any(|found| goals >> found.property & 1 == 1);
+        let goals = facts.properties.goals;
+        let violates_liveness = report
+            .discoveries
+            .iter()
+            .any(|found| goals.contains(found.property));
+        let rests_on_old_states = report.limit.is_none() || violates_liveness;
         if !is_unchecked || !rests_on_old_states {
             return Ok(report);
         }
 
         space.free_memory();
-        let again = Search {
-            start,
-            ..Search::new(settings, space)
-        };
+        let mut again = Search::new(settings, space);
+        again.clock = Clock::new(start);
         Ok(Numbered {
             is_repeated: true,
             ..again.run_from(None)?
@@ -213,406 +153,365 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
 
     /// Searches from the checkpoint in a directory, or from the initial states.
     fn run_from(mut self, checkpoint: Option<&Path>) -> Result<Numbered, Error> {
-        if let Some(Spill { directory, .. }) = &self.settings.spill {
-            let files =
-                Files::create(directory).map_err(|error| Error::spill(directory, &error))?;
-            self.files = Some(files);
+        if let Some(spill) = &self.settings.spill {
+            self.states.allow_spill(&spill.directory)?;
         }
-        let mut left = if let Some(directory) = checkpoint {
+        let remaining = if let Some(directory) = checkpoint {
             self.load(directory)?
         } else {
             self.begin();
             Vec::new()
         };
-        let mut decide_at = DECIDE_AT.0;
-        loop {
-            if let Some(error) = self.error() {
-                return Err(error);
-            }
-            if left.is_empty() {
-                if self.counts().0 >= decide_at
-                    && !self.settings.keeps_going
-                    && !self.frontier.is_empty()
-                {
-                    decide_at = self.counts().0 * DECIDE_AT.1;
-                    self.limit =
-                        self.limit
-                            .or(self.decide()?.discoveries.first().map(|_| Limit::Violation));
-                }
-                left = self
-                    .next_level(!self.frontier.is_empty())
-                    .unwrap_or_default();
-            }
-            if left.is_empty() || self.limit.is_some() {
-                break;
-            }
-            left = self.expand_level(left)?;
+
+        let remaining = self.explore(remaining)?;
+        if remaining.is_empty() && self.frontier.is_empty() {
+            self.limits.note_exhausted();
         }
-        if left.is_empty() && self.frontier.is_empty() && !self.is_full {
-            // If nothing was left when the limit was reached, the exploration is complete.
-            self.limit = None;
-        }
-        if let Some(directory) = self
-            .settings
-            .checkpoint
-            .as_ref()
-            .filter(|_| self.limit.is_some())
+        if let Some((directory, _)) = &self.settings.checkpoint
+            && self.limits.is_reached()
         {
-            self.save(&directory.0, &left)?;
+            self.save(directory, &remaining)?;
         }
+
         // Properties that were violated or reached in an unfinished level are reported too.
-        self.resolve()?;
-        self.collect();
-        self.error().map_or(Ok(()), Err)?;
+        self.resolve_deferred()?;
+        self.collect_findings();
+        self.check_model()?;
+
+        let deepest = self.deepest_paths()?;
         let mut found = Numbered {
-            deepest: self.deepest()?,
-            ..self.decide()?
+            deepest,
+            ..self.decide_liveness()?
         };
         found.discoveries.splice(..0, self.discoveries()?);
-        Ok(self.report(found))
-    }
-
-    /// Starts the next level, if it `has_states` in any process. Returns the states to expand here, or `None` if the
-    /// search is over.
-    pub fn next_level(&mut self, has_states: bool) -> Option<Vec<Range<u32>>> {
-        let properties = self.facts.properties;
-        let is_violated = self.reported & (properties.always | 1 << properties.count) != 0;
-        let is_deep = self.settings.max_depth.is_some_and(|max| self.depth >= max)
-            || self
-                .settings
-                .enough_states
-                .is_some_and(|enough| self.counts().0 >= enough);
-        self.limit = self
-            .limit
-            .or((is_violated && !self.settings.keeps_going).then_some(Limit::Violation));
-        self.limit = self
-            .limit
-            .or((has_states && is_deep).then_some(Limit::Depth));
-        if self.limit.is_some() || !has_states {
-            return None;
-        }
-        self.depth += 1;
-        self.level_before = self.counts();
-        self.last_level = split(&std::mem::take(&mut self.frontier));
-        Some(self.last_level.clone())
+        Ok(self.report(found, &self.pool.gathered().tally))
     }
 
     /// Inserts and checks the initial states.
-    pub fn begin(&mut self) {
+    fn begin(&mut self) {
         self.with_level(&[], None, |search, workers, level| {
-            search.space.begin(&mut workers[0], level)
+            search.space.begin(&mut workers[0], level);
         });
         self.end_level();
     }
 
-    /// Returns the first error that was found in the model, if any.
-    pub fn error(&self) -> Option<Error> {
-        self.facts.error.get().cloned()
-    }
+    /// Expands the `remaining` states of the current level, and then one level after another. Returns the states that
+    /// a limit has left unexpanded in the last one.
+    fn explore(&mut self, mut remaining: Vec<Range<u32>>) -> Result<Vec<Range<u32>>, Error> {
+        let mut next_decision = FIRST_DECISION_STATES;
+        loop {
+            self.check_model()?;
 
-    /// Runs a thread's work. A panic that was not caught elsewhere ends the exploration with an error.
-    pub fn work(&self, level: &Level<W>, work: impl FnOnce()) {
-        if self.settings.timeout.is_some() {
-            self.settings.watchdog.add_thread();
+            if remaining.is_empty() {
+                let states = self.counts().states;
+                let has_states = !self.frontier.is_empty();
+                if states >= next_decision && has_states && !self.settings.keeps_going {
+                    next_decision = states * DECISION_FACTOR;
+                    if !self.decide_liveness()?.discoveries.is_empty() {
+                        self.limits.reach(Limit::Violation);
+                    }
+                }
+                remaining = self.next_level(has_states).unwrap_or_default();
+            }
+
+            if remaining.is_empty() || self.limits.is_reached() {
+                return Ok(remaining);
+            }
+            remaining = self.expand_level(remaining)?;
         }
-        let _printing = HAS_THREADS.then(|| Print::Once.set());
-        catch(work).unwrap_or_else(|panic| level.fail(Error::Panicked(panic)));
     }
 
-    pub fn known(&self) -> Known<'_, W> {
-        let symmetric = self.facts.symmetry > 1;
-        Known {
-            visited: &self.visited,
-            records: &self.records,
-            exact: self.exact,
-            symmetric,
+    /// Starts the next level, if it `has_states` in any process. Returns the states to expand here, or `None` if the
+    /// search is over.
+    fn next_level(&mut self, has_states: bool) -> Option<Vec<Range<u32>>> {
+        let settings = self.settings;
+        let is_violated = self
+            .facts
+            .properties
+            .has_violation(self.findings.reported());
+        if is_violated && !settings.keeps_going {
+            self.limits.reach(Limit::Violation);
         }
-    }
 
-    /// Calls `work` with the workers, and with what they share while they expand `units`.
-    pub fn with_level<T>(
-        &mut self,
-        units: &[Range<u32>],
-        partition: Option<&Partition<W>>,
-        work: impl FnOnce(&Self, &mut [Worker<C>], &Level<W>) -> T,
-    ) -> T {
-        let mut workers = std::mem::take(&mut self.workers);
-        let level = Level {
-            facts: self.facts,
-            known: self.known(),
-            goals: &self.goals,
-            reported: self.reported,
-            units,
-            next_unit: AtomicUsize::new(0),
-            left: Mutex::default(),
-            pause: AtomicBool::new(false),
-            must_pause: &|| self.must_pause(),
-            is_last: self.settings.max_depth == Some(self.depth),
-            totals: &self.totals,
-            max_words: self.max_words(),
-            is_full: AtomicBool::new(false),
-            defers: self.files.as_ref().is_some_and(Files::defers),
-            partition,
-        };
-        let result = work(self, &mut workers, &level);
-        self.is_full |= level.is_full.into_inner();
-        self.workers = workers;
-        result
+        let counts = self.counts();
+        let is_deep_enough = settings
+            .max_depth
+            .is_some_and(|max| self.levels.depth() >= max);
+        let is_large_enough = settings
+            .enough_states
+            .is_some_and(|enough| counts.states >= enough);
+        if has_states && (is_deep_enough || is_large_enough) {
+            self.limits.reach(Limit::Depth);
+        }
+
+        if self.limits.is_reached() || !has_states {
+            return None;
+        }
+        self.levels.begin(counts);
+        Some(self.frontier.advance())
     }
 
     /// Expands the rest of a level, until it is finished or a limit is reached. Grows the table and writes
     /// checkpoints in between. Returns the states that are left.
-    pub fn expand_level(&mut self, mut left: Vec<Range<u32>>) -> Result<Vec<Range<u32>>, Error> {
-        while !left.is_empty() {
-            if self.limit.is_none() {
+    fn expand_level(&mut self, mut remaining: Vec<Range<u32>>) -> Result<Vec<Range<u32>>, Error> {
+        while !remaining.is_empty() {
+            if !self.limits.is_reached() {
                 self.make_room()?;
             }
-            if self.limit.is_some() || self.error().is_some() {
-                return Ok(left);
+            if self.limits.is_reached() || self.has_error() {
+                return Ok(remaining);
             }
-            left = self.expand(&left, None)?;
-            if self.limit == Some(Limit::Memory) && self.can_spill() {
-                self.limit = None;
+
+            remaining = self.expand_until_pause(&remaining, None, None)?;
+
+            if self.can_continue_on_disk() {
+                self.limits.set(None);
                 self.spill_table()?;
             }
-            if let Some(directory) = self.due_checkpoint().filter(|_| self.limit.is_none()) {
-                self.save(directory, &left)?;
+            if let Some(directory) = self.due_checkpoint()
+                && !self.limits.is_reached()
+            {
+                self.save(directory, &remaining)?;
             }
         }
-        self.resolve()?;
-        self.end_level();
-        self.spill_links(self.first_needed_state())?;
-        if self.limit == Some(Limit::Memory) && self.can_spill() {
-            // Memory that only this level needed is free now.
-            self.limit = self.reached_limit();
-        }
-        Ok(left)
-    }
 
-    /// Returns the directory for checkpoints if one is due, and this process explores alone.
-    fn due_checkpoint(&self) -> Option<&'a Path> {
-        let (directory, every) = self
-            .settings
-            .checkpoint
-            .as_ref()
-            .filter(|_| self.settings.cluster.is_none())?;
-        (self.last_checkpoint.elapsed() >= *every).then_some(directory)
+        self.resolve_deferred()?;
+        self.end_level();
+        self.states.spill_links(self.first_needed_state())?;
+        if self.can_continue_on_disk() {
+            // Memory that only this level needed is free now.
+            self.limits.set(self.current_limit());
+        }
+        Ok(remaining)
     }
 
     /// Finishes a level: counts it, and makes its new states the frontier.
-    pub fn end_level(&mut self) {
-        self.collect();
-        for (first, taken) in self
-            .first_depths
-            .iter_mut()
-            .zip(&self.workers[0].tally.taken)
-        {
-            *first = first.or((*taken > 0).then_some(self.depth));
-        }
-        self.next_frontier();
-        let (before, after) = (self.level_before, self.counts());
-        let (states, generated) = (after.0 - before.0, after.1 - before.1);
-        if generated > 0 {
-            self.levels.push(Depth {
-                depth: self.depth,
-                states,
-                generated,
-            });
-        }
+    fn end_level(&mut self) {
+        self.collect_findings();
+        self.levels
+            .finish(self.counts(), &self.pool.gathered().tally);
+
+        let mut found = self.states.take_confirmed();
+        found.extend(self.pool.take_found());
+        found.sort_unstable_by_key(|range| range.start);
+        self.frontier.set_next(found);
+        self.states
+            .end_level(self.frontier.next(), self.first_needed_state());
     }
 
-    /// Returns the numbers of states and of steps, in all processes together.
-    pub fn counts(&self) -> (u64, u64) {
-        let (states, steps) = self.totals.counts();
-        (states + self.others.did.0, steps + self.others.did.1)
-    }
-
-    /// Replaces the frontier by the new states of this level.
-    pub fn next_frontier(&mut self) {
-        self.frontier = self.take_confirmed();
-        self.frontier.extend(
-            self.workers
-                .iter_mut()
-                .flat_map(|worker| worker.cursor.take()),
-        );
-        self.frontier.sort_unstable_by_key(|range| range.start);
-        if self.exact {
-            self.all.extend(self.frontier.iter().cloned());
-        } else {
-            self.records.forget_below(self.first_needed_state());
-        }
+    /// Collects the findings of all threads. For each property, the one with the lowest fingerprint is kept.
+    fn collect_findings(&mut self) {
+        let worker = self.pool.gather();
+        self.findings
+            .take_from(&mut worker.found, self.facts.properties.goals);
     }
 
     /// Returns the lowest number of a state that will still be expanded or found.
     fn first_needed_state(&self) -> u32 {
+        let Some(first) = self.frontier.next().first() else {
+            return 0;
+        };
         // A thread that found nothing in this level may still assign numbers from an older block.
-        let floors = self.workers.iter().map(|worker| worker.cursor.floor());
-        let first = self.frontier.first().map(|range| range.start);
-        first.map_or(0, |first| floors.fold(first, u32::min))
+        self.pool.lowest_free_numbers().fold(first.start, u32::min)
     }
 
-    /// Moves the results of all threads to the first worker.
-    pub fn gather(&mut self) {
-        let (first, others) = self.workers.split_at_mut(1);
-        for other in others {
-            first[0].absorb(other);
-        }
+    /// Returns the numbers of all states, level by level. Only for an exact store.
+    fn all_states(&self) -> Vec<Range<u32>> {
+        let finished_levels = self.states.kept().iter().cloned();
+        finished_levels.chain(self.pool.found()).collect()
     }
+}
 
-    /// Collects the findings of all threads. For each property, the one with the lowest fingerprint is kept.
-    pub fn collect(&mut self) {
-        self.gather();
-        for (at, found) in self.workers[0].found.iter_mut().enumerate() {
-            if let Some(last) = found
-                .take()
-                .filter(|_| (self.reported | self.facts.properties.goals) >> at & 1 == 0)
-            {
-                self.found[at] = Some(last);
-                self.reported |= 1 << at;
-            }
-        }
-    }
-
-    /// Expands these ranges until they are finished, or a pause is requested. Returns what is left.
-    pub fn expand(
+/// The threads.
+impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
+    /// Expands `units` until they are finished, or a pause is requested. Returns what is left. Only a distributed search
+    /// has a `partition` and a `pump`.
+    fn expand_until_pause(
         &mut self,
         units: &[Range<u32>],
-        others: Option<(&Partition<W>, Pump<Self>)>,
+        partition: Option<&Partition<W>>,
+        pump: Option<Pump<Self>>,
     ) -> Result<Vec<Range<u32>>, Error> {
-        let (partition, pump) = others.unzip();
-        let left = self.with_level(units, partition, |search, workers, level| {
-            let threads = if HAS_THREADS && states(units) >= search.facts.parallel_min {
-                workers.len()
-            } else {
-                1
-            };
+        let is_parallel = HAS_THREADS && count_states(units) >= self.facts.parallel_min;
+        let threads = if is_parallel {
+            self.settings.threads
+        } else {
+            1
+        };
+
+        let remaining = self.with_level(units, partition, |search, workers, level| {
             search.run_threads(&mut workers[..threads.min(units.len())], level, pump)?;
-            let next = level.next_unit.load(Ordering::Relaxed).min(units.len());
-            Ok([&level.left.lock(), &units[next..]].concat())
+            Ok(level.remaining())
         })?;
-        let noticed = self.noticed.take();
-        self.limit = self
-            .is_full
-            .then_some(Limit::States)
-            .or(noticed)
-            .or_else(|| self.reached_limit());
-        Ok(split(&left))
+
+        let limit = self.limits.take_noticed().or_else(|| self.current_limit());
+        self.limits.set(limit);
+        Ok(split_into_units(&remaining))
+    }
+
+    /// Calls `work` with the workers, and with what they share while they expand `units`.
+    fn with_level<T>(
+        &mut self,
+        units: &[Range<u32>],
+        partition: Option<&Partition<W>>,
+        work: impl FnOnce(&Self, &mut [Worker<C>], &LevelContext<W>) -> T,
+    ) -> T {
+        let mut workers = self.pool.lend();
+        let level = LevelContext {
+            facts: self.facts,
+            known: self.states.known(),
+            goals: self.states.goals(),
+            reported: self.findings.reported(),
+            units,
+            next_unit: AtomicUsize::new(0),
+            unfinished: Mutex::default(),
+            pause: AtomicBool::new(false),
+            must_pause: &|| self.must_pause(),
+            is_last: self.settings.max_depth == Some(self.levels.depth()),
+            totals: &self.totals,
+            max_words: self.max_words(),
+            is_full: AtomicBool::new(false),
+            defers: self.states.defers(),
+            partition,
+        };
+
+        let result = work(self, &mut workers, &level);
+
+        if level.is_full.into_inner() {
+            self.limits.note_lost_states();
+        }
+        self.pool.take_back(workers);
+        result
     }
 
     /// Runs each worker on a thread. The current thread is one of them, unless it has to `pump`.
     fn run_threads(
         &self,
         workers: &mut [Worker<C>],
-        level: &Level<W>,
+        level: &LevelContext<W>,
         pump: Option<Pump<Self>>,
     ) -> Result<(), Error> {
-        let run = |worker| self.work(level, || self.space.expand(worker, level));
+        let run = |worker| self.guard(level, || self.space.expand(worker, level));
         let (here, elsewhere) = workers.split_at_mut(usize::from(pump.is_none()));
+
         std::thread::scope(|scope| {
-            let threads: Vec<_> = elsewhere
-                .iter_mut()
-                .map(|worker| scope.spawn(|| run(worker)))
-                .collect();
-            here.iter_mut().for_each(run);
-            let Some(pump) = pump else { return Ok(()) };
-            while !threads
-                .iter()
-                .all(std::thread::ScopedJoinHandle::is_finished)
-            {
-                let pauses = pump(self);
-                level
-                    .pause
-                    .fetch_or(pauses != Ok(false) || self.must_pause(), Ordering::Relaxed);
-                pauses?;
+            let mut threads = Vec::new();
+            for worker in elsewhere {
+                threads.push(scope.spawn(|| run(worker)));
+            }
+
+            let Some(pump) = pump else {
+                run(&mut here[0]);
+                return Ok(());
+            };
+            while !threads.iter().all(ScopedJoinHandle::is_finished) {
+                // After an error, the threads must pause too, because the scope waits for them.
+                let asks_for_pause = pump(self);
+                if asks_for_pause != Ok(false) || self.must_pause() {
+                    level.pause.store(true, Ordering::Relaxed);
+                }
+                asks_for_pause?;
             }
             Ok(())
         })
     }
 
+    /// Runs a thread's work. A panic that was not caught elsewhere ends the exploration with an error.
+    fn guard(&self, level: &LevelContext<W>, work: impl FnOnce()) {
+        if self.settings.timeout.is_some() {
+            self.settings.watchdog.add_thread();
+        }
+
+        let _printing = HAS_THREADS.then(|| Print::Once.set());
+        if let Err(panic) = catch(work) {
+            level.fail(Error::Panicked(panic));
+        }
+    }
+}
+
+/// The reasons to pause or to stop.
+impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
     /// Returns whether there is a reason to pause, and reports the progress. Threads call this after every few states. It
     /// does something only once in a millisecond.
     fn must_pause(&self) -> bool {
-        let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        let now = if HAS_THREADS {
-            millis(self.start.elapsed())
-        } else {
-            self.counts().0 / STATES_PER_MILLI
-        };
-        if now <= self.last_look.load(Ordering::Relaxed) {
+        let due = self.clock.due(|| self.counts().states);
+        if due == Due::Nothing {
             return false;
         }
-        let (before, mut limit) = (
-            self.last_look.fetch_max(now, Ordering::Relaxed),
-            self.reached_limit(),
-        );
-        if now / millis(PROGRESS_INTERVAL) > before / millis(PROGRESS_INTERVAL) {
+
+        let mut limit = self.current_limit();
+        if due == Due::LimitsAndProgress {
             self.settings.show(&self.progress());
-            // The allocator may keep what was freed when the search moved to disk.
-            let max = self
+            if self.is_process_too_large() {
+                limit.get_or_insert(Limit::Memory);
+            }
+        }
+
+        if let Some(limit) = limit {
+            self.limits.notice(limit);
+            return true;
+        }
+        self.due_checkpoint().is_some() || self.has_error()
+    }
+
+    /// Returns the limit that the search exceeds now, if any.
+    fn current_limit(&self) -> Option<Limit> {
+        let states = self.peers.estimate_states(self.totals.counts());
+        let limit = self.settings.reached_limit(self.clock.start(), states);
+        if limit.is_none() && self.is_out_of_memory() {
+            return Some(Limit::Memory);
+        }
+        limit
+    }
+
+    /// Returns whether the whole process uses too much memory. Once the search has moved to disk, that cannot be told,
+    /// because the allocator may keep what was freed.
+    fn is_process_too_large(&self) -> bool {
+        !self.states.defers()
+            && self
                 .settings
                 .max_resident
-                .filter(|_| !self.files.as_ref().is_some_and(Files::defers));
-            limit = limit.or(max
-                .filter(|max| memory::current() >= *max)
-                .map(|_| Limit::Memory));
+                .is_some_and(|max| memory::current() >= max)
+    }
+
+    fn can_continue_on_disk(&self) -> bool {
+        self.limits.reached() == Some(Limit::Memory) && self.states.can_spill()
+    }
+
+    /// Returns the directory for checkpoints if one is due, and this process explores alone.
+    fn due_checkpoint(&self) -> Option<&'a Path> {
+        let (directory, interval) = self.settings.checkpoint.as_ref()?;
+        let is_due = self.settings.cluster.is_none() && self.clock.since_checkpoint() >= *interval;
+        is_due.then_some(directory)
+    }
+
+    fn has_error(&self) -> bool {
+        self.facts.error.get().is_some()
+    }
+
+    /// Returns the first error that was found in the model, if there is one.
+    fn check_model(&self) -> Result<(), Error> {
+        match self.facts.error.get() {
+            Some(error) => Err(error.clone()),
+            None => Ok(()),
         }
-        let is_limited = limit
-            .map(|limit| self.noticed.get_or_init(|| limit))
-            .is_some();
-        is_limited || self.due_checkpoint().is_some() || self.facts.error.get().is_some()
     }
 
-    /// Returns the limit that is reached, if any.
-    pub fn reached_limit(&self) -> Option<Limit> {
-        let settings = self.settings;
-        let new = self
-            .totals
-            .counts()
-            .0
-            .saturating_sub(self.others.states_here);
-        let states = self.counts().0 + new * self.others.count;
-        let is_full = || settings.max_memory.is_some_and(|max| self.bytes() >= max);
-        settings
-            .reached_limit(self.start, states)
-            .or_else(|| is_full().then_some(Limit::Memory))
+    /// Returns the counts of all processes together.
+    fn counts(&self) -> Counts {
+        self.peers.total(self.totals.counts())
     }
 
-    pub fn progress(&self) -> Progress {
-        let (states, generated) = self.counts();
-        let is_finished = self
-            .levels
-            .last()
-            .is_some_and(|level| level.depth == self.depth);
+    fn progress(&self) -> Progress {
+        let counts = self.counts();
         Progress {
-            states,
-            generated,
-            depth: self.depth,
-            frontier: if is_finished {
-                0
-            } else {
-                states - self.level_before.0
-            },
+            states: counts.states,
+            generated: counts.steps,
+            depth: self.levels.depth(),
+            frontier: self.levels.states_in_progress(counts.states),
             bytes: self.bytes(),
-            elapsed: self.start.elapsed(),
+            elapsed: self.clock.start().elapsed(),
             ..self.space.sizes()
         }
     }
-}
-
-/// Splits ranges into parts of at most [`UNIT_STATES`] states.
-pub(crate) fn split(ranges: &[Range<u32>]) -> Vec<Range<u32>> {
-    let parts = |&Range { start, end }: &Range<u32>| {
-        (start..end)
-            .step_by(UNIT_STATES as usize)
-            .map(move |start| start..end.min(start.saturating_add(UNIT_STATES)))
-    };
-    ranges.iter().flat_map(parts).collect()
-}
-
-/// Returns the number of states in these ranges.
-pub(crate) fn states(ranges: &[Range<u32>]) -> u64 {
-    ranges
-        .iter()
-        .map(|range| u64::from(range.end - range.start))
-        .sum()
 }

@@ -11,10 +11,10 @@ use foldhash::quality::FixedState;
 use crate::api::explorer::Explorable;
 use crate::api::report::{Discovery, Limit, Report};
 use crate::api::settings::Settings;
-use crate::compile::property::PropertyList;
 use crate::panics::catch;
 use crate::platform::Instant;
 use crate::search::PROGRESS_INTERVAL;
+use crate::search::facts::PropertyList;
 use crate::search::result::{Numbered, NumberedDiscovery};
 use crate::store::hash::Random;
 

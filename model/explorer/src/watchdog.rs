@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::api::report::Claim;
 use crate::platform::HAS_THREADS;
 
 /// Time that one call may still take after the timeout, in addition to a tenth of the timeout.
@@ -20,6 +19,9 @@ const GRACE: Duration = Duration::from_secs(3);
 const LOOKS: u32 = 10;
 /// Exit code of the verdict `ERROR`.
 const EXIT_CODE: i32 = 70;
+
+/// The bits of an [`ACTIVITY`] that hold the code of the running call.
+const CODE_MASK: u64 = 0xffff;
 
 /// Number of explorations with a timeout in this process. Without one, calls are not recorded.
 static WATCHING: AtomicUsize = AtomicUsize::new(0);
@@ -56,9 +58,18 @@ const NAMES: [&str; 8] = [
     "`representative`",
 ];
 
-/// The threads of one exploration, each with its activity at the last look, and the number of looks without a change.
+/// The threads of one exploration.
 #[derive(Default)]
-pub(crate) struct Watchdog(Mutex<Vec<(Weak<AtomicU64>, u64, u32)>>);
+pub(crate) struct Watchdog(Mutex<Vec<WatchedThread>>);
+
+struct WatchedThread {
+    /// The thread's [`ACTIVITY`], as long as it runs.
+    activity: Weak<AtomicU64>,
+    /// Its value at the last look.
+    last_seen: u64,
+    /// Number of looks since it last changed.
+    unchanged_looks: u32,
+}
 
 impl Call {
     #[inline]
@@ -72,7 +83,7 @@ impl Call {
             Call::Timer => 6,
             Call::Random => 7,
             Call::Representative => 8,
-            Call::Property(at) => (1 + NAMES.len() + at) as u64,
+            Call::Property(index) => (1 + NAMES.len() + index) as u64,
         }
     }
 }
@@ -98,17 +109,23 @@ fn record(code: u64) -> u64 {
     ACTIVITY.with_borrow(|activity| {
         let Some(activity) = activity else { return 0 };
         let before = activity.load(Ordering::Relaxed);
-        activity.store((before | 0xffff) + 1 + code, Ordering::Relaxed);
-        before & 0xffff
+        // Adding 1 to the full mask clears the old code, and counts one more call.
+        activity.store((before | CODE_MASK) + 1 + code, Ordering::Relaxed);
+        before & CODE_MASK
     })
 }
 
 impl Watchdog {
     /// Watches the current thread from now on.
     pub fn add_thread(&self) {
-        let (activity, mut threads) = (Arc::default(), self.0.lock());
-        threads.retain(|(activity, ..)| activity.strong_count() > 0);
-        threads.push((Arc::downgrade(&activity), 0, 0));
+        let activity = Arc::default();
+        let mut threads = self.0.lock();
+        threads.retain(|thread| thread.activity.strong_count() > 0);
+        threads.push(WatchedThread {
+            activity: Arc::downgrade(&activity),
+            last_seen: 0,
+            unchanged_looks: 0,
+        });
         ACTIVITY.set(Some(activity));
     }
 
@@ -116,15 +133,18 @@ impl Watchdog {
     pub fn guard<T>(
         &self,
         timeout: Option<Duration>,
-        properties: &[(&str, Claim)],
+        properties: &[&str],
         run: impl FnOnce() -> T,
     ) -> T {
         let Some(timeout) = timeout.filter(|_| HAS_THREADS) else {
             return run();
         };
+
         self.add_thread();
         WATCHING.fetch_add(1, Ordering::Relaxed);
+
         std::thread::scope(|scope| {
+            // The sender is dropped when `run` ends, and that wakes the watching thread.
             let (_running, ended) = mpsc::channel::<()>();
             scope.spawn(move || {
                 let mut wait = timeout;
@@ -138,31 +158,26 @@ impl Watchdog {
         })
     }
 
-    fn look(&self, properties: &[(&str, Claim)]) {
-        for (activity, last, looks) in &mut *self.0.lock() {
-            let now = activity
+    /// Looks at each thread, and ends the process if one has been in the same call for too long.
+    fn look(&self, properties: &[&str]) {
+        for thread in &mut *self.0.lock() {
+            let activity = thread
+                .activity
                 .upgrade()
                 .map_or(0, |activity| activity.load(Ordering::Relaxed));
-            *looks = if std::mem::replace(last, now) == now {
-                *looks + 1
+            if activity == thread.last_seen {
+                thread.unchanged_looks += 1;
             } else {
-                0
-            };
-            let Some(at) = ((now & 0xffff) as usize)
-                .checked_sub(1)
-                .filter(|_| *looks >= LOOKS)
-            else {
+                thread.last_seen = activity;
+                thread.unchanged_looks = 0;
+            }
+
+            let code = (activity & CODE_MASK) as usize;
+            if code == 0 || thread.unchanged_looks < LOOKS {
                 continue;
-            };
-            let properties = properties
-                .iter()
-                .map(|(name, _)| format!("the property `{name}`"));
-            let name = NAMES
-                .map(String::from)
-                .into_iter()
-                .chain(properties)
-                .nth(at);
-            let name = name.as_deref().unwrap_or("a precondition");
+            }
+
+            let name = call_name(code, properties);
             // Unlike `eprintln`, this is not held back by the test harness.
             let _ = writeln!(
                 std::io::stderr(),
@@ -171,5 +186,17 @@ impl Watchdog {
             );
             std::process::exit(EXIT_CODE);
         }
+    }
+}
+
+/// Returns the name of the call with this [code](Call::code).
+fn call_name(code: usize, properties: &[&str]) -> String {
+    let index = code - 1;
+    if let Some(name) = NAMES.get(index) {
+        return (*name).to_string();
+    }
+    match properties.get(index - NAMES.len()) {
+        Some(name) => format!("the property `{name}`"),
+        None => "a precondition".to_string(),
     }
 }

@@ -50,13 +50,8 @@ impl<S: Explorable> Explorer<'_, S> {
     /// that plays the path to it. Earlier files about the same properties are replaced or removed.
     pub fn check(&self, directory: impl AsRef<Path>) -> Verdict {
         let directory = directory.as_ref();
-        // Results of an earlier exploration must not remain if this one fails.
-        for name in self.claims().iter().map(|(name, _)| *name).chain([PANIC]) {
-            for kind in ["html", "rs"] {
-                let _ = fs::remove_file(directory.join(format!("{}.{kind}", file_name(name))));
-            }
-        }
-        let _ = fs::remove_file(directory.join("junit.xml"));
+        self.remove_earlier_results(directory);
+
         let report = match self.run() {
             Ok(report) => report,
             Err(error) => {
@@ -64,21 +59,31 @@ impl<S: Explorable> Explorer<'_, S> {
                 return Verdict::Error;
             }
         };
-        let verdict = report.verdict();
-        println!(
-            "{}",
-            report.text(&|action| S::action_text(self.system, action))
-        );
+        let describe = |action: &S::Action| S::action_text(self.system, action);
+        println!("{}", report.text(&describe));
+
         match report.save(self.system, directory) {
-            Ok(files) => files
-                .iter()
-                .for_each(|file| println!("  {}", directory.join(file).display())),
+            Ok(files) => {
+                for file in files {
+                    println!("  {}", directory.join(file).display());
+                }
+                report.verdict()
+            }
             Err(error) => {
                 println!("ERROR cannot write to {}: {error}", directory.display());
-                return Verdict::Error;
+                Verdict::Error
             }
         }
-        verdict
+    }
+
+    /// Removes the files of an earlier exploration, which must not remain if this one fails.
+    fn remove_earlier_results(&self, directory: &Path) {
+        for name in self.claims().iter().map(|(name, _)| *name).chain([PANIC]) {
+            for extension in ["html", "rs"] {
+                let _ = fs::remove_file(directory.join(format!("{}.{extension}", file_name(name))));
+            }
+        }
+        let _ = fs::remove_file(directory.join("junit.xml"));
     }
 }
 
@@ -104,21 +109,23 @@ impl<S: Explorable> Report<S> {
 
     /// Returns the reasons why the exploration shows less than it should, even if it is complete.
     pub fn vacuities(&self) -> Vec<Vacuity> {
+        let mut vacuities = Vec::new();
+
         let is_checked = |name| name != RESTART && !self.unchecked.contains(&name);
-        let has_property = self.properties.iter().any(|(name, _)| is_checked(*name));
-        let unreached = self.unreached().map(|name| {
-            if name == RESTART {
-                Vacuity::IdleRestarts
-            } else {
-                Vacuity::Unreached(name)
-            }
-        });
-        (!has_property)
-            .then_some(Vacuity::NoProperty)
-            .into_iter()
-            .chain((self.progress.states == 0).then_some(Vacuity::NoState))
-            .chain(unreached)
-            .collect()
+        if !self.properties.iter().any(|(name, _)| is_checked(*name)) {
+            vacuities.push(Vacuity::NoProperty);
+        }
+        if self.progress.states == 0 {
+            vacuities.push(Vacuity::NoState);
+        }
+
+        for name in self.unreached() {
+            vacuities.push(match name {
+                RESTART => Vacuity::IdleRestarts,
+                _ => Vacuity::Unreached(name),
+            });
+        }
+        vacuities
     }
 
     /// Like stateright's method of this name, for tests.
@@ -140,77 +147,51 @@ impl<S: Explorable> Report<S> {
             .iter()
             .filter(|(_, claim)| *claim == Claim::Sometimes);
         let names = expected.map(|(name, _)| *name);
-        // Several properties can have the same name.
-        let reached = |name| {
-            self.discoveries
-                .iter()
-                .filter(|found| found.property == name && !found.is_violation)
-                .count()
-        };
+
+        // Several properties can have the same name, so each name must be reached as often as it is listed.
         names.clone().filter(move |name| {
-            reached(*name) < names.clone().filter(|other| other == name).count()
+            let listed = names.clone().filter(|other| other == name).count();
+            let examples = self.discoveries.iter().filter(|found| !found.is_violation);
+            let reached = examples.filter(|found| found.property == *name).count();
+            reached < listed
         })
     }
 
     /// Returns the verdict and its reasons, in several lines.
     fn text(&self, describe: &dyn Fn(&S::Action) -> String) -> String {
-        let (states, seconds) = (self.progress.states, self.progress.elapsed.as_secs_f64());
+        let states = self.progress.states;
+        let seconds = self.progress.elapsed.as_secs_f64();
         let mut lines = vec![format!(
             "{} {states} states, {} steps deep, in {seconds:.1} s",
             self.verdict(),
             self.depth
         )];
-        lines.extend(
-            self.limit
-                .and_then(|limit| match limit {
-                    Limit::Violation => None,
-                    Limit::States => Some("stopped at `max_states`"),
-                    Limit::Depth => Some("stopped at `max_depth`"),
-                    Limit::Time => Some("stopped at the timeout"),
-                    Limit::Memory => Some("stopped at the memory limit: see `max_memory`"),
-                    Limit::Interrupt => Some("interrupted"),
-                    Limit::Walks => Some("random walks do not visit every state"),
-                })
-                .map(String::from),
-        );
+
+        // Why the exploration ended, and what it found.
+        lines.extend(self.limit.and_then(limit_text).map(String::from));
         lines.extend(self.growing.iter().map(ToString::to_string));
         for violation in self.violations() {
-            let why = violation
-                .explanation()
-                .and_then(|why| Some(format!(": {}", why.lines().next()?)));
-            lines.push(format!(
-                "{} {}{}",
-                violation.property,
-                violation.outcome(),
-                why.unwrap_or_default()
-            ));
-            lines.extend(
-                (violation.initial > 0)
-                    .then(|| format!("      from `init_states()[{}]`", violation.initial)),
-            );
-            let steps = (1..)
-                .zip(&violation.path)
-                .skip(violation.path.len().saturating_sub(STEPS_SHOWN));
-            lines.extend(steps.map(|(at, action)| format!("{at:4}  {}", describe(action))));
+            lines.extend(violation_lines(violation, describe));
         }
-        let cut_off = self.cut_off.iter();
-        lines.extend(cut_off.map(|(name, paths)| {
-            format!("undecided: {name} (paths cut off by a bound or limit: {paths})")
-        }));
+
+        // What it leaves open.
+        for (name, paths) in &self.cut_off {
+            lines.push(format!(
+                "undecided: {name} (paths cut off by a bound or limit: {paths})"
+            ));
+        }
         if self.is_complete() {
             lines.extend(self.vacuities().iter().map(ToString::to_string));
-            lines.extend(
-                self.unchecked
-                    .iter()
-                    .map(|name| format!("not checked, for lack of data: {name}")),
-            );
+            for name in &self.unchecked {
+                lines.push(format!("not checked, for lack of data: {name}"));
+            }
         } else {
-            lines.extend(
-                self.unreached()
-                    .map(|name| format!("not reached so far: {name}")),
-            );
+            for name in self.unreached() {
+                lines.push(format!("not reached so far: {name}"));
+            }
         }
         lines.extend(self.note_lines());
+
         lines.join("\n  ")
     }
 
@@ -221,9 +202,11 @@ impl<S: Explorable> Report<S> {
         for violation in self.violations() {
             let name = file_name(violation.property);
             files.push((format!("{name}.html"), violation.page(system)));
-            files
-                .extend(S::test_source(system, violation).map(|test| (format!("{name}.rs"), test)));
+            if let Some(test) = S::test_source(system, violation) {
+                files.push((format!("{name}.rs"), test));
+            }
         }
+
         for (name, text) in &files {
             fs::write(directory.join(name), text)?;
         }
@@ -232,19 +215,18 @@ impl<S: Explorable> Report<S> {
 
     /// Returns the results in the format of `JUnit`, which most systems for continuous integration show.
     fn junit(&self, system: &S::Model) -> String {
-        let listed = self.properties.iter().copied();
+        let mut cases = self.properties.clone();
+        cases.push((PANIC, Claim::Always));
         // Without a failed test, continuous integration would show a search without properties as passed.
-        let lacks_property =
-            self.vacuities().contains(&Vacuity::NoProperty) || self.progress.states == 0;
-        let missing = lacks_property.then_some(("a property is checked", Claim::Sometimes));
-        let cases: Vec<_> = listed
-            .chain([(PANIC, Claim::Always)])
-            .chain(missing)
-            .collect();
-        let (mut failures, mut skipped, mut body) = (0, 0, String::new());
+        if self.vacuities().contains(&Vacuity::NoProperty) || self.progress.states == 0 {
+            cases.push(("a property is checked", Claim::Sometimes));
+        }
+
+        let mut failures = 0;
+        let mut skipped = 0;
+        let mut body = String::new();
         for (name, expectation) in &cases {
-            let found = self.discovery(name);
-            let result = match found {
+            let result = match self.discovery(name) {
                 Some(violation) if violation.is_violation => {
                     failures += 1;
                     let steps = steps(system, violation);
@@ -267,12 +249,14 @@ impl<S: Explorable> Report<S> {
                 }
                 _ => String::new(),
             };
+
             let name = raftlab_viewer::escape(name);
             let _ = writeln!(
                 body,
                 "  <testcase classname=\"explorer\" name=\"{name}\">{result}</testcase>"
             );
         }
+
         format!(
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
              <testsuite name=\"explorer\" tests=\"{}\" failures=\"{failures}\" skipped=\"{skipped}\" time=\"{:.3}\">\n\
@@ -281,6 +265,42 @@ impl<S: Explorable> Report<S> {
             self.progress.elapsed.as_secs_f64()
         )
     }
+}
+
+/// Returns the line that says why an exploration has stopped. A violation needs none.
+fn limit_text(limit: Limit) -> Option<&'static str> {
+    match limit {
+        Limit::Violation => None,
+        Limit::States => Some("stopped at `max_states`"),
+        Limit::Depth => Some("stopped at `max_depth`"),
+        Limit::Time => Some("stopped at the timeout"),
+        Limit::Memory => Some("stopped at the memory limit: see `max_memory`"),
+        Limit::Interrupt => Some("interrupted"),
+        Limit::Walks => Some("random walks do not visit every state"),
+    }
+}
+
+/// Returns the headline of a violation, followed by the last steps of its path.
+fn violation_lines<S: Explorable>(
+    violation: &Discovery<S>,
+    describe: &dyn Fn(&S::Action) -> String,
+) -> Vec<String> {
+    let mut headline = format!("{} {}", violation.property, violation.outcome());
+    if let Some(explanation) = violation.explanation()
+        && let Some(first_line) = explanation.lines().next()
+    {
+        let _ = write!(headline, ": {first_line}");
+    }
+
+    let mut lines = vec![headline];
+    if violation.initial > 0 {
+        lines.push(format!("      from `init_states()[{}]`", violation.initial));
+    }
+    let hidden = violation.path.len().saturating_sub(STEPS_SHOWN);
+    for (number, action) in (1..).zip(&violation.path).skip(hidden) {
+        lines.push(format!("{number:4}  {}", describe(action)));
+    }
+    lines
 }
 
 /// Returns the steps of a path as XML text, one in each line.

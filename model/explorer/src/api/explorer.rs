@@ -10,18 +10,15 @@ use std::time::Duration;
 use raftlab_viewer::stream::Stream;
 
 use crate::api::error::Error;
+use crate::api::fairness::{Classes, Fairness, UNFAIR};
 use crate::api::report::{Claim, Discovery, Progress, Report};
 use crate::api::settings::{Mode, Settings, Spill};
 use crate::memory;
 use crate::panics::catch;
-use crate::search::liveness::{Classes, UNFAIR};
 use crate::store::hash::{Domain, content_hash};
 
 /// Memory limit where the free memory is unknown, in bytes.
 const MEMORY_DEFAULT: u64 = 4 << 30;
-
-/// Function that returns the number of an action's fairness class.
-pub(crate) type Fairness<'a, A> = dyn Fn(&A) -> u32 + Sync + 'a;
 
 /// A kind of model: a [`System`](crate::System) of actors, or a [`Plain`](crate::Plain) one.
 pub trait Explorable: Sized {
@@ -77,6 +74,7 @@ impl<'a, S: Explorable> Explorer<'a, S> {
             has_terminal: std::io::stderr().is_terminal(),
             ..Settings::default()
         };
+
         Explorer {
             system,
             symmetry: None,
@@ -257,7 +255,7 @@ impl<'a, S: Explorable> Explorer<'a, S> {
         self.by_fingerprints()
     }
 
-    pub(super) fn by_fingerprints(mut self) -> Self {
+    pub(crate) fn by_fingerprints(mut self) -> Self {
         if self.settings.mode == Mode::Exact {
             self.settings.mode = Mode::Fingerprints { seed: 0 };
         }
@@ -283,21 +281,25 @@ impl<'a, S: Explorable> Explorer<'a, S> {
         let result = catch(|| {
             let claims = self.claims();
             settings.check(&claims)?;
+
+            let names: Vec<&str> = claims.iter().map(|(name, _)| *name).collect();
             settings
                 .watchdog
-                .guard(settings.timeout, &claims, || S::search(self))
+                .guard(settings.timeout, &names, || S::search(self))
         });
+
         settings.hide_progress();
         result.map_err(Error::Panicked)?
     }
 
     /// Returns the names and kinds of the properties to check.
     pub(crate) fn claims(&self) -> Vec<(&'static str, Claim)> {
-        let all = S::claims(self.system)
-            .into_iter()
-            .chain(self.goals.iter().map(|goal| (goal.0, goal.1)));
-        all.filter(|(_, claim)| !self.settings.is_safety_only || !claim.needs_graph())
-            .collect()
+        let mut claims = S::claims(self.system);
+        claims.extend(self.goals.iter().map(|&(name, claim, _)| (name, claim)));
+        if self.settings.is_safety_only {
+            claims.retain(|(_, claim)| !claim.needs_graph());
+        }
+        claims
     }
 }
 
@@ -309,6 +311,7 @@ impl Settings<'_> {
         {
             return Err(Error::NeedsGraph(name));
         }
+
         let is_exact = self.mode == Mode::Exact;
         if self.cluster.is_some() && is_exact {
             return Err(Error::Cluster("requires `Mode::Fingerprints`".into()));
@@ -318,6 +321,7 @@ impl Settings<'_> {
                 "set a `model_id`, both to write checkpoints and to resume".into(),
             ));
         }
+
         let Some(spill) = &self.spill else {
             return Ok(());
         };

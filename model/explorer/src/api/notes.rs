@@ -1,4 +1,4 @@
-//! What a report says besides its verdict: the assumptions that it rests on, and how it differs from stateright's.
+//! The notes beside a verdict: the assumptions that it rests on, and how it differs from stateright's.
 
 use std::fmt;
 

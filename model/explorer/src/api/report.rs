@@ -31,7 +31,7 @@ pub enum Limit {
     Walks,
 }
 
-/// What a property says about its condition.
+/// The claim that a property makes about its condition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Claim {
     /// The condition holds in every state.
@@ -75,13 +75,13 @@ pub struct Discovery<S: Explorable> {
     pub path: Vec<S::Action>,
     /// True if no path is shorter. That is not known for liveness, random walks and reductions.
     pub is_shortest: bool,
-    /// What follows the path.
+    /// The way in which the execution continues after the path.
     pub ending: Ending,
     /// Panic message, if the model's code panicked. `None` for a property.
     pub message: Option<String>,
 }
 
-/// What follows the path to a [`Discovery`].
+/// The way in which an execution continues after the path to a [`Discovery`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Ending {
     /// Anything: the last state or step is the discovery.
@@ -300,17 +300,16 @@ impl<S: System> Report<S> {
         let preconditions = system.preconditions();
         self.properties
             .truncate(self.properties.len() - preconditions.len());
-        for property in system
-            .properties()
-            .iter()
-            .filter(|property| property.expectation == Expectation::Always)
-        {
+
+        for property in system.properties() {
+            if property.expectation != Expectation::Always {
+                continue;
+            }
+
             let name = property.name;
-            let has_data = if preconditions.iter().any(|condition| condition.name == name) {
-                let mut reached = self
-                    .discoveries
-                    .extract_if(.., |found| found.property == name && !found.is_violation);
-                reached.next().is_some()
+            let has_precondition = preconditions.iter().any(|condition| condition.name == name);
+            let has_data = if has_precondition {
+                self.remove_example(name)
             } else {
                 match property.reads {
                     Reads::Pair(_) => system.model().actors.len() > 1,
@@ -319,10 +318,21 @@ impl<S: System> Report<S> {
                     Reads::State(_) | Reads::One(_) | Reads::All(_) | Reads::History(_) => true,
                 }
             };
+
             if !has_data && self.discovery(name).is_none() {
                 self.unchecked.push(name);
             }
         }
+    }
+
+    /// Removes the discovery that the condition with this name was reached. Returns whether there was one.
+    fn remove_example(&mut self, name: &str) -> bool {
+        let is_example = |found: &Discovery<S>| found.property == name && !found.is_violation;
+        let Some(index) = self.discoveries.iter().position(is_example) else {
+            return false;
+        };
+        self.discoveries.remove(index);
+        true
     }
 }
 

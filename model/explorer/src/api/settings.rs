@@ -65,47 +65,41 @@ impl Settings<'_> {
 
     /// Returns the limit that is reached, if any, apart from depth and memory.
     pub fn reached_limit(&self, start: Instant, states: u64) -> Option<Limit> {
-        let limits = [
-            (
-                Limit::Interrupt,
-                self.interrupt
-                    .is_some_and(|flag| flag.load(Ordering::Relaxed)),
-            ),
-            (
-                Limit::Time,
-                self.timeout.is_some_and(|max| start.elapsed() >= max),
-            ),
-            (
-                Limit::States,
-                self.max_states.is_some_and(|max| states >= max),
-            ),
-        ];
-        limits
-            .into_iter()
-            .find_map(|(limit, is_reached)| is_reached.then_some(limit))
+        let is_interrupted = self
+            .interrupt
+            .is_some_and(|flag| flag.load(Ordering::Relaxed));
+        if is_interrupted {
+            Some(Limit::Interrupt)
+        } else if self.timeout.is_some_and(|max| start.elapsed() >= max) {
+            Some(Limit::Time)
+        } else if self.max_states.is_some_and(|max| states >= max) {
+            Some(Limit::States)
+        } else {
+            None
+        }
     }
 
     /// Reports the progress.
     pub fn show(&self, progress: &Progress) {
         if let Some(report) = &self.on_progress {
             report(progress);
-        } else if self.has_terminal && progress.elapsed >= QUIET_TIME {
-            let Progress {
-                states,
-                depth,
-                elapsed,
-                ..
-            } = progress;
-            let mebibytes = crate::memory::current().max(progress.bytes as u64) >> 20;
-            let (rate, seconds) = (progress.rate(), elapsed.as_secs());
-            let line = format!(
-                "\r{states} states · {rate}/s · depth {depth} · {mebibytes} MiB · {seconds} s\x1b[K"
-            );
-            self.has_line.store(
-                std::io::stderr().write_all(line.as_bytes()).is_ok(),
-                Ordering::Relaxed,
-            );
+            return;
         }
+        if !self.has_terminal || progress.elapsed < QUIET_TIME {
+            return;
+        }
+
+        let Progress { states, depth, .. } = progress;
+        let rate = progress.rate();
+        let mebibytes = crate::memory::current().max(progress.bytes as u64) >> 20;
+        let seconds = progress.elapsed.as_secs();
+
+        // The line overwrites the previous one, and then erases what is left of it.
+        let line = format!(
+            "\r{states} states · {rate}/s · depth {depth} · {mebibytes} MiB · {seconds} s\x1b[K"
+        );
+        let is_written = std::io::stderr().write_all(line.as_bytes()).is_ok();
+        self.has_line.store(is_written, Ordering::Relaxed);
     }
 
     /// Removes the progress from the terminal.

@@ -32,13 +32,14 @@ impl Permutation {
     /// assert!(Permutation::new(vec![1, 1, 0]).is_none());
     /// ```
     pub fn new(places: Vec<usize>) -> Option<Permutation> {
-        let mut taken = vec![false; places.len()];
-        let mut take = |&place: &usize| {
-            taken
-                .get_mut(place)
-                .is_some_and(|taken| !std::mem::replace(taken, true))
-        };
-        places.iter().all(&mut take).then_some(Permutation(places))
+        let mut is_taken = vec![false; places.len()];
+        for &place in &places {
+            if place >= places.len() || is_taken[place] {
+                return None;
+            }
+            is_taken[place] = true;
+        }
+        Some(Permutation(places))
     }
 
     /// Checks that `group` is a group of permutations of this many actors, and starts with the identity. Returns what
@@ -52,10 +53,12 @@ impl Permutation {
         if let Some(other) = group.iter().find(|other| other.0.len() != actors) {
             return Err(format!("{:?} does not permute {actors} actors", other.0));
         }
+
         let all: BTreeSet<_> = group.iter().collect();
         if all.len() < group.len() {
             return Err("a permutation appears twice".into());
         }
+
         // A finite set that is closed under composition contains every inverse.
         for (a, b) in group.iter().flat_map(|a| group.iter().map(move |b| (a, b))) {
             let both = a.then(b);
@@ -77,10 +80,9 @@ impl Permutation {
     /// Returns the inverse permutation.
     pub(crate) fn inverse(&self) -> Permutation {
         let mut places = vec![0; self.0.len()];
-        self.0
-            .iter()
-            .enumerate()
-            .for_each(|(old, &new)| places[new] = old);
+        for (old, &new) in self.0.iter().enumerate() {
+            places[new] = old;
+        }
         Permutation(places)
     }
 
@@ -103,14 +105,15 @@ impl Permutation {
     }
 }
 
-fn extend(order: &mut Vec<usize>, at: usize, end: usize, found: &mut Vec<Vec<usize>>) {
-    if at == end {
+/// Adds to `found` every way to rearrange `order[start..end]`.
+fn extend(order: &mut Vec<usize>, start: usize, end: usize, found: &mut Vec<Vec<usize>>) {
+    if start == end {
         found.push(order.clone());
         return;
     }
-    for other in at..end {
-        order.swap(at, other);
-        extend(order, at + 1, end, found);
-        order.swap(at, other);
+    for other in start..end {
+        order.swap(start, other);
+        extend(order, start + 1, end, found);
+        order.swap(start, other);
     }
 }

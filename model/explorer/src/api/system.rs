@@ -129,9 +129,9 @@ pub trait System: Sync {
     /// Override this if they depend on each other, for example to keep clocks from drifting too far apart. `cause`
     /// then need not be an index into `spent`. The result must depend on the arguments only.
     fn spend(&self, budgets: &[u32], cause: usize, spent: &mut [u32]) -> bool {
-        let may = spent[cause] < budgets[cause];
-        spent[cause] += u32::from(may);
-        may
+        let is_allowed = spent[cause] < budgets[cause];
+        spent[cause] += u32::from(is_allowed);
+        is_allowed
     }
 
     /// Returns a number that encodes a fact about this step that budgets depend on, or `None` if there is none.

@@ -2,32 +2,34 @@
 
 use stateright::actor::ActorModelAction;
 
+use crate::api::fairness::{DUPLICATE, UNFAIR};
 use crate::api::system::{Action, System};
 use crate::compile::local::Event;
-use crate::compile::machine::Machine;
+use crate::compile::machine::{Machine, NOT_AFFORDABLE};
 use crate::compile::typed::TypedModel;
 use crate::search::candidate::StepId;
-use crate::search::liveness::{DUPLICATE, UNFAIR};
 
 impl<S: System + ?Sized> TypedModel<'_, S> {
     /// Returns the stateright action of the step `via` from `state`.
     pub fn action_of(&self, state: &[u32], via: StepId) -> Action<S> {
-        let (tables, machine) = (&self.tables, self.machine());
-        if via.actor() == tables.actors {
-            let (lost, ..) = machine.losses(state[tables.actors])[via.step()];
+        let machine = self.machine();
+        let global = state[machine.actors];
+        if via.actor() == machine.actors {
+            let lost = machine.losses(global)[via.step()].envelope;
             return ActorModelAction::Drop(self.envelope(lost).clone());
         }
+
         let cell = state[via.actor()];
         let row = machine.row(cell);
         let panic = if via.is_panic() {
-            machine.panic(row.summary, state[tables.actors])
+            machine.panic(row.summary, global)
         } else {
             None
         };
         let reaction = panic.unwrap_or_else(|| row.steps[via.step()].reaction());
         self.action(
-            tables.cells.get(cell).local,
-            tables.reaction(reaction).event,
+            machine.cells.get(cell).local,
+            machine.reaction(reaction).event,
         )
     }
 }
@@ -36,7 +38,7 @@ impl Machine<'_> {
     /// Returns the kind of action of the step `via` from `state`, as an index in [`System::kinds`].
     pub fn kind(&self, state: &[u32], via: StepId) -> u8 {
         if via.actor() == self.actors {
-            return self.losses(state[self.actors])[via.step()].2;
+            return self.losses(state[self.actors])[via.step()].kind;
         }
         self.reaction(self.row(state[via.actor()]).steps[via.step()].reaction())
             .kind
@@ -59,22 +61,22 @@ impl Machine<'_> {
     /// Returns every step from `state`, with the next state.
     pub fn steps(&self, state: &[u32]) -> Vec<(StepId, Vec<u32>)> {
         let global = state[self.actors];
-        let mut steps = Vec::new();
         let cells: Vec<_> = state[..self.actors]
             .iter()
             .map(|&cell| self.cells.get(cell))
             .collect();
         let may_crash = self.may_crash(&cells);
+        let mut steps = Vec::new();
+
+        // The steps of the actors.
         for actor in 0..self.actors {
-            let row = self.row(state[actor]);
-            for (index, step) in row.steps.iter().enumerate() {
+            for (index, step) in self.row(state[actor]).steps.iter().enumerate() {
                 let reaction = self.reaction(step.reaction());
                 let next_global = self.apply_effect(global, reaction.effect);
-                if next_global == crate::compile::machine::NOT_AFFORDABLE
-                    || reaction.is_crash && !may_crash
-                {
+                if next_global == NOT_AFFORDABLE || (reaction.is_crash && !may_crash) {
                     continue;
                 }
+
                 let mut next = state.to_vec();
                 next[actor] = step.cell;
                 next[self.actors] = next_global;
@@ -84,19 +86,21 @@ impl Machine<'_> {
                 steps.push((StepId::new(actor, index, reaction.changes_actor), next));
             }
         }
-        for (index, (_, effect, ..)) in self.losses(global).into_iter().enumerate() {
-            let next_global = self.apply_effect(global, effect);
-            if next_global != crate::compile::machine::NOT_AFFORDABLE {
+
+        // The steps that belong to no actor: losing an undeliverable message, and beginning the next term.
+        for (index, loss) in self.losses(global).into_iter().enumerate() {
+            let next_global = self.apply_effect(global, loss.effect);
+            if next_global != NOT_AFFORDABLE {
                 let mut next = state.to_vec();
                 next[self.actors] = next_global;
                 steps.push((StepId::new(self.actors, index, false), next));
             }
         }
         let mut next = state.to_vec();
-        steps.extend(
-            self.begin_next_term(&mut next)
-                .map(|_| (StepId::NEXT_TERM, next)),
-        );
+        if self.begin_next_term(&mut next).is_some() {
+            steps.push((StepId::NEXT_TERM, next));
+        }
+
         if self.reductions.replies_at_once {
             for (_, next) in &mut steps {
                 self.send_replies(next, state, |cell, bundle| self.add(cell, bundle));

@@ -2,8 +2,9 @@
 //!
 //! A message is stored with its receiver. There is no separate table for the network.
 
-use stateright::actor::{Envelope, Id, Network};
 use std::hash::Hash;
+
+use stateright::actor::{Envelope, Id, Network};
 
 use crate::store::hash::{Domain, content_hash};
 
@@ -80,20 +81,21 @@ impl NetworkKind {
         keys: impl Fn(u32) -> u128,
         flow: impl Fn(u32) -> Flow,
     ) -> u128 {
+        let mut sum: u128 = 0;
         match self {
-            NetworkKind::Set | NetworkKind::Bag => inbox
-                .iter()
-                .fold(0, |sum: u128, &at| sum.wrapping_add(keys(at))),
-            NetworkKind::Queues => inbox
-                .chunk_by(|&a, &b| flow(a) == flow(b))
-                .map(|queue| {
-                    content_hash(
-                        Domain::Queue,
-                        &queue.iter().map(|&at| keys(at)).collect::<Vec<_>>(),
-                    )
-                })
-                .fold(0, u128::wrapping_add),
+            NetworkKind::Set | NetworkKind::Bag => {
+                for &message in inbox {
+                    sum = sum.wrapping_add(keys(message));
+                }
+            }
+            NetworkKind::Queues => {
+                for queue in inbox.chunk_by(|&a, &b| flow(a) == flow(b)) {
+                    let queue: Vec<u128> = queue.iter().map(|&message| keys(message)).collect();
+                    sum = sum.wrapping_add(content_hash(Domain::Queue, &queue));
+                }
+            }
         }
+        sum
     }
 }
 
@@ -116,17 +118,17 @@ pub(crate) fn envelopes<M: Clone + Eq + Hash>(network: &Network<M>) -> Vec<Envel
             .collect(),
         // stateright's own iterator repeats the first message of a queue endlessly.
         Network::Ordered(queues) => {
-            let queue = |(&(src, dst), queue): (&(Id, Id), &std::collections::VecDeque<M>)| {
-                queue
-                    .iter()
-                    .map(|msg| Envelope {
+            let mut envelopes = Vec::new();
+            for (&(src, dst), queue) in queues {
+                for msg in queue {
+                    envelopes.push(Envelope {
                         src,
                         dst,
                         msg: msg.clone(),
-                    })
-                    .collect::<Vec<_>>()
-            };
-            queues.iter().flat_map(queue).collect()
+                    });
+                }
+            }
+            envelopes
         }
     }
 }

@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
 use stateright::actor::{
-    Actor, ActorModelAction, Command, Envelope, Id, Out, RandomChoices, Timers, is_no_op,
+    Actor, ActorModelAction, Command, Envelope, Id, Network, Out, RandomChoices, Timers, is_no_op,
     is_no_op_with_timer,
 };
 
@@ -101,7 +101,7 @@ impl Event {
     /// Returns the number of the message that is delivered or lost, or `None` for all other events.
     pub fn envelope(self) -> Option<u32> {
         match self {
-            Event::Deliver(at) | Event::Drop(at) => Some(at),
+            Event::Deliver(envelope) | Event::Drop(envelope) => Some(envelope),
             _ => None,
         }
     }
@@ -109,16 +109,11 @@ impl Event {
 
 impl<S: System + ?Sized> Clone for Local<S> {
     fn clone(&self) -> Self {
-        let (timers, choices, storage) = (
-            self.timers.clone(),
-            self.choices.clone(),
-            self.storage.clone(),
-        );
         Local {
             state: Arc::clone(&self.state),
-            timers,
-            choices,
-            storage,
+            timers: self.timers.clone(),
+            choices: self.choices.clone(),
+            storage: self.storage.clone(),
             ..*self
         }
     }
@@ -126,21 +121,13 @@ impl<S: System + ?Sized> Clone for Local<S> {
 
 impl<S: System + ?Sized> PartialEq for Local<S> {
     fn eq(&self, other: &Self) -> bool {
-        (
-            self.actor,
-            &self.state,
-            &self.timers,
-            &self.choices,
-            &self.storage,
-            self.crashed,
-        ) == (
-            other.actor,
-            &other.state,
-            &other.timers,
-            &other.choices,
-            &other.storage,
-            other.crashed,
-        ) && self.current_term == other.current_term
+        self.actor == other.actor
+            && self.state == other.state
+            && self.timers == other.timers
+            && self.choices == other.choices
+            && self.storage == other.storage
+            && self.crashed == other.crashed
+            && self.current_term == other.current_term
     }
 }
 
@@ -151,6 +138,7 @@ impl<S: System + ?Sized> Local<S> {
         let state = during(Call::Start, || {
             system.model().actors[actor].on_start(Id::from(actor), &None, &mut out)
         });
+
         let mut local = Local {
             actor,
             state: Arc::new(state),
@@ -170,19 +158,19 @@ impl<S: System + ?Sized> Local<S> {
 
     /// Returns the content hash of this actor state.
     pub fn key(&self) -> u128 {
-        let key = content_hash(
-            Domain::Local,
-            &(
-                self.actor,
-                &self.state,
-                &self.timers,
-                &self.choices,
-                &self.storage,
-                self.crashed,
-            ),
+        let parts = (
+            self.actor,
+            &self.state,
+            &self.timers,
+            &self.choices,
+            &self.storage,
+            self.crashed,
         );
-        self.current_term
-            .map_or(key, |term| content_hash(Domain::Local, &(key, term)))
+        let key = content_hash(Domain::Local, &parts);
+        match self.current_term {
+            Some(term) => content_hash(Domain::Local, &(key, term)),
+            None => key,
+        }
     }
 
     /// Runs the actor's code for `event`, and returns the result. stateright's `next_state` does the same for a whole
@@ -193,34 +181,38 @@ impl<S: System + ?Sized> Local<S> {
         event: Event,
         envelope: Option<&Envelope<Msg<S>>>,
     ) -> Option<Transition<S>> {
-        let (id, actor) = (self.id(), &system.model().actors[self.actor]);
+        let id = self.id();
+        let actor = &system.model().actors[self.actor];
         let mut state = Cow::Borrowed(&*self.state);
         let mut out = Out::new();
         let mut after = self.clone();
+
         match event {
             Event::Drop(_) => {}
             Event::Deliver(_) => {
-                let Envelope { src, msg, .. } = envelope.filter(|_| !self.crashed)?;
+                if self.crashed {
+                    return None;
+                }
+                let Envelope { src, msg, .. } = envelope?;
                 during(Call::Message, || {
-                    actor.on_msg(id, &mut state, *src, msg.clone(), &mut out)
+                    actor.on_msg(id, &mut state, *src, msg.clone(), &mut out);
                 });
-                let is_ordered = matches!(
-                    system.model().init_network,
-                    stateright::actor::Network::Ordered(_)
-                );
+
+                // In an ordered network, even an ignored message must leave its queue.
+                let is_ordered = matches!(system.model().init_network, Network::Ordered(_));
                 if is_no_op(&state, &out) && !is_ordered {
                     return None;
                 }
             }
-            Event::Timeout(at) => {
-                let timer = &self.timers[at as usize];
+            Event::Timeout(index) => {
+                let timer = &self.timers[index as usize];
                 during(Call::Timer, || {
-                    actor.on_timeout(id, &mut state, timer, &mut out)
+                    actor.on_timeout(id, &mut state, timer, &mut out);
                 });
                 if is_no_op_with_timer(&state, &out, timer) {
                     return None;
                 }
-                after.timers.remove(at as usize);
+                after.timers.remove(index as usize);
             }
             Event::Crash => {
                 after.timers.clear();
@@ -233,10 +225,10 @@ impl<S: System + ?Sized> Local<S> {
                 }));
                 after.crashed = false;
             }
-            Event::Choose(key, at) => {
-                let (key, choice) = self.choice(key, at);
+            Event::Choose(key, index) => {
+                let (key, choice) = self.choice(key, index);
                 during(Call::Random, || {
-                    actor.on_random(id, &mut state, choice, &mut out)
+                    actor.on_random(id, &mut state, choice, &mut out);
                 });
                 after.choices.remove(key);
             }
@@ -245,6 +237,7 @@ impl<S: System + ?Sized> Local<S> {
                 after.current_term = Some(term);
             }
         }
+
         if let Cow::Owned(state) = state {
             after.state = Arc::new(state);
         }
@@ -252,13 +245,13 @@ impl<S: System + ?Sized> Local<S> {
         Some((after, sent))
     }
 
-    fn choice(&self, key: u32, at: u32) -> (&str, &Random<S>) {
+    fn choice(&self, key: u32, index: u32) -> (&str, &Random<S>) {
         let (key, choices) = self
             .choices
             .iter()
             .nth(key as usize)
             .expect("a key of this actor");
-        (key, &choices[at as usize])
+        (key, &choices[index as usize])
     }
 
     /// Executes the commands of an event handler. Returns the messages to send.
@@ -274,8 +267,8 @@ impl<S: System + ?Sized> Local<S> {
                 Command::SetTimer(timer, _) => {
                     // `Ord` may not tell all timers apart: the inputs of a node are ordered by their texts.
                     if !self.timers.contains(&timer) {
-                        let place = self.timers.partition_point(|other| *other <= timer);
-                        self.timers.insert(place, timer);
+                        let index = self.timers.partition_point(|other| *other <= timer);
+                        self.timers.insert(index, timer);
                     }
                 }
                 Command::CancelTimer(timer) => self.timers.retain(|set| *set != timer),
@@ -303,23 +296,23 @@ impl<S: System + ?Sized> Local<S> {
     /// Returns the pending random choices in stateright's representation.
     pub fn random_choices(&self) -> RandomChoices<Random<S>> {
         let mut choices = RandomChoices::default();
-        self.choices
-            .iter()
-            .for_each(|(key, all)| choices.insert(key.clone(), all.clone()));
+        for (key, alternatives) in &self.choices {
+            choices.insert(key.clone(), alternatives.clone());
+        }
         choices
     }
 
     /// Returns all events that can happen in this actor state without a message.
     pub fn events(&self, may_crash: bool) -> Vec<Event> {
-        let places = |length: usize| 0..u32::try_from(length).expect("a number that fits");
-        let mut events: Vec<_> = places(self.timers.len()).map(Event::Timeout).collect();
+        let indexes = |length: usize| 0..u32::try_from(length).expect("a number that fits");
+        let mut events: Vec<_> = indexes(self.timers.len()).map(Event::Timeout).collect();
         if self.crashed {
             events.push(Event::Recover);
         } else if may_crash {
             events.push(Event::Crash);
         }
-        for (key, choices) in places(self.choices.len()).zip(self.choices.values()) {
-            events.extend(places(choices.len()).map(|at| Event::Choose(key, at)));
+        for (key, choices) in indexes(self.choices.len()).zip(self.choices.values()) {
+            events.extend(indexes(choices.len()).map(|index| Event::Choose(key, index)));
         }
         events
     }
@@ -336,19 +329,18 @@ impl<S: System + ?Sized> Local<S> {
             (Event::Deliver(_) | Event::Drop(_), None) => {
                 unreachable!("deliveries and losses have an envelope")
             }
-            (Event::Timeout(at), _) => {
-                ActorModelAction::Timeout(self.id(), self.timers[at as usize].clone())
+            (Event::Timeout(index), _) => {
+                ActorModelAction::Timeout(self.id(), self.timers[index as usize].clone())
             }
             (Event::Enter(_), _) => unreachable!("the beginning of a term is not an action"),
             (Event::Crash, _) => ActorModelAction::Crash(self.id()),
             (Event::Recover, _) => ActorModelAction::Recover(self.id()),
-            (Event::Choose(key, at), _) => {
-                let (key, choice) = self.choice(key, at);
-                let (key, random) = (key.to_owned(), choice.clone());
+            (Event::Choose(key, index), _) => {
+                let (key, choice) = self.choice(key, index);
                 ActorModelAction::SelectRandom {
                     actor: self.id(),
-                    key,
-                    random,
+                    key: key.to_owned(),
+                    random: choice.clone(),
                 }
             }
         }

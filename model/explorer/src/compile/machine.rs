@@ -26,7 +26,7 @@ use stateright::actor::{Id, LossyNetwork};
 use self::cell::Arrivals;
 pub(crate) use self::reaction::{Reaction, ReactionResult};
 use self::row::SendOnly;
-pub(crate) use self::row::{Row, Step, Summary};
+pub(crate) use self::row::{Row, Successor, Summary};
 use crate::api::error::Error;
 use crate::api::reductions::Reductions;
 use crate::api::symmetry::Permutation;
@@ -34,7 +34,7 @@ use crate::api::system::System;
 use crate::compile::global::{Effect, Global};
 use crate::compile::inbox::{Ignored, NetworkKind};
 use crate::compile::local::{Event, KnownEnvelope, KnownLocal};
-use crate::compile::property::PropertyList;
+use crate::search::facts::{PropertyList, PropertySet};
 use crate::store::chunks::Chunks;
 use crate::store::hash::{Domain, content_hash, fold};
 use crate::store::interner::{Interner, MixHasher};
@@ -105,7 +105,7 @@ pub(crate) trait Code: Sync {
 /// Evaluator of conditions on whole states: properties, and the model's boundary.
 pub(crate) trait WholeStates: Send + Sync {
     /// Evaluates the properties that read whole states, except the `skipped`. Returns the violated or reached ones.
-    fn findings(&mut self, state: &[u32], skipped: u64) -> u32;
+    fn findings(&mut self, state: &[u32], skipped: PropertySet) -> u32;
 
     /// Returns whether the state is within the model's boundary.
     fn is_within(&mut self, state: &[u32]) -> bool;
@@ -199,14 +199,16 @@ impl Tables {
     pub fn new<S: System + ?Sized>(
         system: &S,
         properties: PropertyList,
-        (group, reductions): (Vec<Permutation>, Reductions),
+        group: Vec<Permutation>,
+        reductions: Reductions,
         seed: u64,
     ) -> Tables {
         let model = system.model();
         let network = NetworkKind::of(&model.init_network);
         // There are two fingerprints for each permutation. The second one tells states apart whose first ones collide.
         let stride = 2 * group.len();
-        let needs_graph = properties.goals != 0;
+        let needs_graph = properties.needs_graph();
+
         let tables = Tables {
             properties,
             kinds: system.kinds(),
@@ -252,6 +254,8 @@ impl Tables {
             inbox_words: AtomicU64::new(0),
             error: OnceLock::new(),
         };
+
+        // The empty effect must get the number 0.
         tables.effect_number(Effect::default());
         tables
     }
@@ -316,11 +320,12 @@ impl Tables {
         }
     }
 
+    /// Returns the content hash of an inbox under the permutation with the index `by`.
     pub fn inbox_key(&self, inbox: &[u32], by: usize) -> u128 {
         self.network.key(
             inbox,
-            |at| self.envelopes.get(at).keys[by],
-            |at| self.flow(at),
+            |message| self.envelopes.get(message).keys[by],
+            |message| self.flow(message),
         )
     }
 
@@ -344,33 +349,31 @@ impl Machine<'_> {
         reason = "sizes in memory fit in a usize"
     )]
     pub fn bytes(self) -> usize {
-        let known = self.locals.bytes()
-            + self.envelopes.bytes()
-            + self.bundles.bytes()
-            + self.cells.bytes();
-        let steps = self.step_count.load(Ordering::Relaxed) as usize * size_of::<Step>();
+        let steps = self.step_count.load(Ordering::Relaxed) as usize * size_of::<Successor>();
         let inboxes = self.inbox_words.load(Ordering::Relaxed) as usize * size_of::<u32>();
         // Each cell has two allocations, with an overhead of about 16 bytes each.
-        let cells = steps + inboxes + self.cells.len() as usize * 32;
-        let fingerprints = self.cell_fingerprints.bytes();
-        known
-            + cells
-            + fingerprints
-            + self.reactions.bytes()
-            + self.globals.bytes()
-            + (self.effects_applied.len() + self.entered.len()) * 64
-            + self.code.bytes()
+        let overhead = self.cells.len() as usize * 32;
+        let cells =
+            self.cells.bytes() + self.cell_fingerprints.bytes() + steps + inboxes + overhead;
+
+        let parts = self.locals.bytes()
+            + self.envelopes.bytes()
+            + self.bundles.bytes()
+            + self.globals.bytes();
+        let maps = (self.effects_applied.len() + self.entered.len()) * 64;
+        cells + parts + maps + self.reactions.bytes() + self.code.bytes()
     }
 
     /// Returns the global state after `effect`, or [`NOT_AFFORDABLE`] if a budget is used up.
     pub fn apply_effect(self, global: u32, effect: u32) -> u32 {
         let key = u64::from(global) << 32 | u64::from(effect);
-        let known = self.effects_applied.get(&key).map(|next| *next);
-        known.unwrap_or_else(|| {
-            // The model's code runs outside the lock, so two threads may compute the same result.
-            let next = self.code.apply_effect(global, effect);
-            self.effects_applied.insert(key, next);
-            next
-        })
+        if let Some(next) = self.effects_applied.get(&key) {
+            return *next;
+        }
+
+        // The model's code runs outside the lock, so two threads may compute the same result.
+        let next = self.code.apply_effect(global, effect);
+        self.effects_applied.insert(key, next);
+        next
     }
 }

@@ -18,7 +18,8 @@ use stateright::actor::{ActorModelAction, Envelope, Id, Network};
 pub(crate) use self::dropped::DroppedTest;
 use self::state_builder::StateBuilder;
 use crate::api::error::Error;
-use crate::api::explorer::Fairness;
+use crate::api::fairness::Fairness;
+use crate::api::fairness::{Classes, UNFAIR};
 use crate::api::reductions::Reductions;
 use crate::api::symmetric::Rewrites;
 use crate::api::symmetry::Permutation;
@@ -30,8 +31,7 @@ use crate::compile::machine::{
     Code, Machine, NOT_AFFORDABLE, Reaction, ReactionResult, Tables, WholeStates,
 };
 use crate::compile::property::Properties;
-use crate::compile::sort::sort_short;
-use crate::search::liveness::{Classes, UNFAIR};
+use crate::sort::sort_short;
 use crate::store::chunks::Chunks;
 use crate::store::hash::{Domain, content_hash};
 use crate::store::lanes::Lanes;
@@ -69,11 +69,12 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         system: &'a S,
         rewrites: Option<&'a Rewrites<S::Actor, S::History>>,
         properties: Properties<S>,
-        reductions: (Vec<Permutation>, Reductions),
+        group: Vec<Permutation>,
+        reductions: Reductions,
         seed: u64,
     ) -> TypedModel<'a, S> {
         TypedModel {
-            tables: Tables::new(system, properties.facts.clone(), reductions, seed),
+            tables: Tables::new(system, properties.facts.clone(), group, reductions, seed),
             guide: None,
             fairness: None,
             classes: Classes::new(),
@@ -125,18 +126,19 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     /// Returns the number of an actor state. Stores the state if it is new.
     pub fn local_number(&self, local: Local<S>, origin: Origin) -> u32 {
         let key = local.key();
+
+        // `make` takes the value if it is new. Otherwise it is left for comparison with the stored one.
         let mut unused = Some(local);
         let mut renamed = Vec::new();
         let make = |number| {
             let local = unused.take().expect("made once");
-            renamed.extend(
-                self.tables.group[1..]
-                    .iter()
-                    .map(|by| self.permuted(&local, by)),
-            );
+            for by in &self.tables.group[1..] {
+                renamed.push(self.permuted(&local, by));
+            }
             let keys = std::iter::once(key)
                 .chain(renamed.iter().map(Local::key))
                 .collect();
+
             let known = KnownLocal {
                 actor: local.actor,
                 crashed: local.crashed,
@@ -155,6 +157,7 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             let _ = self.locals.make(number).set(local);
             known
         };
+
         let number = self.tables.locals.intern_at(key, make).0;
         self.check_hash(number, unused.as_ref());
 
@@ -173,19 +176,20 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     /// Returns the number of a message. Stores the message if it is new.
     pub fn envelope_number(&self, envelope: Envelope<Msg<S>>, origin: Origin) -> u32 {
         let key = content_hash(Domain::Envelope, &envelope);
+
+        // `make` takes the value if it is new. Otherwise it is left for comparison with the stored one.
         let mut unused = Some(envelope);
         let mut renamed = Vec::new();
         let make = |number| {
             let envelope = unused.take().expect("made once");
-            renamed.extend(
-                self.tables.group[1..]
-                    .iter()
-                    .map(|by| self.permuted_envelope(&envelope, by)),
-            );
+            for by in &self.tables.group[1..] {
+                renamed.push(self.permuted_envelope(&envelope, by));
+            }
             let renamed_keys = renamed
                 .iter()
                 .map(|envelope| content_hash(Domain::Envelope, envelope));
             let keys = std::iter::once(key).chain(renamed_keys).collect();
+
             let receiver = actor_index(envelope.dst, self.tables.actors);
             let known = KnownEnvelope {
                 keys,
@@ -199,9 +203,11 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             let _ = self.envelopes.make(number).set(envelope);
             known
         };
+
         let number = self.tables.envelopes.intern_at(key, make).0;
         self.check_message_hash(number, unused.as_ref());
 
+        // As for actor states, the hashes of renamed messages must not collide either.
         for (envelope, &key) in renamed
             .iter()
             .zip(&self.tables.envelopes.get(number).keys[1..])
@@ -215,30 +221,33 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
 
     /// Returns the same actor state with all actors renamed.
     fn permuted(&self, local: &Local<S>, by: &Permutation) -> Local<S> {
-        let (system, rewrites) = (self.system, self.rewrites);
-        let state = match rewrites {
+        let state = match self.rewrites {
             Some(rewrites) => (rewrites.state)(&local.state, by),
-            None => system.permute_state(Id::from(local.actor), &local.state, by),
+            None => self
+                .system
+                .permute_state(Id::from(local.actor), &local.state, by),
         };
+
         let mut timers: Vec<_> = local
             .timers
             .iter()
             .map(|timer| self.permuted_timer(timer, by))
             .collect();
         sort_short(&mut timers, Ord::cmp);
+
         let mut choices = local.choices.clone();
         for choice in choices.values_mut().flatten() {
-            *choice = rewrites.map_or_else(
-                || system.permute_random(choice, by),
-                |of| (of.random)(choice, by),
-            );
+            *choice = match self.rewrites {
+                Some(rewrites) => (rewrites.random)(choice, by),
+                None => self.system.permute_random(choice, by),
+            };
         }
-        let storage = local.storage.as_ref().map(|storage| {
-            rewrites.map_or_else(
-                || system.permute_storage(storage, by),
-                |of| (of.storage)(storage, by),
-            )
+
+        let storage = local.storage.as_ref().map(|storage| match self.rewrites {
+            Some(rewrites) => (rewrites.storage)(storage, by),
+            None => self.system.permute_storage(storage, by),
         });
+
         Local {
             actor: by.place(local.actor),
             state: Arc::new(state),
@@ -250,25 +259,25 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     }
 
     fn permuted_timer(&self, timer: &Timer<S>, by: &Permutation) -> Timer<S> {
-        self.rewrites.map_or_else(
-            || self.system.permute_timer(timer, by),
-            |of| (of.timer)(timer, by),
-        )
+        match self.rewrites {
+            Some(rewrites) => (rewrites.timer)(timer, by),
+            None => self.system.permute_timer(timer, by),
+        }
     }
 
     fn permuted_history(&self, history: &S::History, by: &Permutation) -> S::History {
-        self.rewrites.map_or_else(
-            || self.system.permute_history(history, by),
-            |of| (of.history)(history, by),
-        )
+        match self.rewrites {
+            Some(rewrites) => (rewrites.history)(history, by),
+            None => self.system.permute_history(history, by),
+        }
     }
 
     fn permuted_envelope(&self, envelope: &Envelope<Msg<S>>, by: &Permutation) -> Envelope<Msg<S>> {
         let Envelope { src, dst, msg } = envelope;
-        let msg = self.rewrites.map_or_else(
-            || self.system.permute_message(msg, by),
-            |of| (of.message)(msg, by),
-        );
+        let msg = match self.rewrites {
+            Some(rewrites) => (rewrites.message)(msg, by),
+            None => self.system.permute_message(msg, by),
+        };
         Envelope {
             src: by.of(*src),
             dst: by.of(*dst),
@@ -279,45 +288,17 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     /// Returns the number of a global state with this history. Stores both if they are new.
     fn global_number(&self, global: Global, history: S::History) -> u32 {
         let tables = &self.tables;
-        let key = |by: usize| {
-            let (of_history, of_spent) = match by {
-                0 => (
-                    content_hash(Domain::History, &history),
-                    content_hash(Domain::Spent, &global.spent),
-                ),
-                _ => (
-                    content_hash(
-                        Domain::History,
-                        &self.permuted_history(&history, &tables.group[by]),
-                    ),
-                    content_hash(
-                        Domain::Spent,
-                        &self.system.permute_spent(&global.spent, &tables.group[by]),
-                    ),
-                ),
-            };
-            let last = global.last.map_or(0, |at| {
-                content_hash(Domain::Last, &tables.envelopes.get(at).keys[by])
-            });
-            let undeliverable =
-                content_hash(Domain::Nobody, &tables.inbox_key(&global.undeliverable, by));
-            let arrived = match global.arrived[..] {
-                [] => 0,
-                _ => content_hash(Domain::Arrived, &tables.inbox_key(&global.arrived, by)),
-            };
-            [of_history, last, arrived, undeliverable, of_spent]
-                .into_iter()
-                .fold(0, u128::wrapping_add)
-        };
-        let keys: Vec<u128> = (0..tables.group.len()).map(key).collect();
+        let keys: Vec<u128> = (0..tables.group.len())
+            .map(|by| self.global_key(&global, &history, by))
+            .collect();
         let findings = self.properties.of_history(&history);
+
+        // `make` takes the history if the global state is new.
         let mut unused = Some(history);
         let make = |number| {
             tables.set_fingerprints(tables.global_fingerprints.make_all(number), |by| keys[by]);
-            let _ = self
-                .histories
-                .make(number)
-                .set(unused.take().expect("made once"));
+            let history = unused.take().expect("made once");
+            let _ = self.histories.make(number).set(history);
             Global {
                 findings,
                 sequence: tables.next_sequence(),
@@ -326,19 +307,54 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         };
         let number = tables.globals.intern_at(keys[0], make).0;
 
+        // Histories with the same hash must be equal, also after renaming.
         if let Some(history) = unused {
             self.check_history_hash(number, &history);
         } else if tables.records_history {
             for (by, &key) in tables.group.iter().zip(&keys).skip(1) {
                 if let Some(known) = tables.globals.find(key) {
-                    self.check_history_hash(
-                        known,
-                        &self.permuted_history(self.history(number), by),
-                    );
+                    let renamed = self.permuted_history(self.history(number), by);
+                    self.check_history_hash(known, &renamed);
                 }
             }
         }
         number
+    }
+
+    /// Returns the content hash of a global state under the permutation with the index `by`: the sum over its parts.
+    fn global_key(&self, global: &Global, history: &S::History, by: usize) -> u128 {
+        let tables = &self.tables;
+        let mut key: u128 = 0;
+        let mut add = |part: u128| key = key.wrapping_add(part);
+
+        // The first permutation is the identity, which needs no copies.
+        if by == 0 {
+            add(content_hash(Domain::History, history));
+            add(content_hash(Domain::Spent, &global.spent));
+        } else {
+            let history = self.permuted_history(history, &tables.group[by]);
+            let spent = self.system.permute_spent(&global.spent, &tables.group[by]);
+            add(content_hash(Domain::History, &history));
+            add(content_hash(Domain::Spent, &spent));
+        }
+
+        if let Some(last) = global.last {
+            add(content_hash(
+                Domain::Last,
+                &tables.envelopes.get(last).keys[by],
+            ));
+        }
+        add(content_hash(
+            Domain::Nobody,
+            &tables.inbox_key(&global.undeliverable, by),
+        ));
+        if !global.arrived.is_empty() {
+            add(content_hash(
+                Domain::Arrived,
+                &tables.inbox_key(&global.arrived, by),
+            ));
+        }
+        key
     }
 
     /// Tests that `same` equals the history of the global state `number`, which has the same hash.
@@ -358,22 +374,32 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         let locals = (0..self.tables.locals.len()).map(|number| self.local(number));
         let mut owners =
             locals.filter(|local| !local.timers.is_empty() || !local.choices.is_empty());
-        owners
-            .next()
-            .is_some_and(|first| owners.any(|other| other.actor != first.actor))
+        let Some(first) = owners.next() else {
+            return false;
+        };
+        owners.any(|other| other.actor != first.actor)
     }
 
     /// Returns the history after `effect`. Like stateright, it records the received message first, then the sent
     /// ones.
     fn history_after(&self, history: &S::History, effect: &Effect) -> S::History {
         let model = self.system.model();
-        let received = effect.received.iter().map(|&at| (model.record_msg_in, at));
-        let sent = effect.sent.iter().map(|&at| (model.record_msg_out, at));
-        received
-            .chain(sent)
-            .fold(history.clone(), |history, (record, at)| {
-                record(&model.cfg, &history, borrowed(self.envelope(at))).unwrap_or(history)
-            })
+        let received = effect
+            .received
+            .iter()
+            .map(|&message| (model.record_msg_in, message));
+        let sent = effect
+            .sent
+            .iter()
+            .map(|&message| (model.record_msg_out, message));
+
+        let mut history = history.clone();
+        for (record, message) in received.chain(sent) {
+            if let Some(changed) = record(&model.cfg, &history, borrowed(self.envelope(message))) {
+                history = changed;
+            }
+        }
+        history
     }
 
     /// Returns the stateright action for an event at an actor in this state.
@@ -384,55 +410,60 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     /// Returns whether the [guide](TypedModel::guide) allows an action. It has no steps into new terms, because the
     /// reduced search has entered them without a message.
     fn is_guided(&self, local: &Local<S>, action: &Action<S>) -> bool {
-        let raises_term = || match (self.system.terms(), action) {
+        let Some(guide) = &self.guide else {
+            return true;
+        };
+        if guide.contains(action) {
+            return true;
+        }
+
+        match (self.system.terms(), action) {
             (Some(terms), ActorModelAction::Deliver { msg, .. }) => {
                 terms.of_message(msg) > terms.of_state(&local.state)
             }
             _ => false,
-        };
-        self.guide
-            .as_ref()
-            .is_none_or(|guide| guide.contains(action) || raises_term())
+        }
     }
 
     /// Returns the fairness class of an action.
     fn class(&self, action: &Action<S>) -> u32 {
-        match (self.fairness, action) {
-            _ if self.tables.properties.goals == 0 => UNFAIR,
-            (Some(class), _) => class(action),
-            _ if self.system.is_fault(action) => UNFAIR,
-            (_, ActorModelAction::SelectRandom { actor, key, .. }) => self
-                .classes
-                .number(DefaultClass::Choice(*actor, key.clone())),
-            _ => self.classes.number(DefaultClass::Action(action.clone())),
+        if !self.tables.properties.needs_graph() {
+            return UNFAIR;
         }
+        if let Some(declared) = self.fairness {
+            return declared(action);
+        }
+        if self.system.is_fault(action) {
+            return UNFAIR;
+        }
+
+        let class = if let ActorModelAction::SelectRandom { actor, key, .. } = action {
+            DefaultClass::Choice(*actor, key.clone())
+        } else {
+            DefaultClass::Action(action.clone())
+        };
+        self.classes.number(class)
     }
 
     /// Calls `each` with the name and the value of each part of a state.
     pub fn visit_parts(&self, state: &[u32], each: &mut dyn FnMut(&str, &dyn Debug)) {
         let tables = &self.tables;
-        for cell in state[..tables.actors]
-            .iter()
-            .map(|&cell| tables.cells.get(cell))
-        {
+        for &cell in &state[..tables.actors] {
+            let cell = tables.cells.get(cell);
             let local = self.local(cell.local);
             each("state", &local.state);
             each("timers", &local.timers);
             each("storage", &local.storage);
-            each(
-                "messages",
-                &tables
-                    .messages(cell)
-                    .iter()
-                    .map(|&at| &self.envelope(at).msg)
-                    .collect::<Vec<_>>(),
-            );
+
+            let inbox = tables.messages(cell).into_iter();
+            let messages: Vec<_> = inbox.map(|message| &self.envelope(message).msg).collect();
+            each("messages", &messages);
         }
         each("history", self.history(state[tables.actors]));
     }
 
     pub fn envelope_of(&self, event: Event) -> Option<&Envelope<Msg<S>>> {
-        event.envelope().map(|at| self.envelope(at))
+        event.envelope().map(|message| self.envelope(message))
     }
 
     /// Runs an actor's code again, for an event that it handled before a checkpoint. Returns `None` if the actor state
@@ -441,69 +472,135 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         self.try_local(local)?
             .react(self.system, event, self.envelope_of(event))
     }
-}
 
-impl<S: System + ?Sized> Code for TypedModel<'_, S> {
-    fn initial(&self) -> Vec<u32> {
-        let (model, tables, machine) = (self.system.model(), &self.tables, self.machine());
-        let mut inboxes: Vec<Vec<u32>> = vec![Vec::new(); tables.actors];
-        let mut undeliverable = Vec::new();
-        let mut locals = Vec::new();
-        let mut sent = Vec::new();
-        let mut add_message = |envelope: Envelope<Msg<S>>| {
-            let at = self.envelope_number(envelope, Origin::Start);
-            let inbox = actor_index(tables.flow(at).1, tables.actors)
-                .map_or(&mut undeliverable, |actor| &mut inboxes[actor]);
-            tables.network.put(inbox, at, |at| tables.flow(at));
-            at
-        };
-        for envelope in envelopes(&model.init_network) {
-            add_message(envelope);
-        }
-        for actor in 0..tables.actors {
-            let mut started = Local::start(self.system, actor);
-            started.0.current_term = self.terms().map(|_| 0);
-            self.audit_order(&started, false);
-            let (local, first) = started;
-            locals.push(self.local_number(local, Origin::Start));
-            sent.extend(first.into_iter().map(&mut add_message));
-        }
-        let cells = locals
-            .into_iter()
-            .zip(inboxes)
-            .map(|(local, inbox)| machine.cell(local, &machine.without_dead(local, inbox)));
-        let mut state: Vec<u32> = cells.collect();
-        if tables.reductions.replies_at_once {
-            machine.send_replies(&mut state, &[], |cell, bundle| machine.add(cell, bundle));
-        }
+    /// Returns the number of the initial global state. The actors have `sent` these messages when they started.
+    fn initial_global(&self, sent: Vec<u32>, undeliverable: Vec<u32>) -> u32 {
+        let model = self.system.model();
         let last = match &model.init_network {
-            Network::UnorderedDuplicating(_, last) if self.system.remembers_last_message() => {
-                last.clone()
+            Network::UnorderedDuplicating(_, Some(last))
+                if self.system.remembers_last_message() =>
+            {
+                Some(self.envelope_number(last.clone(), Origin::Start))
             }
             _ => None,
         };
         let global = Global {
             spent: vec![0; self.budgets.len()].into(),
-            last: last.map(|last| self.envelope_number(last, Origin::Start)),
+            last,
             undeliverable: undeliverable.into(),
             ..Global::default()
         };
+
         let first_sends = Effect {
             sent,
             ..Effect::default()
         };
         let history = self.history_after(&model.init_history, &first_sends);
-        state.push(self.global_number(global, history));
+        self.global_number(global, history)
+    }
+
+    /// Completes the `reaction` of the actor state `number` with the step that its code has taken.
+    fn add_transition(&self, reaction: &mut Reaction, number: u32, transition: Transition<S>) {
+        let tables = &self.tables;
+        let before = self.local(number);
+        let news = self.system.observation(&before.state, &transition.0.state);
+        self.audit_order(&transition, news.is_some());
+
+        let (after, sent) = transition;
+        if before.state != after.state {
+            reaction.findings =
+                self.properties
+                    .of_step(Id::from(before.actor), &before.state, &after.state);
+        }
+
+        // Replace the messages and the new state by their numbers.
+        let origin = Origin::Reaction(number, reaction.event);
+        let sent: Vec<u32> = sent
+            .into_iter()
+            .map(|envelope| self.envelope_number(envelope, origin))
+            .collect();
+        let local = self.local_number(after, origin);
+        tables.record_step(number, local);
+
+        reaction.findings |= tables.locals.get(local).findings;
+        for &message in &sent {
+            reaction.findings |= tables.envelopes.get(message).findings;
+        }
+
+        let routed = tables.route(before.actor, &sent);
+        reaction.effect = tables.effect(
+            reaction.event,
+            reaction.cause,
+            news,
+            sent,
+            routed.undeliverable,
+        );
+        reaction.changes_actor = local != number;
+        reaction.sends = routed.to_others;
+        reaction.result = ReactionResult::Step {
+            local,
+            to_self: routed.to_self,
+        };
+    }
+}
+
+impl<S: System + ?Sized> Code for TypedModel<'_, S> {
+    fn initial(&self) -> Vec<u32> {
+        let tables = &self.tables;
+        let machine = self.machine();
+
+        let mut inboxes: Vec<Vec<u32>> = vec![Vec::new(); tables.actors];
+        let mut undeliverable = Vec::new();
+        let mut add_message = |envelope: Envelope<Msg<S>>| {
+            let message = self.envelope_number(envelope, Origin::Start);
+            let (_, receiver) = tables.flow(message);
+            let inbox = match actor_index(receiver, tables.actors) {
+                Some(actor) => &mut inboxes[actor],
+                None => &mut undeliverable,
+            };
+            tables.put(inbox, message);
+            message
+        };
+
+        // The first messages are those in the network, and those that the actors send when they start.
+        for envelope in envelopes(&self.system.model().init_network) {
+            add_message(envelope);
+        }
+        let mut locals = Vec::new();
+        let mut sent = Vec::new();
+        for actor in 0..tables.actors {
+            let mut started = Local::start(self.system, actor);
+            started.0.current_term = self.terms().map(|_| 0);
+            self.audit_order(&started, false);
+
+            let (local, envelopes) = started;
+            locals.push(self.local_number(local, Origin::Start));
+            for envelope in envelopes {
+                sent.push(add_message(envelope));
+            }
+        }
+
+        let mut state = Vec::new();
+        for (local, inbox) in locals.into_iter().zip(inboxes) {
+            state.push(machine.cell(local, &machine.without_dead(local, inbox)));
+        }
+        if tables.reductions.replies_at_once {
+            machine.send_replies(&mut state, &[], |cell, bundle| machine.add(cell, bundle));
+        }
+        state.push(self.initial_global(sent, undeliverable));
+
         self.audit_start(&state);
         state
     }
 
     fn identity(&self) -> u128 {
-        let (system, tables, initial) = (self.system, &self.tables, self.initial());
+        let tables = &self.tables;
+        let initial = self.initial();
         let keys: Vec<u128> = initial[..tables.actors]
             .iter()
             .map(|&cell| tables.cells.key(cell))
             .collect();
+
         let names = (
             &tables.properties.claims,
             tables.kinds,
@@ -519,12 +616,13 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         );
         let extent = (
             tables.has_boundary,
-            system.removes_dead(),
+            self.system.removes_dead(),
             tables.records_history,
             tables.reductions,
         );
         let group: Vec<_> = tables.group.iter().map(Permutation::places).collect();
         let faults = (tables.max_crashes, &self.budgets);
+
         content_hash(
             Domain::Summary,
             &(keys, names, fingerprint, network, extent, group, faults),
@@ -536,7 +634,7 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
     }
 
     fn react(&self, number: u32, event: Event) -> Reaction {
-        let (tables, local) = (&self.tables, self.local(number));
+        let local = self.local(number);
         let action = self.action(number, event);
         let narrow = |number: usize| u8::try_from(number).expect("at most 256");
         let mut reaction = Reaction {
@@ -551,43 +649,24 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
             event,
             result: ReactionResult::NoOp,
         };
+
         if self.is_too_early(local, event) || !self.is_guided(local, &action) {
             return reaction;
         }
+
         let answer = self.answer(local, event, self.envelope_of(event));
         self.audit(number, event, &answer);
         match answer {
             Err(panic) => reaction.result = ReactionResult::Panic(panic),
             Ok(None) => {
                 // A crashed actor ignores nothing: its messages wait.
-                if let (Event::Deliver(envelope), false) = (event, local.crashed) {
-                    tables.ignore(&mut reaction, number, envelope);
+                if let Event::Deliver(envelope) = event
+                    && !local.crashed
+                {
+                    self.tables.ignore(&mut reaction, number, envelope);
                 }
             }
-            Ok(Some(transition)) => {
-                let (id, before) = (Id::from(local.actor), &local.state);
-                let news = self.system.observation(before, &transition.0.state);
-                self.audit_order(&transition, news.is_some());
-                let (after, sent) = transition;
-                if *before != after.state {
-                    reaction.findings = self.properties.of_step(id, before, &after.state);
-                }
-                let (actor, origin) = (after.actor, Origin::Reaction(number, event));
-                let sent: Vec<u32> = sent
-                    .into_iter()
-                    .map(|sent| self.envelope_number(sent, origin))
-                    .collect();
-                let local = self.local_number(after, origin);
-                let findings = sent.iter().map(|&at| tables.envelopes.get(at).findings);
-                reaction.findings |=
-                    findings.fold(tables.locals.get(local).findings, |all, one| all | one);
-                reaction.changes_actor = local != number;
-                tables.record_step(number, local);
-                let (sends, to_self, undeliverable) = tables.sorted(actor, &sent);
-                reaction.effect = tables.effect(event, (reaction.cause, news), sent, undeliverable);
-                reaction.sends = sends;
-                reaction.result = ReactionResult::Step { local, to_self };
-            }
+            Ok(Some(transition)) => self.add_transition(&mut reaction, number, transition),
         }
         reaction
     }
@@ -611,29 +690,30 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
 
     fn apply_effect(&self, global: u32, number: u32) -> u32 {
         let tables = &self.tables;
-        let (old, effect) = (tables.globals.get(global), tables.effects.get(number));
+        let old = tables.globals.get(global);
+        let effect = tables.effects.get(number);
+
         let mut spent = old.spent.clone();
         if let Some(cause) = effect.cause
             && !self.system.spend(&self.budgets, cause, &mut spent)
         {
             return NOT_AFFORDABLE;
         }
-        effect
-            .news
-            .iter()
-            .for_each(|&news| self.system.record_observation(news, &mut spent));
-        let mut undeliverable = old.undeliverable.to_vec();
-        for &at in &effect.undeliverable {
-            tables
-                .network
-                .put(&mut undeliverable, at, |at| tables.flow(at));
+        if let Some(news) = effect.news {
+            self.system.record_observation(news, &mut spent);
         }
-        effect
-            .lost
-            .iter()
-            .for_each(|&at| NetworkKind::take(&mut undeliverable, at));
+
+        let mut undeliverable = old.undeliverable.to_vec();
+        for &message in &effect.undeliverable {
+            tables.put(&mut undeliverable, message);
+        }
+        if let Some(lost) = effect.lost {
+            NetworkKind::take(&mut undeliverable, lost);
+        }
+
         let history = self.history(global);
         self.audit_history(history, effect);
+
         let next = Global {
             spent,
             last: effect.last.or(old.last),
@@ -646,11 +726,12 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
     }
 
     fn affords(&self, global: u32, cause: Option<u8>) -> bool {
-        cause.is_none_or(|cause| {
-            let mut spent = self.tables.globals.get(global).spent.clone();
-            self.system
-                .spend(&self.budgets, usize::from(cause), &mut spent)
-        })
+        let Some(cause) = cause else {
+            return true;
+        };
+        let mut spent = self.tables.globals.get(global).spent.clone();
+        self.system
+            .spend(&self.budgets, usize::from(cause), &mut spent)
     }
 
     fn findings_of_pair(&self, a: u32, b: u32) -> u32 {
@@ -672,7 +753,8 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
     }
 
     fn recreate_local(&self, local: u32, event: Event) -> Option<u32> {
-        Some(self.local_number(self.repeat(local, event)?.0, Origin::Reaction(local, event)))
+        let (after, _) = self.repeat(local, event)?;
+        Some(self.local_number(after, Origin::Reaction(local, event)))
     }
 
     fn recreate_envelope(&self, local: u32, event: Event, key: u128) -> Option<u32> {

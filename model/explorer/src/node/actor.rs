@@ -12,8 +12,8 @@ use super::raft::{RaftState, Record};
 use super::terms::Lifetimes;
 use super::{Node, OfInput};
 use crate::api::symmetry::Permutation;
-use crate::compile::sort::sort_short;
 use crate::panics::{Print, catch};
+use crate::sort::sort_short;
 use crate::store::hash::{Domain, content_hash};
 use crate::watchdog::{Call, during};
 

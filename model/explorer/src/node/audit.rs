@@ -15,8 +15,8 @@ use super::{Event, Node, Nodes};
 use crate::api::error::Error;
 use crate::api::system::show;
 use crate::compile::inbox::NetworkKind;
-use crate::compile::sort::sort_short;
 use crate::panics::{Print, catch};
+use crate::sort::sort_short;
 use crate::store::hash::Random;
 
 /// Number of random executions before each exploration.

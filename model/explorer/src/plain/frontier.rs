@@ -57,27 +57,27 @@ impl<T: Hash> Frontier<T> {
         }
     }
 
-    pub fn put(&self, at: u32, state: T) {
-        let mut block = self.blocks.make(at / BLOCK).lock();
+    pub fn put(&self, number: u32, state: T) {
+        let mut block = self.blocks.make(number / BLOCK).lock();
         let block = block.get_or_insert_with(|| {
             let bytes = BLOCK as usize * (size_of::<Option<T>>() + heap_bytes(&state));
             self.bytes.fetch_add(bytes, Ordering::Relaxed);
-            self.last_block.fetch_max(at / BLOCK, Ordering::Relaxed);
+            self.last_block.fetch_max(number / BLOCK, Ordering::Relaxed);
             Block {
                 states: (0..BLOCK).map(|_| None).collect(),
                 count: 0,
                 bytes,
             }
         });
-        block.states[(at % BLOCK) as usize] = Some(state);
+        block.states[(number % BLOCK) as usize] = Some(state);
         block.count += 1;
     }
 
     /// Removes and returns a state, if it is stored.
-    pub fn take(&self, at: u32) -> Option<T> {
-        let mut place = self.blocks.make(at / BLOCK).lock();
+    pub fn take(&self, number: u32) -> Option<T> {
+        let mut place = self.blocks.make(number / BLOCK).lock();
         let block = place.as_mut()?;
-        let state = block.states[(at % BLOCK) as usize].take()?;
+        let state = block.states[(number % BLOCK) as usize].take()?;
         block.count -= 1;
         if block.count == 0 {
             self.bytes.fetch_sub(block.bytes, Ordering::Relaxed);
@@ -87,8 +87,10 @@ impl<T: Hash> Frontier<T> {
     }
 
     pub fn clear(&self) {
-        (0..=self.last_block.swap(0, Ordering::Relaxed))
-            .for_each(|at| *self.blocks.make(at).lock() = None);
+        let last_block = self.last_block.swap(0, Ordering::Relaxed);
+        for block in 0..=last_block {
+            *self.blocks.make(block).lock() = None;
+        }
         self.bytes.store(0, Ordering::Relaxed);
     }
 

@@ -10,14 +10,15 @@ use stateright::{Expectation, Property};
 use super::{Frontier, Kept, PlainModel, PlainSpace, Representative, words};
 use crate::api::error::Error;
 use crate::api::explorer::{Explorable, Explorer};
-use crate::api::growth;
 use crate::api::notes::{Assumption, applicable};
 use crate::api::report::{Claim, Discovery, Report};
 use crate::api::system::show;
-use crate::compile::property::PropertyList;
 use crate::panics::catch;
 use crate::search::Search;
+use crate::search::facts::{PropertyList, PropertySet};
+use crate::search::growth;
 use crate::search::path::Hop;
+use crate::search::result::NumberedDiscovery;
 use crate::walk::{self, Walkable};
 
 /// Maximum number of properties. Each takes one bit of a `u64`, and panics take the last.
@@ -61,57 +62,21 @@ impl<M: PlainModel> Explorable for Plain<M> {
     }
 
     fn search(explorer: &Explorer<Self>) -> Result<Report<Self>, Error> {
-        let (model, settings) = (explorer.system, &explorer.settings);
-        let goal = |&(name, _, condition)| Property::eventually(name, condition);
-        let mut properties = model.properties();
-        properties.extend(explorer.goals.iter().map(goal));
-        properties.retain(|property| {
-            !settings.is_safety_only || property.expectation != Expectation::Eventually
-        });
-        let list = PropertyList::new(explorer.claims(), PROPERTIES_MAX)?;
-        let needs_graph = list.claims.iter().find(|(_, claim)| claim.needs_graph());
-        if let Some((name, _)) = needs_graph.filter(|_| has_actors::<M>()) {
-            return Err(Error::NeedsActors(name));
-        }
-
-        let space = PlainSpace {
-            model,
-            initial: model.init_states(),
-            properties,
-            fairness: explorer.fairness.as_deref(),
-            representative: explorer
-                .symmetry
-                .filter(|_| settings.symmetry && list.goals == 0),
-            list,
-            hasher: FixedState::with_seed(settings.seed()),
-            frontier: Frontier::new(),
-            kept: Kept::new(settings),
-            error: OnceLock::new(),
-        };
+        let settings = &explorer.settings;
+        let space = PlainSpace::new(explorer)?;
         if settings.walks.is_some() {
             return Ok(space.with_notes(walk::run(&space, &space.list, settings)));
         }
+
         let mut numbered = Search::new(settings, &space).run()?;
         let mut discoveries = Vec::new();
         for found in &numbered.discoveries {
-            let mut is_confirmed = false;
-            let (initial, path) = space.follow(&found.hops, |at, state| {
-                let is_last = at + 1 == found.hops.len();
-                is_confirmed = !is_last
-                    || found.is_confirmed(&space.list, |only| space.findings(state, !only));
-            })?;
-            if !is_confirmed {
-                return Err(Error::Unconfirmed("the property has another result".into()));
-            }
-            discoveries.push(Discovery {
-                initial,
-                ..found.with_path(&space.list, path)
-            });
+            discoveries.push(space.confirm(found)?);
         }
-        numbered.growing = growth::find(&numbered.deepest, |hops, each| {
-            space
-                .follow(hops, |at, state| each(at, "state", state))
-                .map(drop)
+
+        numbered.growing = growth::find(&numbered.deepest, |hops, visit| {
+            space.follow(hops, |position, state| visit(position, "state", state))?;
+            Ok(())
         })?;
         Ok(space.with_notes(numbered.report(&space.list, discoveries)))
     }
@@ -121,6 +86,7 @@ impl<M: PlainModel> Explorable for Plain<M> {
     }
 
     fn events(model: &M, discovery: &Discovery<Self>) -> Stream {
+        // The viewer shows the whole state as if it were that of a single server.
         let name = "state".to_string();
         let show = |state: &M::State| [(name.clone(), show::fields(state))].into();
         let mut state = model.init_states().swap_remove(discovery.initial);
@@ -129,12 +95,13 @@ impl<M: PlainModel> Explorable for Plain<M> {
             initial: show(&state),
             ..Stream::default()
         };
+
         for (at, action) in (1..).zip(&discovery.path) {
             // The last step can panic.
-            state = catch(|| model.next_state(&state, action.clone()))
-                .ok()
-                .flatten()
-                .unwrap_or(state);
+            if let Ok(Some(next)) = catch(|| model.next_state(&state, action.clone())) {
+                state = next;
+            }
+
             let label = model.format_action(action);
             let output = vec![format!("> {label}"), format!("  {state:?}")];
             let server = Some(name.clone());
@@ -156,7 +123,62 @@ fn has_actors<M: PlainModel>() -> bool {
     std::any::type_name::<M::Action>().contains("::ActorModelAction<")
 }
 
-impl<M: PlainModel> PlainSpace<'_, M> {
+impl<'a, M: PlainModel> PlainSpace<'a, M> {
+    /// Prepares the explorer's model for a search, or returns an error if its properties cannot be checked.
+    fn new(explorer: &'a Explorer<Plain<M>>) -> Result<Self, Error> {
+        let model = explorer.system;
+        let settings = &explorer.settings;
+
+        let mut properties = model.properties();
+        for &(name, _, condition) in &explorer.goals {
+            properties.push(Property::eventually(name, condition));
+        }
+        if settings.is_safety_only {
+            properties.retain(|property| property.expectation != Expectation::Eventually);
+        }
+
+        let list = PropertyList::new(explorer.claims(), PROPERTIES_MAX)?;
+        let liveness = list.claims.iter().find(|(_, claim)| claim.needs_graph());
+        if let Some((name, _)) = liveness
+            && has_actors::<M>()
+        {
+            return Err(Error::NeedsActors(name));
+        }
+
+        let uses_symmetry = settings.symmetry && !list.needs_graph();
+        Ok(PlainSpace {
+            model,
+            initial: model.init_states(),
+            properties,
+            fairness: explorer.fairness.as_deref(),
+            representative: explorer.symmetry.filter(|_| uses_symmetry),
+            list,
+            hasher: FixedState::with_seed(settings.seed()),
+            frontier: Frontier::new(),
+            kept: Kept::new(settings),
+            error: OnceLock::new(),
+        })
+    }
+
+    /// Replays the path to a discovery, and evaluates its property again in the last state.
+    fn confirm(&self, found: &NumberedDiscovery) -> Result<Discovery<Plain<M>>, Error> {
+        let mut is_confirmed = false;
+        let (initial, path) = self.follow(&found.hops, |position, state| {
+            if position + 1 == found.hops.len() {
+                let evaluate = |only: u64| self.findings(state, PropertySet(!only)).0;
+                is_confirmed = found.is_confirmed(&self.list, evaluate);
+            }
+        })?;
+
+        if !is_confirmed {
+            return Err(Error::Unconfirmed("the property has another result".into()));
+        }
+        Ok(Discovery {
+            initial,
+            ..found.with_path(&self.list, path)
+        })
+    }
+
     /// Returns the report with its assumptions, and its differences from stateright.
     fn with_notes(&self, mut report: Report<Plain<M>>) -> Report<Plain<M>> {
         // A checkpoint has no copies of states.
@@ -185,17 +207,14 @@ impl<M: PlainModel> PlainSpace<'_, M> {
         let [Hop::Via(initial), hops @ ..] = hops else {
             unreachable!("the steps of plain models are stored")
         };
-        let (mut state, mut path) = (self.initial[initial.0 as usize].clone(), Vec::new());
+        let mut state = self.initial[initial.0 as usize].clone();
+        let mut path = Vec::new();
         each(0, &state);
+
         for hop in hops {
             let step = match hop {
                 Hop::Via(via) => self.step(&state, *via),
-                Hop::To(to, class) => self.actions(&state).into_iter().find_map(|action| {
-                    let next = catch(|| self.next(&state, action.clone())).ok()??;
-                    let is_it = words(self.fingerprint(&next)) == to[..]
-                        && Some(self.class(&action)) == *class;
-                    is_it.then_some((action, Some(next)))
-                }),
+                Hop::To(to, class) => self.step_to(&state, to, *class),
             };
             let (action, next) = step.ok_or(Error::Changed)?;
             path.push(action);
@@ -203,6 +222,24 @@ impl<M: PlainModel> PlainSpace<'_, M> {
             each(path.len(), &state);
         }
         Ok((initial.0 as usize, path))
+    }
+
+    /// Returns the action of this fairness class that leads to the state with the words `to`, and that state.
+    fn step_to(
+        &self,
+        state: &M::State,
+        to: &[u32],
+        class: Option<u32>,
+    ) -> Option<(M::Action, Option<M::State>)> {
+        for action in self.actions(state) {
+            let Ok(Some(next)) = catch(|| self.next(state, action.clone())) else {
+                continue;
+            };
+            if words(self.fingerprint(&next)) == to && Some(self.class(&action)) == class {
+                return Some((action, Some(next)));
+            }
+        }
+        None
     }
 }
 
@@ -229,6 +266,6 @@ impl<M: PlainModel> Walkable for PlainSpace<'_, M> {
     }
 
     fn judge(&self, _: &M::State, state: &M::State, skipped: u64) -> u64 {
-        self.findings(state, skipped)
+        self.findings(state, PropertySet(skipped)).0
     }
 }

@@ -36,6 +36,7 @@ impl StepId {
     /// The step in which all actors enter the next term.
     pub const NEXT_TERM: StepId = StepId(u32::MAX << StepId::STEP_BITS);
     const STEP_BITS: u32 = 22;
+    const CHANGES_ACTOR: u32 = 1 << 31;
     const PANIC: usize = (1 << StepId::STEP_BITS) - 1;
 
     #[expect(
@@ -57,7 +58,7 @@ impl StepId {
     }
 
     pub fn actor(self) -> usize {
-        (self.0 << 1 >> 1 >> StepId::STEP_BITS) as usize
+        ((self.0 & !StepId::CHANGES_ACTOR) >> StepId::STEP_BITS) as usize
     }
 
     pub fn step(self) -> usize {
@@ -65,7 +66,7 @@ impl StepId {
     }
 
     pub fn changes_actor(self) -> bool {
-        self.0 >> 31 == 1
+        self.0 & StepId::CHANGES_ACTOR != 0
     }
 }
 

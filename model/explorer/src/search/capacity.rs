@@ -1,12 +1,10 @@
 //! Keeps room in the table of known states: grows it, or moves it to disk when memory is limited.
 
-use std::ops::Range;
-use std::sync::atomic::{AtomicUsize, Ordering};
-
-use super::{Search, split};
+use super::Search;
+use super::frontier::split_into_units;
+use super::tally::Totals;
 use crate::api::error::Error;
 use crate::api::report::Limit;
-use crate::search::liveness::DECISION_BYTES;
 use crate::store::visited::Visited;
 
 /// Initial number of slots in the table of known states. Many threads need more: see [`min_slots`].
@@ -15,132 +13,159 @@ const INITIAL_SLOTS: usize = 1 << 15;
 const THREAD_MARGIN: usize = 1024;
 
 impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
-    pub fn bytes(&self) -> usize {
-        self.bytes_to_resolve()
-            + self.bytes_of_threads
+    /// Returns the memory of the search and of the model's tables, in bytes.
+    pub(super) fn bytes(&self) -> usize {
+        self.states.bytes()
+            + self.pool.bytes()
             + self.space.bytes()
-            + self.goals.bytes() / size_of::<u64>() * (size_of::<u64>() + DECISION_BYTES)
-            + size_of_val(&self.levels[..])
-            + self.records.bytes()
-            + Visited::bytes(self.visited.slots())
+            + size_of_val(self.levels.finished())
+    }
+
+    pub(super) fn is_out_of_memory(&self) -> bool {
+        self.settings
+            .max_memory
+            .is_some_and(|max| self.bytes() >= max)
     }
 
     /// Returns how many words the table may hold before it grows: 4/5 of its slots, minus a margin for each thread.
-    pub fn max_words(&self) -> u64 {
-        let slots = self
-            .settings
-            .spill
-            .as_ref()
-            .map_or(usize::MAX, |spill| spill.slots_max);
-        let slots = slots.min(self.visited.slots());
+    pub(super) fn max_words(&self) -> u64 {
+        let slots = self.states.slots().min(self.max_slots());
         (slots / 5 * 4).saturating_sub(self.settings.threads * THREAD_MARGIN) as u64
     }
 
+    /// Returns the size that the table must not exceed, whatever the memory limit is.
+    fn max_slots(&self) -> usize {
+        self.settings
+            .spill
+            .as_ref()
+            .map_or(usize::MAX, |spill| spill.slots_max)
+    }
+
     /// Returns whether the table may take more words before it grows.
-    pub fn has_room(&self) -> bool {
+    pub(super) fn has_room(&self) -> bool {
         self.totals.words() <= self.max_words()
     }
 
     /// Makes room for more states if the table is nearly full. Grows the table or moves it to disk. If neither is
     /// possible, stops the search with [`Limit::Memory`].
-    pub fn make_room(&mut self) -> Result<(), Error> {
-        self.bytes_of_threads = self
-            .workers
-            .iter()
-            .map(|worker| worker.cache_bytes + worker.log.bytes())
-            .sum();
-        self.peak_bytes = self.peak_bytes.max(self.bytes());
+    pub(super) fn make_room(&mut self) -> Result<(), Error> {
+        self.pool.measure();
+        self.limits.note_bytes(self.bytes());
         if self.has_room() {
             return Ok(());
         }
-        let (old, slots) = (self.visited.slots(), self.next_slots());
-        let extra = Visited::bytes(slots) - if self.exact { Visited::bytes(old) } else { 0 };
-        let is_capped = self
-            .settings
-            .spill
-            .as_ref()
-            .is_some_and(|spill| slots > spill.slots_max);
-        if is_capped
-            || self
-                .settings
-                .max_memory
-                .is_some_and(|max| self.bytes() + extra > max)
-        {
-            if self.can_spill() {
-                return self.spill_table();
-            }
-            self.limit = Some(Limit::Memory);
-            return Ok(());
+
+        if self.can_grow() {
+            self.grow();
+        } else if self.states.can_spill() {
+            self.spill_table()?;
+        } else {
+            self.limits.set(Some(Limit::Memory));
         }
-        self.grow();
         Ok(())
     }
 
-    fn next_slots(&self) -> usize {
-        // Small tables grow by a larger factor. Large ones grow less, because unused slots cost memory too.
-        match self.visited.slots() {
-            old @ 0..=0x4_0000 => old * 8,
-            old @ 0x4_0001..=0x3f_ffff => old * 4,
-            old @ 0x40_0000..=0x3ff_ffff => old * 2,
-            old => old / 2 * 3,
+    fn can_grow(&self) -> bool {
+        let old_slots = self.states.slots();
+        let new_slots = grown_slots(old_slots);
+
+        // An exact store frees its old table first. Any other needs both for a moment.
+        let freed = if self.states.is_exact() {
+            Visited::bytes(old_slots)
+        } else {
+            0
+        };
+        let extra = Visited::bytes(new_slots) - freed;
+
+        new_slots <= self.max_slots()
+            && self
+                .settings
+                .max_memory
+                .is_none_or(|max| self.bytes() + extra <= max)
+    }
+
+    /// Grows the table of known states.
+    pub(super) fn grow(&mut self) {
+        let old_slots = self.states.slots();
+        if self.states.is_exact() {
+            self.states.clear_table(grown_slots(old_slots));
+            self.refill();
+        } else {
+            self.states.rehash(grown_slots(old_slots));
+            self.limits
+                .note_bytes(self.bytes() + Visited::bytes(old_slots));
         }
+    }
+
+    /// Fills the empty table of an exact store again, from the states themselves.
+    pub(super) fn refill(&self) {
+        let space = self.space;
+        self.states
+            .refill(&self.all_states(), self.settings.threads, || {
+                space.fingerprinter()
+            });
+    }
+
+    /// Writes the table to disk, and continues with an empty one.
+    pub(super) fn spill_table(&mut self) -> Result<(), Error> {
+        self.resolve_deferred()?;
+        let found = split_into_units(&self.pool.take_found());
+        self.states.spill_table(found)?;
+        self.limits.note_bytes(self.bytes());
+
+        self.space.free_memory();
+        self.states.clear_table(self.slots_that_fit());
+        self.totals = Totals::new(self.totals.counts(), 0);
+
+        if self.is_out_of_memory() {
+            self.limits.reach(Limit::Memory);
+        }
+        Ok(())
     }
 
     /// Returns the number of slots with which all tables together use 7/8 of the memory limit. The other tables can
     /// grow into the rest. Never more than the current number of slots.
-    pub fn slots_that_fit(&self) -> usize {
-        let beside = self.bytes() - Visited::bytes(self.visited.slots());
-        let most = self.settings.max_memory.unwrap_or(usize::MAX) / 8 * 7;
-        let slots = most.saturating_sub(beside) / Visited::bytes(1);
-        slots.clamp(min_slots(self.settings.threads), self.visited.slots())
+    fn slots_that_fit(&self) -> usize {
+        let other_tables = self.bytes() - Visited::bytes(self.states.slots());
+        let budget = self.settings.max_memory.unwrap_or(usize::MAX) / 8 * 7;
+        let slots = budget.saturating_sub(other_tables) / Visited::bytes(1);
+        slots.clamp(min_slots(self.settings.threads), self.states.slots())
     }
 
-    /// Grows the table of known states.
-    pub fn grow(&mut self) {
-        let slots = self.next_slots();
-        if self.exact {
-            // The table can be rebuilt from the states, so the old one is freed first.
-            self.visited = Visited::new(1);
-            self.visited = Visited::new(slots);
-            self.refill();
-        } else {
-            let old = std::mem::replace(&mut self.visited, Visited::new(slots));
-            self.peak_bytes = self
-                .peak_bytes
-                .max(self.bytes() + Visited::bytes(old.slots()));
-            old.words().for_each(|word| {
-                self.visited
-                    .put(crate::search::fingerprint::table_key(word), word)
-            });
+    /// Looks up on disk the states that were not found in memory. Those that are new are counted, checked, and added to
+    /// the next level.
+    pub(super) fn resolve_deferred(&mut self) -> Result<(), Error> {
+        if !self.states.defers() {
+            return Ok(());
         }
-    }
 
-    /// Returns the numbers of all states, level by level. Only for exact mode.
-    pub fn all_states(&self) -> Vec<Range<u32>> {
-        let now = self
-            .workers
-            .iter()
-            .flat_map(|worker| worker.cursor.assigned());
-        self.all.iter().cloned().chain(now).collect()
-    }
+        self.limits.note_bytes(self.bytes());
+        let deferred = self.pool.take_found();
+        let new = self.states.resolve(deferred, self.space.fingerprinter())?;
 
-    /// Fills the empty table of known states again, from the states themselves. Only for exact mode, which stores them
-    /// all.
-    pub fn refill(&self) {
-        let units = split(&self.all_states());
-        let next = AtomicUsize::new(0);
-        let work = || {
-            let mut fingerprint = self.space.fingerprinter();
-            while let Some(unit) = units.get(next.fetch_add(1, Ordering::Relaxed)) {
-                self.known().refill(&mut fingerprint, unit.clone());
-            }
-        };
-        std::thread::scope(|scope| {
-            for _ in 1..self.settings.threads {
-                scope.spawn(work);
-            }
-            work();
+        // Each thread checks an equal part of the new states.
+        self.with_level(&[], None, |search, workers, level| {
+            let part_size = new.len().div_ceil(workers.len()).max(1);
+            std::thread::scope(|scope| {
+                for (worker, part) in workers.iter_mut().zip(new.chunks(part_size)) {
+                    let check = move || search.space.add_deferred(worker, level, part);
+                    scope.spawn(move || search.guard(level, check));
+                }
+            });
         });
+        self.totals.confirm(new.len() as u64);
+        Ok(())
+    }
+}
+
+/// Returns the size to which a table grows. Small tables grow by a larger factor. Large ones grow less, because unused
+/// slots cost memory too.
+fn grown_slots(slots: usize) -> usize {
+    match slots {
+        0..=0x4_0000 => slots * 8,
+        0x4_0001..=0x3f_ffff => slots * 4,
+        0x40_0000..=0x3ff_ffff => slots * 2,
+        _ => slots / 2 * 3,
     }
 }
 

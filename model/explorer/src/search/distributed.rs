@@ -20,9 +20,8 @@
 //! | [`link`] | the dataflow that carries queries and answers, and knows when none are on their way |
 //! | [`message`] | the messages |
 //! | [`partition`](crate::search::partition) | ownership, and the queues between worker threads and the dataflow |
-//! | [`round`] | one round: all processes expand states until none are left and no message is on its way |
-//! | [`levels`] | the loop over all levels, with decisions and checkpoints |
-//! | [`witness`] | paths to discoveries |
+//! | [`member`] | sends the queries of this process, and answers those of the others |
+//! | [`process`] | the loop over all levels and rounds, with decisions, checkpoints and discoveries |
 //!
 //! # Rounds
 //!
@@ -43,8 +42,10 @@
 //! [`Distribution::imbalance`]: crate::Distribution::imbalance
 
 mod connection;
-mod levels;
 mod link;
+mod member;
 mod message;
-mod round;
-mod witness;
+mod process;
+
+pub(crate) use self::message::Witness;
+pub(crate) use self::process::{Distributable, run};

@@ -7,10 +7,11 @@
 use std::ops::Range;
 
 use crate::api::error::Error;
-use crate::search::fingerprint::table_key;
-use crate::search::space::Fingerprinter;
 use crate::store::records::{Predecessor, Records, State};
 use crate::store::visited::Visited;
+
+/// Function that returns the fingerprint of a stored state.
+pub(crate) type Fingerprinter<'a, const W: usize> = Box<dyn FnMut(&State<W>) -> u64 + 'a>;
 
 /// The table of known states, with what is needed to compare them.
 #[derive(Clone, Copy)]
@@ -20,6 +21,13 @@ pub(crate) struct Known<'a, const W: usize> {
     /// True if states are compared, and not only their fingerprints.
     pub exact: bool,
     pub symmetric: bool,
+}
+
+/// Converts a fingerprint to a key for the table. A minimum of several fingerprints is not uniformly distributed;
+/// multiplying it by an odd number spreads it over the table.
+#[inline]
+pub(crate) fn table_key(fingerprint: u64) -> u64 {
+    fingerprint.wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
 /// Returns the low half of the fingerprint, in the high half of a word. Exact mode stores it, to rule out most of the
@@ -35,21 +43,28 @@ fn tag(fingerprint: u64) -> u64 {
     clippy::cast_possible_truncation,
     reason = "the low half is the number"
 )]
-fn number(word: u64) -> u32 {
+fn number_in(word: u64) -> u32 {
     (word as u32).wrapping_sub(1)
 }
 
 impl<const W: usize> Known<'_, W> {
-    /// Inserts a state under the number `at`, unless it is known. Returns `None` if it was new, and otherwise its
+    /// Inserts a state under the number `number`, unless it is known. Returns `None` if it was new, and otherwise its
     /// number, which is only meaningful in exact mode.
     #[inline]
-    pub fn insert(&self, fingerprint: u64, check: u64, state: &State<W>, at: u32) -> Option<u32> {
+    pub fn insert(
+        &self,
+        fingerprint: u64,
+        check: u64,
+        state: &State<W>,
+        number: u32,
+    ) -> Option<u32> {
         // Most candidates are known, so the state is written only when a free slot was found. It is written before
         // its word becomes visible.
-        let write = || self.records.write(at, state, check);
+        let write = || self.records.write(number, state, check);
+
         let known = if self.exact {
-            // `at` is never NONE, so the word is never 0.
-            let word = tag(fingerprint) | u64::from(at + 1);
+            // `number` is never NONE, so the word is never 0.
+            let word = tag(fingerprint) | u64::from(number + 1);
             self.visited
                 .insert(table_key(fingerprint), word, write, |stored| {
                     self.is_same(stored, fingerprint, check, state)
@@ -59,13 +74,13 @@ impl<const W: usize> Known<'_, W> {
             self.visited
                 .insert(table_key(fingerprint), word, write, |stored| stored == word)
         };
-        known.map(number)
+        known.map(number_in)
     }
 
     /// Returns the parent of a state, and the step from there if it is stored.
-    pub fn predecessor(&self, at: u32) -> Result<Predecessor, Error> {
+    pub fn predecessor(&self, number: u32) -> Result<Predecessor, Error> {
         self.records
-            .predecessor(at)
+            .predecessor(number)
             .map_err(|(path, error)| Error::spill(path, &error))
     }
 
@@ -81,12 +96,12 @@ impl<const W: usize> Known<'_, W> {
         };
         self.visited
             .find(table_key(fingerprint), is_same)
-            .map(number)
+            .map(number_in)
     }
 
     #[inline]
     fn is_same(&self, stored: u64, fingerprint: u64, check: u64, state: &State<W>) -> bool {
-        let other = number(stored);
+        let other = number_in(stored);
         (stored ^ tag(fingerprint)) >> 32 == 0
             && if self.symmetric {
                 self.records.check(other) == check
@@ -98,17 +113,24 @@ impl<const W: usize> Known<'_, W> {
     /// Inserts the stored states with these numbers into the table, without looking for duplicates. Rebuilds the table
     /// in exact mode.
     pub fn refill(&self, fingerprint_of: &mut Fingerprinter<W>, range: Range<u32>) {
-        let mut words = Vec::with_capacity(range.len());
-        for at in range {
-            let fingerprint = fingerprint_of(&self.records.read(at));
-            words.push((table_key(fingerprint), tag(fingerprint) | u64::from(at + 1)));
+        let mut entries = Vec::with_capacity(range.len());
+        for number in range {
+            let fingerprint = fingerprint_of(&self.records.read(number));
+            entries.push((
+                table_key(fingerprint),
+                tag(fingerprint) | u64::from(number + 1),
+            ));
         }
-        let touched = words.iter().fold(0, |touched, &(fingerprint, _)| {
-            touched ^ self.visited.touch(fingerprint)
-        });
+
+        // Read all buckets first, so that their cache misses overlap.
+        let mut touched = 0;
+        for &(key, _) in &entries {
+            touched ^= self.visited.touch(key);
+        }
         std::hint::black_box(touched);
-        for (fingerprint, word) in words {
-            self.visited.put(fingerprint, word);
+
+        for (key, word) in entries {
+            self.visited.put(key, word);
         }
     }
 }

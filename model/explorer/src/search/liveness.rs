@@ -13,22 +13,15 @@
 //!
 //! A step that a bound forbids is enabled, and leads nowhere. So a violation in a part of the graph is one in the whole.
 
+use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
-use std::hash::{BuildHasher, Hash};
 use std::ops::Range;
 
-use dashmap::{DashMap, Entry};
-use foldhash::quality::FixedState;
 use serde::{Deserialize, Serialize};
 
+use crate::api::fairness::{DUPLICATE, UNFAIR};
 use crate::api::report::{Claim, Ending};
 use crate::store::records::NONE;
-
-/// Class of the steps that need never happen.
-pub(crate) const UNFAIR: u32 = 0;
-
-/// Flag in the class of a step that delivers a message again, although it was not sent again.
-pub(crate) const DUPLICATE: u32 = 1 << 31;
 
 /// Memory that a decision needs for each state, in bytes.
 pub(crate) const DECISION_BYTES: usize = 32;
@@ -60,47 +53,16 @@ pub(crate) struct Graph<'a> {
 
 const UNEXPANDED: &[Edge] = &[Edge { to: NONE, class: 1 }];
 
-/// A violation: a shortest path to the state `from`, and then `steps`.
-pub(crate) struct Counterexample {
-    pub from: u32,
-    pub steps: Vec<Edge>,
-    pub ending: Ending,
-}
-
-/// A violation, if there is one, and the number of states in which a bound cuts off a path that is still undecided.
-type Decision = (Option<Counterexample>, usize);
-
-/// Fairness classes by their numbers.
-///
-/// Different classes must not share a number. An execution in which two classes take turns to be enabled, and neither is
-/// taken, is fair. If they counted as one, it would be ruled out.
-pub(crate) struct Classes<C>(DashMap<u32, C, FixedState>);
-
-impl<C: Hash + PartialEq> Classes<C> {
-    pub fn new() -> Classes<C> {
-        Classes(DashMap::default())
-    }
-
-    /// Returns the number of a class: its hash, so that it is the same after a checkpoint, or the next free number.
-    #[expect(
-        clippy::cast_possible_truncation,
-        reason = "any 32 bits of a hash are a hash"
-    )]
-    pub fn number(&self, class: C) -> u32 {
-        let mut number = self.0.hasher().hash_one(&class) as u32;
-        loop {
-            number = number % (DUPLICATE - 1) + 1;
-            // Most classes are known, and reading does not block other threads.
-            if self.0.get(&number).is_some_and(|known| *known == class) {
-                return number;
-            }
-            match self.0.entry(number) {
-                Entry::Occupied(known) if *known.get() != class => continue,
-                entry => entry.or_insert(class),
-            };
-            return number;
-        }
-    }
+/// The verdict on one property.
+pub(crate) enum Decision {
+    /// The counterexample is a shortest path to the state `from`, and then `steps`.
+    Violated {
+        from: u32,
+        steps: Vec<Edge>,
+        ending: Ending,
+    },
+    /// The graph has no violation. In `cut_off` states, a bound cuts off a path that is still undecided.
+    Holds { cut_off: usize },
 }
 
 impl Edge {
@@ -120,12 +82,10 @@ impl Edge {
 }
 
 impl EdgeLog {
-    /// Assigns the edges from index `first` on to the state `at`.
-    pub fn close(&mut self, at: u32, first: usize) {
-        self.states.push((
-            at,
-            u32::try_from(self.edges.len() - first).expect("fewer steps than states"),
-        ));
+    /// Assigns the edges from index `first` on to the state `state`.
+    pub fn close(&mut self, state: u32, first: usize) {
+        let count = u32::try_from(self.edges.len() - first).expect("fewer steps than states");
+        self.states.push((state, count));
     }
 
     pub fn bytes(&self) -> usize {
@@ -135,15 +95,21 @@ impl EdgeLog {
 
 impl<'a> Graph<'a> {
     /// Creates the graph of `states`. The first of them are the `initial_states`.
-    pub fn new(logs: &[&'a EdgeLog], states: &'a [Range<u32>], initial_states: usize) -> Graph<'a> {
-        let mut edges =
-            vec![UNEXPANDED; states.iter().map(|range| range.end).max().unwrap_or(0) as usize];
+    pub fn new(
+        logs: impl Iterator<Item = &'a EdgeLog>,
+        states: &'a [Range<u32>],
+        initial_states: usize,
+    ) -> Graph<'a> {
+        let end = states.iter().map(|range| range.end).max().unwrap_or(0);
+        let mut edges = vec![UNEXPANDED; end as usize];
+
         for log in logs {
             let mut rest = &log.edges[..];
-            for &(at, count) in &log.states {
-                (edges[at as usize], rest) = rest.split_at(count as usize);
+            for &(state, count) in &log.states {
+                (edges[state as usize], rest) = rest.split_at(count as usize);
             }
         }
+
         Graph {
             edges,
             states,
@@ -159,99 +125,121 @@ impl<'a> Graph<'a> {
         misses: &impl Fn(u32) -> bool,
         differ: &impl Fn(u32, u32) -> bool,
     ) -> Decision {
-        let can_move = |at| {
-            let mut fair_steps = self.of(at).iter().filter(|edge| edge.is_fair());
-            fair_steps.any(|edge| edge.to == NONE || differ(at, edge.to))
-        };
-        let (found, ending) = match claim {
+        let (trapped, ending) = match claim {
             Claim::Eventually => return self.eventually(misses),
             Claim::AlwaysReachable => {
                 (self.trap(misses, |edge| !edge.is_duplicate()), Ending::Trap)
             }
-            _ => (
-                self.trap(&|at| misses(at) && !can_move(at), Edge::is_fair),
-                Ending::Stop,
-            ),
+            Claim::NoDeadlock => {
+                let can_move = |state| {
+                    let mut fair_steps = self.edges_of(state).iter().filter(|edge| edge.is_fair());
+                    fair_steps.any(|edge| edge.to == NONE || differ(state, edge.to))
+                };
+                let is_stuck = |state| misses(state) && !can_move(state);
+                (self.trap(&is_stuck, Edge::is_fair), Ending::Stop)
+            }
+            Claim::Always | Claim::Sometimes => unreachable!("these are decided state by state"),
         };
-        // These two are about every state, also about those behind a bound.
-        let cut_off = self.all().filter(|&at| self.is_cut_off(at)).count();
-        (
-            found.map(|from| Counterexample {
+
+        if let Some(from) = trapped {
+            return Decision::Violated {
                 from,
                 steps: Vec::new(),
                 ending,
-            }),
-            cut_off,
-        )
+            };
+        }
+        // These two claims are about every state, also about those behind a bound.
+        let cut_off = self
+            .all_states()
+            .filter(|&state| self.is_cut_off(state))
+            .count();
+        Decision::Holds { cut_off }
     }
 
+    /// Looks for a fair execution that never reaches the goal.
     fn eventually(&self, misses: &impl Fn(u32) -> bool) -> Decision {
         let initial: Vec<u32> = self
-            .all()
+            .all_states()
             .take(self.initial_states)
-            .filter(|&at| misses(at))
+            .filter(|&state| misses(state))
             .collect();
-        let (mut is_fair, mut cut_off) = (vec![false; self.edges.len()], 0);
+
+        // Among the states before the goal, mark the components in which a fair execution can stay.
+        let mut is_fair = vec![false; self.edges.len()];
+        let mut cut_off = 0;
         let component = self.components(
             initial.iter().copied(),
             misses,
             |_| true,
             |members, is_inside| {
-                cut_off += members.iter().filter(|&&at| self.is_cut_off(at)).count();
-                let is_served = |class| {
-                    members.iter().any(|&at| {
-                        let is_taken = |edge: &Edge| edge.takes(class) && is_inside(edge.to);
-                        !self.is_enabled(at, class) || self.of(at).iter().any(is_taken)
-                    })
-                };
-                if self.enabled(members[0]).all(is_served) {
-                    for &at in members {
-                        is_fair[at as usize] = true;
+                cut_off += members
+                    .iter()
+                    .filter(|&&state| self.is_cut_off(state))
+                    .count();
+                if self.is_fair_component(members, is_inside) {
+                    for &state in members {
+                        is_fair[state as usize] = true;
                     }
                 }
             },
         );
         if !is_fair.contains(&true) {
-            return (None, cut_off);
+            return Decision::Holds { cut_off };
         }
-        let (from, mut steps) = match initial.iter().find(|&&at| is_fair[at as usize]) {
-            Some(&at) => (at, Vec::new()),
+
+        // The counterexample goes to the nearest such component, and then stops or goes round in it.
+        let (from, mut steps) = match initial.iter().find(|&&state| is_fair[state as usize]) {
+            Some(&state) => (state, Vec::new()),
             None => self.shortest(&initial, misses, &|edge| is_fair[edge.to as usize]),
         };
         let entry = steps.last().map_or(from, |edge| edge.to);
-        let cycle = self.fair_cycle(entry, &|at| {
-            component[at as usize] == component[entry as usize]
-        });
+        let is_inside = |state: u32| component[state as usize] == component[entry as usize];
+        let cycle = self.fair_cycle(entry, &is_inside);
+
         let ending = if cycle.is_empty() {
             Ending::Stop
         } else {
             Ending::Loop { start: steps.len() }
         };
         steps.extend(cycle);
-        (
-            Some(Counterexample {
-                from,
-                steps,
-                ending,
-            }),
-            cut_off,
-        )
+        Decision::Violated {
+            from,
+            steps,
+            ending,
+        }
+    }
+
+    /// Returns whether each class is taken inside a component, or disabled in one of its states.
+    fn is_fair_component(&self, members: &[u32], is_inside: &dyn Fn(u32) -> bool) -> bool {
+        let serves = |state: u32, class: u32| {
+            let is_taken = |edge: &Edge| edge.takes(class) && is_inside(edge.to);
+            !self.is_enabled(state, class) || self.edges_of(state).iter().any(is_taken)
+        };
+
+        // The first member serves every class that it does not enable.
+        self.enabled(members[0])
+            .all(|class| members.iter().any(|&state| serves(state, class)))
     }
 
     /// Returns a fair cycle through `entry` in a fair component. It is empty if an execution may end there.
     fn fair_cycle(&self, entry: u32, is_inside: &dyn Fn(u32) -> bool) -> Vec<Edge> {
         let serves = |edge: &Edge, class| edge.takes(class) || !self.is_enabled(edge.to, class);
-        let (mut waiting, mut cycle, mut at) =
-            (self.enabled(entry).collect::<Vec<_>>(), Vec::new(), entry);
-        while !waiting.is_empty() || at != entry {
+        let mut waiting: Vec<u32> = self.enabled(entry).collect();
+        let mut cycle = Vec::new();
+        let mut state = entry;
+
+        // Go to the nearest step that serves a waiting class. When none is left, go back to the entry.
+        while !waiting.is_empty() || state != entry {
             let is_wanted = |edge: &Edge| match &waiting[..] {
                 [] => edge.to == entry,
                 classes => classes.iter().any(|&class| serves(edge, class)),
             };
-            cycle.extend(self.shortest(&[at], is_inside, &is_wanted).1);
+            let (_, steps) = self.shortest(&[state], is_inside, &is_wanted);
+            cycle.extend(steps);
+
             let last = &cycle[cycle.len() - 1];
             waiting.retain(|&class| !serves(last, class));
-            at = last.to;
+            state = last.to;
         }
         cycle
     }
@@ -259,23 +247,20 @@ impl<'a> Graph<'a> {
     /// Returns the first state from which the steps that `count` lead neither to the goal nor to a bound.
     fn trap(&self, misses: &impl Fn(u32) -> bool, counts: fn(Edge) -> bool) -> Option<u32> {
         let mut is_trap = vec![false; self.edges.len()];
-        self.components(
-            self.all().filter(|&at| misses(at)),
-            misses,
-            counts,
-            |members, is_inside| {
-                let mut steps = members
-                    .iter()
-                    .flat_map(|&at| self.of(at))
-                    .filter(|edge| counts(**edge));
-                let has_no_exit = steps
-                    .all(|edge| is_inside(edge.to) || is_trap.get(edge.to as usize) == Some(&true));
-                for &at in members {
-                    is_trap[at as usize] = has_no_exit;
-                }
-            },
-        );
-        self.all().find(|&at| is_trap[at as usize])
+        let roots = self.all_states().filter(|&state| misses(state));
+
+        // A component is a trap if its steps only lead to itself or to other traps, which are known by then.
+        self.components(roots, misses, counts, |members, is_inside| {
+            let stays =
+                |edge: &Edge| is_inside(edge.to) || is_trap.get(edge.to as usize) == Some(&true);
+            let steps = members.iter().flat_map(|&state| self.edges_of(state));
+            let has_no_exit = steps.filter(|edge| counts(**edge)).all(stays);
+            for &state in members {
+                is_trap[state as usize] = has_no_exit;
+            }
+        });
+
+        self.all_states().find(|&state| is_trap[state as usize])
     }
 
     /// Finds the strongly connected components of the `allowed` states that `roots` lead to, with Gabow's path-based
@@ -291,39 +276,50 @@ impl<'a> Graph<'a> {
         mut each: impl FnMut(&[u32], &dyn Fn(u32) -> bool),
     ) -> Vec<u32> {
         // A mark is 0 at first, then the state's position in `open` from 1, and then its component, from the top down.
-        let (mut marks, mut component) = (vec![0; self.edges.len()], NONE);
-        let (mut open, mut starts, mut path) = (Vec::new(), Vec::new(), Vec::new());
+        let mut marks = vec![0; self.edges.len()];
+        let mut component = NONE;
+        // The visited states that have no component yet, and the positions among them at which one may start.
+        let mut open = Vec::new();
+        let mut starts = Vec::new();
+        // The stack of the depth-first search: each state with its remaining steps.
+        let mut path = Vec::new();
+
         for root in roots {
-            path.extend((marks[root as usize] == 0).then(|| (root, self.of(root).iter())));
-            while let Some((at, edges)) = path.last_mut() {
-                let at = *at;
-                if marks[at as usize] == 0 {
-                    open.push(at);
-                    marks[at as usize] =
-                        u32::try_from(open.len()).expect("states have 32-bit numbers");
-                    starts.push(marks[at as usize]);
+            if marks[root as usize] == 0 {
+                path.push((root, self.edges_of(root).iter()));
+            }
+
+            while let Some((state, edges)) = path.last_mut() {
+                let state = *state;
+                if marks[state as usize] == 0 {
+                    open.push(state);
+                    let position = u32::try_from(open.len()).expect("states have 32-bit numbers");
+                    marks[state as usize] = position;
+                    starts.push(position);
                 }
+
                 if let Some(edge) = edges.find(|edge| counts(**edge)) {
                     match marks.get(edge.to as usize) {
                         Some(0) if allowed(edge.to) => {
-                            path.push((edge.to, self.of(edge.to).iter()))
+                            path.push((edge.to, self.edges_of(edge.to).iter()));
                         }
                         None | Some(0) => {}
+                        // A step back to an open state closes a cycle, so no component starts after that state.
                         Some(&mark) => while starts.pop_if(|start| *start > mark).is_some() {},
                     }
                     continue;
                 }
+
+                // All steps are done. If a component starts at this state, it is complete.
                 path.pop();
-                if let Some(start) = starts.pop_if(|start| *start == marks[at as usize]) {
+                if let Some(start) = starts.pop_if(|start| *start == marks[state as usize]) {
                     let members = open.drain(start as usize - 1..);
                     component -= 1;
-                    members
-                        .as_slice()
-                        .iter()
-                        .for_each(|&member| marks[member as usize] = component);
-                    each(members.as_slice(), &|other| {
-                        marks.get(other as usize) == Some(&component)
-                    });
+                    for &member in members.as_slice() {
+                        marks[member as usize] = component;
+                    }
+                    let is_inside = |other: u32| marks.get(other as usize) == Some(&component);
+                    each(members.as_slice(), &is_inside);
                 }
             }
         }
@@ -339,52 +335,56 @@ impl<'a> Graph<'a> {
         is_wanted: &dyn Fn(&Edge) -> bool,
     ) -> (u32, Vec<Edge>) {
         let mut parents: HashMap<u32, Option<(u32, Edge)>> =
-            starts.iter().map(|&at| (at, None)).collect();
+            starts.iter().map(|&state| (state, None)).collect();
         let mut queue: VecDeque<u32> = starts.iter().copied().collect();
-        loop {
-            let at = queue.pop_front().expect("a path to a wanted step");
-            for &edge in self
-                .of(at)
-                .iter()
-                .filter(|edge| edge.to != NONE && allowed(edge.to))
-            {
-                if is_wanted(&edge) {
-                    let back: Vec<_> =
-                        std::iter::successors(Some((at, edge)), |(at, _)| parents[at]).collect();
-                    return (
-                        back[back.len() - 1].0,
-                        back.iter().rev().map(|(_, edge)| *edge).collect(),
-                    );
+
+        let (mut from, last_step) = 'search: loop {
+            let state = queue.pop_front().expect("a path to a wanted step");
+            for &edge in self.edges_of(state) {
+                if edge.to == NONE || !allowed(edge.to) {
+                    continue;
                 }
-                parents.entry(edge.to).or_insert_with(|| {
+                if is_wanted(&edge) {
+                    break 'search (state, edge);
+                }
+                if let Entry::Vacant(parent) = parents.entry(edge.to) {
+                    parent.insert(Some((state, edge)));
                     queue.push_back(edge.to);
-                    Some((at, edge))
-                });
+                }
             }
+        };
+
+        // Follow the parents back to a start.
+        let mut steps = vec![last_step];
+        while let Some((parent, edge)) = parents[&from] {
+            steps.push(edge);
+            from = parent;
         }
+        steps.reverse();
+        (from, steps)
     }
 
-    fn all(&self) -> impl Iterator<Item = u32> {
+    fn all_states(&self) -> impl Iterator<Item = u32> {
         self.states.iter().cloned().flatten()
     }
 
-    fn of(&self, at: u32) -> &'a [Edge] {
-        self.edges[at as usize]
+    fn edges_of(&self, state: u32) -> &'a [Edge] {
+        self.edges[state as usize]
     }
 
     /// Returns the classes that are enabled in a state, some of them several times.
-    fn enabled(&self, at: u32) -> impl Iterator<Item = u32> {
-        self.of(at)
+    fn enabled(&self, state: u32) -> impl Iterator<Item = u32> {
+        self.edges_of(state)
             .iter()
             .filter(|edge| edge.is_fair())
             .map(|edge| edge.class)
     }
 
-    fn is_enabled(&self, at: u32, class: u32) -> bool {
-        self.of(at).iter().any(|edge| edge.class == class)
+    fn is_enabled(&self, state: u32, class: u32) -> bool {
+        self.edges_of(state).iter().any(|edge| edge.class == class)
     }
 
-    fn is_cut_off(&self, at: u32) -> bool {
-        self.of(at).iter().any(|edge| edge.to == NONE)
+    fn is_cut_off(&self, state: u32) -> bool {
+        self.edges_of(state).iter().any(|edge| edge.to == NONE)
     }
 }

@@ -35,14 +35,12 @@ pub(crate) type Queries<const W: usize> = Vec<Vec<Candidate<W>>>;
 impl<const W: usize> Partition<W> {
     /// Creates the partition for `process`. Must be called by the thread that runs the dataflow.
     pub fn new(process: usize, processes: usize) -> Partition<W> {
-        let (outgoing, fresh) = (Mutex::default(), Mutex::default());
-        let waiting = AtomicUsize::new(0);
         Partition {
             process,
             processes,
-            outgoing,
-            fresh,
-            waiting,
+            outgoing: Mutex::default(),
+            fresh: Mutex::default(),
+            waiting: AtomicUsize::new(0),
             pump: std::thread::current(),
         }
     }
@@ -71,10 +69,8 @@ impl<const W: usize> Partition<W> {
         let of_owner = &mut queries[owner];
         of_owner.push(*candidate);
         if of_owner.len() == QUERY_BATCH {
-            self.send(
-                owner,
-                std::mem::replace(of_owner, Vec::with_capacity(QUERY_BATCH)),
-            );
+            let batch = std::mem::replace(of_owner, Vec::with_capacity(QUERY_BATCH));
+            self.send(owner, batch);
         }
     }
 
@@ -103,12 +99,12 @@ impl<const W: usize> Partition<W> {
         std::mem::take(&mut self.outgoing.lock())
     }
 
-    /// Handles the answer to a query with `of` candidates. `fresh` contains those that are new.
-    pub fn answered(&self, of: usize, fresh: Vec<Candidate<W>>) {
+    /// Handles the answer to a query with `asked` candidates. `fresh` contains those that are new.
+    pub fn answered(&self, asked: usize, fresh: Vec<Candidate<W>>) {
         if !fresh.is_empty() {
             self.fresh.lock().push(fresh);
         }
-        self.waiting.fetch_sub(of, Ordering::Relaxed);
+        self.waiting.fetch_sub(asked, Ordering::Relaxed);
     }
 
     /// Removes and returns candidates that their owner confirmed to be new.

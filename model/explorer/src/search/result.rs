@@ -1,7 +1,5 @@
 //! Builds the report at the end of a search.
 
-use std::sync::atomic::Ordering;
-
 use super::Search;
 use crate::api::error::Error;
 use crate::api::explorer::Explorable;
@@ -12,10 +10,11 @@ use crate::api::report::{
     Claim, Coverage, Discovery, Distribution, Ending, Level, Limit, PANIC, Progress, Report,
     Spilled,
 };
-use crate::compile::property::PropertyList;
-use crate::compile::sort::sort_short;
-use crate::search::liveness::{Counterexample, Graph};
+use crate::search::facts::PropertyList;
+use crate::search::liveness::{Decision, Graph};
 use crate::search::path::Hop;
+use crate::search::tally::Tally;
+use crate::sort::sort_short;
 
 /// Number of paths to the deepest states that are examined for fields that grow.
 const SAMPLED_PATHS: usize = 16;
@@ -85,7 +84,13 @@ impl NumberedDiscovery {
         findings: impl FnOnce(u64) -> u64,
     ) -> bool {
         let bit = 1 << self.property;
-        self.message.is_some() || findings(bit) == bit & !properties.goals
+        // The counterexample of a liveness property ends in a state that misses the goal.
+        let expected = if properties.goals.contains(self.property) {
+            0
+        } else {
+            bit
+        };
+        self.message.is_some() || findings(bit) == expected
     }
 }
 
@@ -103,6 +108,7 @@ impl Numbered {
         mut discoveries: Vec<Discovery<S>>,
     ) -> Report<S> {
         sort_short(&mut discoveries, |a, b| b.is_violation.cmp(&a.is_violation));
+
         Report {
             properties: properties.claims.clone(),
             progress: self.progress,
@@ -132,11 +138,10 @@ impl Numbered {
 
 impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
     /// Returns the discoveries of this process in single states and steps, each with its path.
-    pub fn discoveries(&self) -> Result<Vec<NumberedDiscovery>, Error> {
+    pub(super) fn discoveries(&self) -> Result<Vec<NumberedDiscovery>, Error> {
         let mut discoveries = Vec::new();
-        for (property, last) in self.found.iter().enumerate() {
-            let Some(last) = last else { continue };
-            let mut hops = self.path(last.parent, 0)?;
+        for (property, last) in self.findings.last_steps() {
+            let mut hops = self.states.path(last.parent, 0, self.levels.depth())?;
             hops.push(Hop::Via(last.via));
             discoveries.push(NumberedDiscovery {
                 property,
@@ -149,42 +154,39 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
     }
 
     /// Decides the properties of the state graph, as far as it is known. Returns only discoveries and cut-off paths.
-    pub fn decide(&self) -> Result<Numbered, Error> {
-        let (properties, mut decided) = (self.facts.properties, Numbered::default());
-        let Some(first) = self.levels.first().filter(|_| properties.goals != 0) else {
-            return Ok(decided);
+    pub(super) fn decide_liveness(&self) -> Result<Numbered, Error> {
+        let properties = self.facts.properties;
+        let mut decided = Numbered::default();
+        let first_level = match self.levels.finished().first() {
+            Some(level) if properties.needs_graph() => level,
+            _ => return Ok(decided),
         };
-        let (logs, states): (Vec<_>, _) = (
-            self.workers.iter().map(|worker| &worker.log).collect(),
-            self.all_states(),
-        );
-        let graph = Graph::new(
-            &logs,
-            &states,
-            usize::try_from(first.states).unwrap_or(usize::MAX),
-        );
+
+        let states = self.all_states();
+        let initial_states = usize::try_from(first_level.states).unwrap_or(usize::MAX);
+        let graph = Graph::new(self.pool.edge_logs(), &states, initial_states);
         let words = self.facts.system_words;
-        let differ = |a, b| self.records.read(a)[..words] != self.records.read(b)[..words];
-        for (property, &(name, claim)) in properties
-            .claims
-            .iter()
-            .enumerate()
-            .filter(|(_, of)| of.1.needs_graph())
-        {
-            let misses = |at| self.goals.get(at).load(Ordering::Relaxed) >> property & 1 == 0;
+        let differ = |a, b| self.states.read(a)[..words] != self.states.read(b)[..words];
+
+        for (property, &(name, claim)) in properties.claims.iter().enumerate() {
+            if !claim.needs_graph() {
+                continue;
+            }
+
+            let misses = |state| !self.states.goals_met(state).contains(property);
             match graph.decide(claim, &misses, &differ) {
-                (
-                    Some(Counterexample {
-                        from,
-                        steps,
-                        ending,
-                    }),
-                    _,
-                ) => {
-                    let mut hops = self.path(from, 0)?;
-                    hops.extend(steps.iter().map(|edge| {
-                        Hop::To(self.records.read(edge.to).to_vec(), Some(edge.class))
-                    }));
+                Decision::Holds { cut_off: 0 } => {}
+                Decision::Holds { cut_off } => decided.cut_off.push((name, cut_off)),
+                Decision::Violated {
+                    from,
+                    steps,
+                    ending,
+                } => {
+                    let mut hops = self.states.path(from, 0, self.levels.depth())?;
+                    for edge in steps {
+                        let state = self.states.read(edge.to).to_vec();
+                        hops.push(Hop::To(state, Some(edge.class)));
+                    }
                     decided.discoveries.push(NumberedDiscovery {
                         property,
                         hops,
@@ -192,68 +194,60 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
                         message: None,
                     });
                 }
-                (None, paths) => decided.cut_off.extend((paths > 0).then_some((name, paths))),
             }
         }
         Ok(decided)
     }
 
     /// Returns paths to some states of the last complete level, if the search may be endless.
-    pub fn deepest(&self) -> Result<Vec<Vec<Hop>>, Error> {
-        if matches!(self.limit, None | Some(Limit::Violation | Limit::Depth)) {
+    pub(super) fn deepest_paths(&self) -> Result<Vec<Vec<Hop>>, Error> {
+        if matches!(
+            self.limits.reached(),
+            None | Some(Limit::Violation | Limit::Depth)
+        ) {
             return Ok(Vec::new());
         }
-        let sample = self
-            .last_level
+
+        let units = self.frontier.current();
+        let distance = units.len().div_ceil(SAMPLED_PATHS).max(1);
+        let depth = self.levels.depth();
+        let skipped = depth.saturating_sub(SAMPLED_STEPS);
+        units
             .iter()
-            .step_by(self.last_level.len().div_ceil(SAMPLED_PATHS).max(1));
-        sample
-            .map(|range| self.path(range.start, self.depth.saturating_sub(SAMPLED_STEPS)))
+            .step_by(distance)
+            .map(|unit| self.states.path(unit.start, skipped, depth))
             .collect()
     }
 
-    /// Adds the counts to what the search has `found`. The first worker must have the counts of all threads.
-    pub fn report(self, found: Numbered) -> Numbered {
-        let (progress, group, tally) =
-            (self.progress(), self.facts.symmetry, &self.workers[0].tally);
-        let coverage = self.facts.kinds.iter().enumerate().map(|(at, kind)| {
-            let (taken, first_depth) = (tally.taken[at], self.first_depths[at]);
-            Coverage {
-                kind,
-                enabled: taken + tally.no_ops[at],
-                taken,
-                first_depth,
-            }
-        });
+    /// Adds the counts to what the search has `found`. `tally` has those of all threads and processes.
+    pub(super) fn report(&self, found: Numbered, tally: &Tally) -> Numbered {
+        let progress = self.progress();
+        let symmetry = self.facts.symmetry;
+        let compares_states = self.states.is_exact() && !self.facts.needs_steps;
+        let is_distributed = self.settings.cluster.is_some();
+
+        let mut assumptions = Vec::new();
+        if self.trusts_checkpoint() {
+            assumptions.push(Assumption::SameModel);
+        }
+
         Numbered {
-            assumptions: self
-                .trusts_checkpoint()
-                .then_some(Assumption::SameModel)
-                .into_iter()
-                .collect(),
-            missed_states_expected: missed(
-                progress.states,
-                group,
-                self.exact && !self.facts.needs_steps,
-            ),
-            depth: self
-                .levels
-                .iter()
-                .rfind(|level| level.states > 0)
-                .map_or(0, |level| level.depth),
-            full_states: if group > 1 {
+            assumptions,
+            missed_states_expected: missed(progress.states, symmetry, compares_states),
+            depth: self.levels.deepest(),
+            full_states: if symmetry > 1 {
                 tally.full
             } else {
                 progress.states
             },
-            symmetry: group,
-            limit: self.limit,
-            coverage: coverage.collect(),
-            levels: self.levels,
-            peak_bytes: self.peak_bytes.max(progress.bytes),
-            spilled: self.files.as_ref().map(|files| files.counts),
+            symmetry,
+            limit: self.limits.reached(),
+            coverage: self.levels.coverage(self.facts.kinds, tally),
+            levels: self.levels.finished().to_vec(),
+            peak_bytes: self.limits.peak_bytes().max(progress.bytes),
+            spilled: self.states.spilled(),
             progress,
-            distribution: self.settings.cluster.is_some().then_some(self.distribution),
+            distribution: is_distributed.then(|| self.peers.distribution().clone()),
             ..found
         }
     }
@@ -269,7 +263,8 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
 /// collide more often, hence the last factor.
 #[expect(clippy::cast_precision_loss, reason = "an estimate")]
 fn missed(states: u64, group: usize, exact: bool) -> f64 {
-    let (states, group) = (states as f64, group as f64);
+    let states = states as f64;
+    let group = group as f64;
     let bits = match (exact, group > 1.0) {
         (true, false) => return 0.0,
         (true, true) => 108,

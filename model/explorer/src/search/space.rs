@@ -1,17 +1,12 @@
 //! The interface between the search and a kind of model.
 
 use std::io;
-use std::sync::OnceLock;
 
-use super::checkpoint::{Reader, Writer};
-use super::worker::{Level, Worker};
-use crate::api::error::Error;
+use super::binary::{Reader, Writer};
+use super::facts::Facts;
+use super::known::Fingerprinter;
+use super::worker::{LevelContext, Worker};
 use crate::api::report::Progress;
-use crate::compile::property::PropertyList;
-use crate::store::records::State;
-
-/// Function that returns the fingerprint of a stored state.
-pub(crate) type Fingerprinter<'a, const W: usize> = Box<dyn FnMut(&State<W>) -> u64 + 'a>;
 
 /// A state space: that of actors, or that of a plain model. The search stores `W` words for each state.
 pub(crate) trait Space<const W: usize>: Sync {
@@ -25,13 +20,13 @@ pub(crate) trait Space<const W: usize>: Sync {
     fn facts(&self) -> Facts<'_>;
 
     /// Inserts and checks the initial states.
-    fn begin(&self, worker: &mut Worker<Self::Cache>, level: &Level<W>);
+    fn begin(&self, worker: &mut Worker<Self::Cache>, level: &LevelContext<W>);
 
     /// Expands the states of a level until none are left, or a pause is requested.
-    fn expand(&self, worker: &mut Worker<Self::Cache>, level: &Level<W>);
+    fn expand(&self, worker: &mut Worker<Self::Cache>, level: &LevelContext<W>);
 
     /// Counts and checks the states with these numbers, which were found neither in memory nor on disk.
-    fn add_deferred(&self, worker: &mut Worker<Self::Cache>, level: &Level<W>, new: &[u32]);
+    fn add_deferred(&self, worker: &mut Worker<Self::Cache>, level: &LevelContext<W>, new: &[u32]);
 
     /// Returns the function for fingerprints, for one thread.
     fn fingerprinter(&self) -> Fingerprinter<'_, W>;
@@ -59,23 +54,4 @@ pub(crate) trait Space<const W: usize>: Sync {
     fn restore(&self, _from: &mut Reader) -> io::Result<()> {
         Ok(())
     }
-}
-
-/// The constants of a model that the search needs.
-#[derive(Clone, Copy)]
-pub(crate) struct Facts<'a> {
-    pub properties: &'a PropertyList,
-    /// Place for the first error that is found in the model.
-    pub error: &'a OnceLock<Error>,
-    /// Names of the kinds of actions.
-    pub kinds: &'static [&'static str],
-    /// Number of permutations in the symmetry group.
-    pub symmetry: usize,
-    pub initial_states: usize,
-    /// Number of words at the start of a stored state that describe the system itself. The others are bookkeeping.
-    pub system_words: usize,
-    /// True if the stored words only identify a state, so that it takes the steps of its path to get it back.
-    pub needs_steps: bool,
-    /// Smallest level that several threads expand. For fewer states, starting threads takes longer than it saves.
-    pub parallel_min: u64,
 }

@@ -4,55 +4,72 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde::{Deserialize, Serialize};
 
-use crate::compile::machine::Summary;
+/// Numbers of states and of steps.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Counts {
+    pub states: u64,
+    pub steps: u64,
+}
 
 /// Counters that all threads of a process share.
 #[derive(Default)]
 pub(crate) struct Totals {
     /// Number of states found so far.
-    pub claimed: AtomicU64,
+    states: AtomicU64,
     /// Number of steps taken so far.
-    pub generated: AtomicU64,
-    /// Correction to add to `claimed` to get the number of used slots (words) in the table of known states. It can be
+    steps: AtomicU64,
+    /// Correction to add to `states` to get the number of used slots (words) in the table of known states. It can be
     /// negative (modulo 2^64), such as after states were moved to disk.
     ///
     /// Slots are also used by fingerprints that were looked up for or by other processes, and by states that still have
     /// to be compared with those on disk.
-    pub other_words: AtomicU64,
+    other_words: AtomicU64,
 }
 
 impl Totals {
-    /// Returns the numbers of states and of steps.
-    pub fn counts(&self) -> (u64, u64) {
-        (
-            self.claimed.load(Ordering::Relaxed),
-            self.generated.load(Ordering::Relaxed),
-        )
+    /// Creates counters that start at `counts`, for a table with this many used slots.
+    pub fn new(counts: Counts, words: u64) -> Totals {
+        Totals {
+            states: counts.states.into(),
+            steps: counts.steps.into(),
+            other_words: words.wrapping_sub(counts.states).into(),
+        }
+    }
+
+    #[inline]
+    pub fn counts(&self) -> Counts {
+        Counts {
+            states: self.states.load(Ordering::Relaxed),
+            steps: self.steps.load(Ordering::Relaxed),
+        }
     }
 
     /// Returns the number of used slots in the table of known states. While threads update the counters, their sum can
     /// be negative for a moment, which counts as 0.
+    #[inline]
     pub fn words(&self) -> u64 {
-        let words = self
-            .claimed
-            .load(Ordering::Relaxed)
-            .wrapping_add(self.other_words.load(Ordering::Relaxed));
+        let states = self.states.load(Ordering::Relaxed);
+        let words = states.wrapping_add(self.other_words.load(Ordering::Relaxed));
         words.cast_signed().max(0).cast_unsigned()
     }
 
-    /// Sets all counters: the numbers of states and of steps, and the number of used slots.
-    pub fn set(&mut self, (claimed, generated): (u64, u64), words: u64) {
-        let other_words = words.wrapping_sub(claimed).into();
-        *self = Totals {
-            claimed: claimed.into(),
-            generated: generated.into(),
-            other_words,
-        };
+    /// Counts new `states`, and `others`: new words in the table that are not known to be new states of this process.
+    #[inline]
+    pub fn add_words(&self, states: u64, others: u64) {
+        self.states.fetch_add(states, Ordering::Relaxed);
+        self.other_words.fetch_add(others, Ordering::Relaxed);
+    }
+
+    /// Moves a thread's count of steps to the totals.
+    #[inline]
+    pub fn take_steps(&self, tally: &mut Tally) {
+        self.steps
+            .fetch_add(std::mem::take(&mut tally.generated), Ordering::Relaxed);
     }
 
     /// Counts states that were in the table already, and turned out to be new.
     pub fn confirm(&self, states: u64) {
-        self.claimed.fetch_add(states, Ordering::Relaxed);
+        self.states.fetch_add(states, Ordering::Relaxed);
         self.other_words.fetch_sub(states, Ordering::Relaxed);
     }
 }
@@ -60,7 +77,9 @@ impl Totals {
 /// Counters of one thread.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Tally {
+    /// Number of steps that are not yet in the [`Totals`].
     pub generated: u64,
+    /// Number of new states.
     pub fresh: u64,
     /// Number of new states, with symmetric ones counted separately. Only counted if there is symmetry.
     pub full: u64,
@@ -82,25 +101,18 @@ impl Tally {
 
     /// Adds the counts of `other`, and resets it.
     pub fn absorb(&mut self, other: &mut Tally) {
-        let none = Tally::new(other.taken.len());
-        let Tally {
-            generated,
-            fresh,
-            full,
-            no_ops,
-            taken,
-        } = std::mem::replace(other, none);
-        self.generated += generated;
-        self.fresh += fresh;
-        self.full += full;
-        self.no_ops
-            .iter_mut()
-            .zip(no_ops)
-            .for_each(|(sum, count)| *sum += count);
-        self.taken
-            .iter_mut()
-            .zip(taken)
-            .for_each(|(sum, count)| *sum = sum.wrapping_add(count));
+        let empty = Tally::new(other.taken.len());
+        let other = std::mem::replace(other, empty);
+
+        self.generated += other.generated;
+        self.fresh += other.fresh;
+        self.full += other.full;
+        for (sum, count) in self.no_ops.iter_mut().zip(other.no_ops) {
+            *sum += count;
+        }
+        for (sum, count) in self.taken.iter_mut().zip(other.taken) {
+            *sum = sum.wrapping_add(count);
+        }
     }
 
     /// Counts a step.
@@ -115,23 +127,5 @@ impl Tally {
     pub fn uncount_step(&mut self, kind: u8) {
         let taken = &mut self.taken[usize::from(kind)];
         *taken = taken.wrapping_sub(1);
-    }
-
-    /// Adds the action counts of `summary`, multiplied by `times`. `listed` returns whether the budgets still allow an
-    /// action with a given cause.
-    pub fn count(&mut self, summary: &Summary, times: u64, listed: impl Fn(Option<u8>) -> bool) {
-        self.generated += times * u64::from(summary.self_loops);
-        for &(kind, count) in &summary.unconditional {
-            let taken = &mut self.taken[usize::from(kind)];
-            *taken = taken.wrapping_add(times * u64::from(count));
-        }
-        for &(kind, cause, count) in &summary.no_ops {
-            let count = if listed(cause) {
-                times * u64::from(count)
-            } else {
-                0
-            };
-            self.no_ops[usize::from(kind)] += count;
-        }
     }
 }

@@ -1,4 +1,4 @@
-//! What the threads of a search share, and what each of them collects.
+//! The data that the threads of a search share, and the results that each of them collects.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -7,28 +7,28 @@ use parking_lot::Mutex;
 
 use crate::api::error::Error;
 use crate::search::candidate::LastStep;
+use crate::search::facts::{Facts, PropertySet};
 use crate::search::known::Known;
 use crate::search::liveness::EdgeLog;
 use crate::search::partition::Partition;
-use crate::search::space::Facts;
 use crate::search::tally::{Tally, Totals};
 use crate::store::chunks::Chunks;
 use crate::store::records::Cursor;
 
 /// Data that all threads share while they expand one level.
-pub(crate) struct Level<'a, const W: usize> {
+pub(crate) struct LevelContext<'a, const W: usize> {
     pub facts: Facts<'a>,
     pub known: Known<'a, W>,
     /// Bit set of the liveness goals that each state meets.
     pub goals: &'a Chunks<AtomicU64>,
-    /// Bit set of the properties that were already violated or reached in an earlier level.
-    pub reported: u64,
+    /// Properties that were already violated or reached in an earlier level.
+    pub reported: PropertySet,
     /// Ranges of states to expand.
     pub units: &'a [Range<u32>],
     /// Index of the next range that no thread has taken yet.
     pub next_unit: AtomicUsize,
     /// Ranges left unfinished by threads that had to pause.
-    pub left: Mutex<Vec<Range<u32>>>,
+    pub unfinished: Mutex<Vec<Range<u32>>>,
     /// Tells threads to stop after the current state.
     pub pause: AtomicBool,
     pub must_pause: &'a (dyn Fn() -> bool + Sync),
@@ -55,41 +55,62 @@ pub(crate) struct Worker<C> {
     pub found: Vec<Option<LastStep>>,
     pub log: EdgeLog,
     /// The [cache](super::space::Space::Cache) for the kind of model.
-    pub own: C,
-    /// Memory of `own`, in bytes.
+    pub cache: C,
+    /// Memory of `cache`, in bytes.
     pub cache_bytes: usize,
 }
 
-impl<const W: usize> Level<'_, W> {
+impl<const W: usize> LevelContext<'_, W> {
     /// Returns a thread's next free state number. If none is left, ends the level.
     #[inline]
     pub fn reserve(&self, cursor: &mut Cursor) -> Option<u32> {
-        let at = self.known.records.reserve(cursor);
-        if at.is_none() {
+        let number = self.known.records.reserve(cursor);
+        if number.is_none() {
             self.is_full.store(true, Ordering::Relaxed);
             self.pause.store(true, Ordering::Relaxed);
         }
-        at
+        number
     }
 
     /// Returns the process that owns this fingerprint, if it is another one.
     #[inline]
     pub fn remote_owner(&self, fingerprint: u64) -> Option<(&Partition<W>, usize)> {
-        self.partition
-            .and_then(|partition| Some((partition, partition.remote_owner(fingerprint)?)))
+        let partition = self.partition?;
+        let owner = partition.remote_owner(fingerprint)?;
+        Some((partition, owner))
     }
 
     /// Returns the next range of states to expand, unless a pause is requested.
     pub fn take_unit(&self) -> Option<&Range<u32>> {
-        let goes_on = !self.pause.load(Ordering::Relaxed);
-        goes_on.then(|| {
-            self.units
-                .get(self.next_unit.fetch_add(1, Ordering::Relaxed))
-        })?
+        if self.is_paused() {
+            return None;
+        }
+        self.units
+            .get(self.next_unit.fetch_add(1, Ordering::Relaxed))
+    }
+
+    /// Returns whether a pause is requested.
+    #[inline]
+    pub fn is_paused(&self) -> bool {
+        self.pause.load(Ordering::Relaxed)
+    }
+
+    /// Returns the states that were not expanded because of a pause.
+    pub fn remaining(&self) -> Vec<Range<u32>> {
+        let first_untaken = self.next_unit.load(Ordering::Relaxed).min(self.units.len());
+        [&self.unfinished.lock(), &self.units[first_untaken..]].concat()
+    }
+
+    /// Returns whether there is something to report among these findings. Goals are not reported state by state.
+    #[inline]
+    pub fn has_news(&self, findings: PropertySet) -> bool {
+        !findings
+            .without(self.reported | self.facts.properties.goals)
+            .is_empty()
     }
 
     /// Requests a pause if there is a reason. Each thread must call this after every few states.
-    pub fn look_around(&self) {
+    pub fn check_limits(&self) {
         if (self.must_pause)() {
             self.pause.store(true, Ordering::Relaxed);
         }
@@ -97,8 +118,7 @@ impl<const W: usize> Level<'_, W> {
 
     /// Counts new states, and other new words in the table. Requests a pause if it must grow.
     pub fn count_words(&self, states: u64, others: u64) {
-        self.totals.claimed.fetch_add(states, Ordering::Relaxed);
-        self.totals.other_words.fetch_add(others, Ordering::Relaxed);
+        self.totals.add_words(states, others);
         if self.totals.words() > self.max_words {
             self.pause.store(true, Ordering::Relaxed);
         }
@@ -106,20 +126,25 @@ impl<const W: usize> Level<'_, W> {
 
     /// Stores which goals a new state meets.
     #[inline]
-    pub fn set_goals(&self, at: u32, findings: u64) {
-        if self.facts.properties.goals != 0 {
-            self.goals.make(at).store(findings, Ordering::Relaxed);
+    pub fn set_goals(&self, number: u32, findings: PropertySet) {
+        if self.facts.properties.needs_graph() {
+            self.goals.make(number).store(findings.0, Ordering::Relaxed);
         }
     }
 
     /// Returns whether the steps of a state belong in the state graph. `eventually` needs none after its goal.
     #[inline]
-    pub fn needs_edges(&self, at: u32) -> bool {
-        let (all, eventually) = (
-            self.facts.properties.goals,
-            self.facts.properties.eventually,
-        );
-        all != 0 && all & !(eventually & self.goals.get(at).load(Ordering::Relaxed)) != 0
+    pub fn needs_edges(&self, number: u32) -> bool {
+        let properties = self.facts.properties;
+        if !properties.needs_graph() {
+            return false;
+        }
+
+        let met = PropertySet(self.goals.get(number).load(Ordering::Relaxed));
+        !properties
+            .goals
+            .without(properties.eventually & met)
+            .is_empty()
     }
 
     /// Ends the search with an error.
@@ -130,17 +155,13 @@ impl<const W: usize> Level<'_, W> {
 }
 
 impl<C> Worker<C> {
-    pub fn new(facts: Facts, own: C) -> Self {
-        let (tally, found) = (
-            Tally::new(facts.kinds.len()),
-            vec![None; facts.properties.count + 1],
-        );
+    pub fn new(facts: Facts, cache: C) -> Self {
         Worker {
             cursor: Cursor::default(),
-            tally,
-            found,
+            tally: Tally::new(facts.kinds.len()),
+            found: vec![None; facts.properties.count + 1],
             log: EdgeLog::default(),
-            own,
+            cache,
             cache_bytes: 0,
         }
     }
@@ -154,11 +175,11 @@ impl<C> Worker<C> {
         }
     }
 
-    /// Records a step that violates or reaches the properties in a bit set.
+    /// Records a step that violates or reaches the given properties.
     #[cold]
-    pub fn record(&mut self, findings: u64, last: &LastStep) {
-        for (at, best) in self.found.iter_mut().enumerate() {
-            if findings >> at & 1 == 1 && best.as_ref().is_none_or(|best| last < best) {
+    pub fn record(&mut self, findings: PropertySet, last: &LastStep) {
+        for (property, best) in self.found.iter_mut().enumerate() {
+            if findings.contains(property) && best.as_ref().is_none_or(|best| last < best) {
                 *best = Some(last.clone());
             }
         }
@@ -166,11 +187,10 @@ impl<C> Worker<C> {
 
     #[cold]
     pub fn record_panic(&mut self, mut last: LastStep, message: &str) {
-        if let Some(best) = self
-            .found
-            .last_mut()
-            .filter(|best| best.as_ref().is_none_or(|best| last < *best))
-        {
+        let Some(best) = self.found.last_mut() else {
+            return;
+        };
+        if best.as_ref().is_none_or(|best| last < *best) {
             last.panic = Some(message.to_owned());
             *best = Some(last);
         }

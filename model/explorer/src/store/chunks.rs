@@ -9,7 +9,8 @@ pub(super) const CHUNKS: usize = (LAST - FIRST) as usize + (1 << (32 - LAST));
 
 /// An array of up to 2^32 slots, allocated in chunks on first use. Every slot holds `stride` items.
 pub(crate) struct Chunks<T> {
-    homes: Box<[OnceLock<Box<[T]>>]>,
+    /// The items of each chunk, once it is allocated.
+    allocations: Box<[OnceLock<Box<[T]>>]>,
     stride: usize,
     bytes: AtomicUsize,
 }
@@ -21,43 +22,44 @@ impl<T: Default> Chunks<T> {
 
     /// Creates an array with `stride` items in each slot.
     pub fn with_stride(stride: usize) -> Chunks<T> {
-        let homes = (0..CHUNKS).map(|_| OnceLock::new()).collect();
+        let allocations = (0..CHUNKS).map(|_| OnceLock::new()).collect();
         Chunks {
-            homes,
+            allocations,
             stride,
             bytes: AtomicUsize::new(0),
         }
     }
 
-    /// Returns the first item of slot `at`. Allocates its chunk if necessary.
-    pub fn make(&self, at: u32) -> &T {
-        &self.make_all(at)[0]
+    /// Returns the first item of slot `slot`. Allocates its chunk if necessary.
+    pub fn make(&self, slot: u32) -> &T {
+        &self.make_all(slot)[0]
     }
 
-    /// Returns the items of slot `at`. Allocates their chunk if necessary.
-    pub fn make_all(&self, at: u32) -> &[T] {
-        let (chunk, place, size) = locate(at);
-        let chunk = self.homes[chunk].get_or_init(|| {
+    /// Returns the items of slot `slot`. Allocates their chunk if necessary.
+    pub fn make_all(&self, slot: u32) -> &[T] {
+        let (chunk, offset, size) = locate(slot);
+        let chunk = self.allocations[chunk].get_or_init(|| {
             let items = size * self.stride;
             self.bytes
                 .fetch_add(items * size_of::<T>(), Ordering::Relaxed);
             (0..items).map(|_| T::default()).collect()
         });
-        &chunk[place * self.stride..][..self.stride]
+        &chunk[offset * self.stride..][..self.stride]
     }
 
-    /// Returns the items of slot `at`.
+    /// Returns the items of slot `slot`.
     ///
     /// # Panics
     ///
     /// Panics if the chunk was never allocated, or was dropped.
     #[inline]
-    pub fn all(&self, at: u32) -> &[T] {
-        let (chunk, place, _) = locate(at);
-        &self.homes[chunk].get().expect("an allocated chunk")[place * self.stride..][..self.stride]
+    pub fn all(&self, slot: u32) -> &[T] {
+        let (chunk, offset, _) = locate(slot);
+        &self.allocations[chunk].get().expect("an allocated chunk")[offset * self.stride..]
+            [..self.stride]
     }
 
-    /// Returns the item of slot `at`. Only for arrays with one item in each slot.
+    /// Returns the item of slot `slot`. Only for arrays with one item in each slot.
     ///
     /// # Panics
     ///
@@ -67,15 +69,15 @@ impl<T: Default> Chunks<T> {
         reason = "the compiler otherwise makes this a call, several times for each step"
     )]
     #[inline(always)]
-    pub fn get(&self, at: u32) -> &T {
-        let (chunk, place, _) = locate(at);
-        &self.homes[chunk].get().expect("an allocated chunk")[place]
+    pub fn get(&self, slot: u32) -> &T {
+        let (chunk, offset, _) = locate(slot);
+        &self.allocations[chunk].get().expect("an allocated chunk")[offset]
     }
 
-    /// Frees all chunks that contain only slots below `at`.
-    pub fn drop_below(&mut self, at: u32) {
-        let (keep, _, _) = locate(at);
-        for chunk in &mut self.homes[..keep] {
+    /// Frees all chunks that contain only slots below `slot`.
+    pub fn drop_below(&mut self, slot: u32) {
+        let (keep, _, _) = locate(slot);
+        for chunk in &mut self.allocations[..keep] {
             if let Some(dropped) = chunk.take() {
                 self.bytes
                     .fetch_sub(dropped.len() * size_of::<T>(), Ordering::Relaxed);
@@ -89,13 +91,13 @@ impl<T: Default> Chunks<T> {
     }
 }
 
-/// Returns the chunk of slot `at`, the position in it, and the size of the chunk. This is the most frequent operation
+/// Returns the chunk of slot `slot`, the position in it, and the size of the chunk. This is the most frequent operation
 /// of all, so it has no branches.
 #[inline]
-pub(super) fn locate(at: u32) -> (usize, usize, usize) {
+pub(super) fn locate(slot: u32) -> (usize, usize, usize) {
     // Chunk sizes are powers of two, starting with 2^FIRST. After this shift, every chunk starts at a multiple of its
     // size.
-    let shifted = at as usize + (1 << FIRST);
+    let shifted = slot as usize + (1 << FIRST);
     let log = shifted.ilog2().min(LAST);
     let chunk = (log - FIRST) as usize + (shifted >> log) - 1;
     (chunk, shifted & ((1 << log) - 1), 1 << log)

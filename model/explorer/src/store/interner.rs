@@ -39,13 +39,16 @@ impl<T> Interner<T> {
     /// called with their number.
     #[expect(clippy::cast_possible_truncation, reason = "parts of a hash")]
     pub fn intern_at(&self, key: u128, make: impl FnOnce(u32) -> T) -> (u32, bool) {
-        let (part, hash) = (key as u32, |part: u32| mix(u64::from(part)));
+        let part = key as u32;
+        let hash = |part: u32| mix(u64::from(part));
         let shard = self.shards[(key >> 64) as usize % SHARDS].lock();
         let mut shard = shard.unwrap_or_else(std::sync::PoisonError::into_inner);
+
         let is_same = |&(other, number): &(u32, u32)| other == part && self.key(number) == key;
         if let Some(&(_, number)) = shard.find(hash(part), is_same) {
             return (number, false);
         }
+
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let item = make(number);
         // The content is stored before any other thread can learn its number.

@@ -16,24 +16,26 @@ impl Lanes {
     }
 
     #[inline]
-    fn place(&self, at: u32) -> &AtomicU32 {
-        let shifted = at + (1 << FIRST);
+    fn place(&self, index: u32) -> &AtomicU32 {
+        // After this shift, the lane with 2^log slots starts at 2^log.
+        let shifted = index + (1 << FIRST);
         let log = shifted.ilog2();
         let make = || (0..1u32 << log).map(|_| AtomicU32::new(0)).collect();
-        &self.0[(log - FIRST) as usize].get_or_init(make)[(shifted - (1 << log)) as usize]
+        let lane = self.0[(log - FIRST) as usize].get_or_init(make);
+        &lane[(shifted - (1 << log)) as usize]
     }
 
     /// Returns the number in a slot, or `None` if it is not set.
     #[inline]
-    pub fn get(&self, at: u32) -> Option<u32> {
-        self.bits(at).checked_sub(1)
+    pub fn get(&self, index: u32) -> Option<u32> {
+        self.bits(index).checked_sub(1)
     }
 
     /// Sets the number in a slot, unless another thread was faster. Returns the number in the slot.
-    pub fn set(&self, at: u32, number: u32) -> u32 {
+    pub fn set(&self, index: u32, number: u32) -> u32 {
         // Numbers are stored plus 1, because 0 means unset.
         match self
-            .place(at)
+            .place(index)
             .compare_exchange(0, number + 1, Ordering::AcqRel, Ordering::Acquire)
         {
             Ok(_) => number,
@@ -41,24 +43,24 @@ impl Lanes {
         }
     }
 
-    /// Returns the raw 32 bits at index `at`, or 0 if nothing was stored there.
+    /// Returns the raw 32 bits at index `index`, or 0 if nothing was stored there.
     #[inline]
-    pub fn bits(&self, at: u32) -> u32 {
-        self.place(at).load(Ordering::Acquire)
+    pub fn bits(&self, index: u32) -> u32 {
+        self.place(index).load(Ordering::Acquire)
     }
 
     /// Returns the same as [`Lanes::bits`], but never allocates.
-    pub fn peek(&self, at: u32) -> u32 {
-        let lane = (at + (1 << FIRST)).ilog2() - FIRST;
+    pub fn peek(&self, index: u32) -> u32 {
+        let lane = (index + (1 << FIRST)).ilog2() - FIRST;
         if self.0[lane as usize].get().is_some() {
-            self.bits(at)
+            self.bits(index)
         } else {
             0
         }
     }
 
     /// Adds bits to the word in a slot.
-    pub fn add(&self, at: u32, bits: u32) {
-        self.place(at).fetch_or(bits, Ordering::AcqRel);
+    pub fn add(&self, index: u32, bits: u32) {
+        self.place(index).fetch_or(bits, Ordering::AcqRel);
     }
 }

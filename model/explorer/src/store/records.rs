@@ -83,6 +83,7 @@ impl<const W: usize> Records<W> {
         Some(cursor.next)
     }
 
+    /// Gives a thread the next block of numbers, and allocates their records.
     #[cold]
     fn refill(&self, cursor: &mut Cursor) -> Option<()> {
         cursor.close();
@@ -93,7 +94,9 @@ impl<const W: usize> Records<W> {
                 Some(block + 1).filter(|&next| next < u32::MAX / BLOCK)
             });
         cursor.start = block.ok()? * BLOCK;
-        (cursor.next, cursor.end) = (cursor.start, cursor.start + BLOCK);
+        cursor.next = cursor.start;
+        cursor.end = cursor.start + BLOCK;
+
         self.states.make(cursor.start);
         self.parents.make(cursor.start);
         if let Some(vias) = &self.vias {
@@ -106,53 +109,55 @@ impl<const W: usize> Records<W> {
     }
 
     #[inline]
-    pub fn write(&self, at: u32, state: &State<W>, check: u64) {
+    pub fn write(&self, number: u32, state: &State<W>, check: u64) {
         if let Some(checks) = &self.checks {
-            checks.get(at).store(check, Ordering::Relaxed);
+            checks.get(number).store(check, Ordering::Relaxed);
         }
-        for (place, &word) in self.states.get(at).0.iter().zip(state) {
+        for (place, &word) in self.states.get(number).0.iter().zip(state) {
             place.store(word, Ordering::Relaxed);
         }
     }
 
     #[inline]
-    pub fn read(&self, at: u32) -> State<W> {
-        let record = self.states.get(at);
+    pub fn read(&self, number: u32) -> State<W> {
+        let record = self.states.get(number);
         std::array::from_fn(|place| record.0[place].load(Ordering::Relaxed))
     }
 
     #[inline]
-    pub fn equals(&self, at: u32, state: &State<W>) -> bool {
-        let record = self.states.get(at);
+    pub fn equals(&self, number: u32, state: &State<W>) -> bool {
+        let record = self.states.get(number);
         // Differences are rare, so comparing all words is faster than branching on each.
-        (0..W).fold(0, |difference, place| {
-            difference | record.0[place].load(Ordering::Relaxed) ^ state[place]
-        }) == 0
+        let mut difference = 0;
+        for (stored, word) in record.0.iter().zip(state) {
+            difference |= stored.load(Ordering::Relaxed) ^ word;
+        }
+        difference == 0
     }
 
-    /// Returns the second fingerprint of state `at`, which resolves collisions of the first, or 0 if none is stored.
+    /// Returns the second fingerprint of state `number`, which resolves collisions of the first, or 0 if none is stored.
     #[inline]
-    pub fn check(&self, at: u32) -> u64 {
+    pub fn check(&self, number: u32) -> u64 {
         self.checks
             .as_ref()
-            .map_or(0, |checks| checks.get(at).load(Ordering::Relaxed))
+            .map_or(0, |checks| checks.get(number).load(Ordering::Relaxed))
     }
 
     #[inline]
-    pub fn link(&self, at: u32, parent: u32, via: u32) {
-        self.parents.get(at).store(parent, Ordering::Relaxed);
+    pub fn link(&self, number: u32, parent: u32, via: u32) {
+        self.parents.get(number).store(parent, Ordering::Relaxed);
         if let Some(vias) = &self.vias {
-            vias.get(at).store(via, Ordering::Relaxed);
+            vias.get(number).store(via, Ordering::Relaxed);
         }
     }
 
     /// Returns the parent of a state, and the step from the parent to the state.
-    pub fn predecessor(&self, at: u32) -> Result<Predecessor, (&Path, io::Error)> {
+    pub fn predecessor(&self, number: u32) -> Result<Predecessor, (&Path, io::Error)> {
         let (parent, via) = match &self.on_disk {
-            Some(disk) if at < disk.below => {
-                read_link(&disk.file.lock(), at).map_err(|error| (&*disk.path, error))?
+            Some(disk) if number < disk.below => {
+                read_link(&disk.file.lock(), number).map_err(|error| (&*disk.path, error))?
             }
-            _ => self.link_of(at),
+            _ => self.link_of(number),
         };
         Ok((parent, self.vias.as_ref().map(|_| via)))
     }
@@ -162,13 +167,13 @@ impl<const W: usize> Records<W> {
         self.blocks.load(Ordering::Relaxed) * BLOCK
     }
 
-    /// Returns the parent of state `at` and the step from there. `at` may be a reserved number that no state has yet.
-    pub fn link_of(&self, at: u32) -> (u32, u32) {
+    /// Returns the parent of state `number` and the step from there. `number` may be a reserved number that no state has yet.
+    pub fn link_of(&self, number: u32) -> (u32, u32) {
         let via = self
             .vias
             .as_ref()
-            .map_or(0, |vias| vias.get(at).load(Ordering::Relaxed));
-        (self.parents.get(at).load(Ordering::Relaxed), via)
+            .map_or(0, |vias| vias.get(number).load(Ordering::Relaxed));
+        (self.parents.get(number).load(Ordering::Relaxed), via)
     }
 
     /// Sets the lowest number that threads may reserve, to continue after a checkpoint.
@@ -177,31 +182,31 @@ impl<const W: usize> Records<W> {
     }
 
     /// Stores a state from a checkpoint under its old number.
-    pub fn restore(&self, at: u32, state: &State<W>, check: u64) {
-        self.states.make(at);
+    pub fn restore(&self, number: u32, state: &State<W>, check: u64) {
+        self.states.make(number);
         if let Some(checks) = &self.checks {
-            checks.make(at);
+            checks.make(number);
         }
-        self.write(at, state, check);
+        self.write(number, state, check);
     }
 
     /// Stores the parent and step of a state from a checkpoint.
-    pub fn restore_link(&self, at: u32, parent: u32, via: u32) {
-        self.parents.make(at);
+    pub fn restore_link(&self, number: u32, parent: u32, via: u32) {
+        self.parents.make(number);
         if let Some(vias) = &self.vias {
-            vias.make(at);
+            vias.make(number);
         }
-        self.link(at, parent, via);
+        self.link(number, parent, via);
     }
 
-    /// Frees the states with numbers below `at`. Their parents and steps remain.
-    pub fn forget_below(&mut self, at: u32) {
-        self.states.drop_below(at);
+    /// Frees the states with numbers below `number`. Their parents and steps remain.
+    pub fn forget_below(&mut self, number: u32) {
+        self.states.drop_below(number);
     }
 
-    /// Moves the parents and steps of states with numbers below `at` to the file at `path`. Returns the number of bytes
+    /// Moves the parents and steps of states with numbers below `number` to the file at `path`. Returns the number of bytes
     /// written.
-    pub fn spill_links(&mut self, path: &Path, at: u32) -> io::Result<u64> {
+    pub fn spill_links(&mut self, path: &Path, number: u32) -> io::Result<u64> {
         let mut disk = match self.on_disk.take() {
             Some(disk) => disk,
             None => OnDisk {
@@ -215,20 +220,24 @@ impl<const W: usize> Records<W> {
                 below: 0,
             },
         };
-        let numbers = disk.below..at.max(disk.below);
+
+        let numbers = disk.below..number.max(disk.below);
         let mut to = BufWriter::with_capacity(1 << 20, disk.file.get_mut());
-        for at in numbers.clone() {
+        for number in numbers.clone() {
             // Some numbers may never have been assigned. Nothing refers to them.
-            let (parent, via) = self.link_of(at);
+            let (parent, via) = self.link_of(number);
             to.write_all(&parent.to_le_bytes())?;
             to.write_all(&via.to_le_bytes())?;
         }
         to.flush()?;
         drop(to);
+
         disk.below = numbers.end;
         self.on_disk = Some(disk);
-        self.parents.drop_below(at);
-        self.vias.iter_mut().for_each(|vias| vias.drop_below(at));
+        self.parents.drop_below(number);
+        if let Some(vias) = &mut self.vias {
+            vias.drop_below(number);
+        }
         Ok((numbers.len() * LINK) as u64)
     }
 
@@ -244,9 +253,9 @@ impl<const W: usize> Records<W> {
 /// Size of the parent and the step of one state in the file, in bytes.
 const LINK: usize = 8;
 
-fn read_link(mut file: &File, at: u32) -> io::Result<(u32, u32)> {
+fn read_link(mut file: &File, number: u32) -> io::Result<(u32, u32)> {
     let mut bytes = [0; LINK];
-    file.seek(SeekFrom::Start(u64::from(at) * LINK as u64))?;
+    file.seek(SeekFrom::Start(u64::from(number) * LINK as u64))?;
     file.read_exact(&mut bytes)?;
     let [p0, p1, p2, p3, v0, v1, v2, v3] = bytes;
     Ok((
@@ -292,11 +301,10 @@ impl Cursor {
 
     /// Returns the numbers assigned since the last [`Cursor::take`].
     pub fn assigned(&self) -> Vec<Range<u32>> {
-        let now = self.start..self.next;
-        self.assigned
-            .iter()
-            .cloned()
-            .chain(std::iter::once(now).filter(|now| !now.is_empty()))
-            .collect()
+        let mut assigned = self.assigned.clone();
+        if self.start < self.next {
+            assigned.push(self.start..self.next);
+        }
+        assigned
     }
 }

@@ -48,6 +48,16 @@ impl Visited {
         ((u128::from(key) * self.buckets.len() as u128) >> 64) as usize
     }
 
+    /// Returns the bucket to try when this one is full.
+    #[inline]
+    fn after(&self, bucket: usize) -> usize {
+        if bucket + 1 == self.buckets.len() {
+            0
+        } else {
+            bucket + 1
+        }
+    }
+
     /// Reads the bucket of `key`, to bring it into the cache. Doing this for many fingerprints first lets the
     /// memory accesses overlap.
     #[inline]
@@ -69,14 +79,15 @@ impl Visited {
         is_same: impl Fn(u64) -> bool,
     ) -> Option<u64> {
         let home = self.home(key);
-        let mut at = home;
+        let mut bucket = home;
         loop {
-            for slot in &self.buckets[at].0 {
+            for slot in &self.buckets[bucket].0 {
                 let mut stored = slot.load(Ordering::Acquire);
                 if stored == 0 {
                     write();
                     match slot.compare_exchange(0, word, Ordering::AcqRel, Ordering::Acquire) {
                         Ok(_) => return None,
+                        // Another thread has taken the slot, perhaps for the same state.
                         Err(other) => stored = other,
                     }
                 }
@@ -84,13 +95,10 @@ impl Visited {
                     return Some(stored);
                 }
             }
-            at = if at + 1 == self.buckets.len() {
-                0
-            } else {
-                at + 1
-            };
+
+            bucket = self.after(bucket);
             assert!(
-                at != home,
+                bucket != home,
                 "bug: the table of known states filled up before it was grown"
             );
         }
@@ -99,20 +107,17 @@ impl Visited {
     /// Returns the word for which `is_same` holds, if there is one.
     #[inline]
     pub fn find(&self, key: u64, is_same: impl Fn(u64) -> bool) -> Option<u64> {
-        let mut at = self.home(key);
+        let mut bucket = self.home(key);
         for _ in 0..self.buckets.len() {
-            for slot in &self.buckets[at].0 {
+            for slot in &self.buckets[bucket].0 {
                 match slot.load(Ordering::Acquire) {
                     0 => return None,
                     stored if is_same(stored) => return Some(stored),
                     _ => {}
                 }
             }
-            at = if at + 1 == self.buckets.len() {
-                0
-            } else {
-                at + 1
-            };
+
+            bucket = self.after(bucket);
         }
         None
     }
@@ -129,36 +134,41 @@ impl Visited {
     /// that is not full: such a stretch contains exactly the words that belong there. The exceptions are words that
     /// were pushed past the end of the table and continue at its start.
     pub fn words_in_order(&self, key: impl Fn(u64) -> u64) -> impl Iterator<Item = u64> {
-        let buckets = self.buckets.len();
-        let stretch = move |from: usize| {
-            let mut words = Vec::new();
-            let mut end = from;
-            while end < buckets {
-                let before = words.len();
-                words.extend(self.words_of(end));
-                end += 1;
-                if words.len() - before < WORDS {
-                    break;
-                }
-            }
-            (words, end)
-        };
-        let (first, mut at) = stretch(0);
-        let (mut start, mut overflown): (Vec<_>, Vec<_>) = first
+        // Words in the first stretch that belong behind it have wrapped around, and come last.
+        let (first, mut next) = self.stretch(0);
+        let (mut start, mut wrapped): (Vec<_>, Vec<_>) = first
             .into_iter()
-            .partition(|&word| self.home(key(word)) < at);
+            .partition(|&word| self.home(key(word)) < next);
         start.sort_unstable_by_key(|&word| key(word));
+
+        let buckets = self.buckets.len();
         let rest = std::iter::from_fn(move || {
-            let (mut words, end) = stretch(at);
-            let is_over = at == buckets;
-            at = end;
-            if at == buckets {
-                words.append(&mut overflown);
+            if next == buckets {
+                return None;
+            }
+
+            let (mut words, end) = self.stretch(next);
+            next = end;
+            if next == buckets {
+                words.append(&mut wrapped);
             }
             words.sort_unstable_by_key(|&word| key(word));
-            (!is_over).then_some(words)
+            Some(words)
         });
         start.into_iter().chain(rest.flatten())
+    }
+
+    /// Returns the words from the bucket `start` up to the first one that is not full, and the bucket after that.
+    fn stretch(&self, start: usize) -> (Vec<u64>, usize) {
+        let mut words = Vec::new();
+        for bucket in start..self.buckets.len() {
+            let before = words.len();
+            words.extend(self.words_of(bucket));
+            if words.len() - before < WORDS {
+                return (words, bucket + 1);
+            }
+        }
+        (words, self.buckets.len())
     }
 
     fn words_of(&self, bucket: usize) -> impl Iterator<Item = u64> {
@@ -176,6 +186,7 @@ impl Visited {
                 slot.store(0, Ordering::Relaxed);
             }
         } else {
+            // Free the old table before the new one is allocated.
             *self = Visited::new(1);
             *self = Visited::new(slots);
         }

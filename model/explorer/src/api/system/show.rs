@@ -49,15 +49,20 @@ fn split(text: &str) -> Vec<String> {
     else {
         return vec![text.to_string()];
     };
-    let (mut fields, mut depth, mut is_quoted, mut start) = (vec![name.to_string()], 0, false, 0);
-    for (at, c) in inner.char_indices() {
+
+    // A comma separates two fields unless it is inside brackets or quotes.
+    let mut fields = vec![name.to_string()];
+    let mut depth = 0;
+    let mut is_quoted = false;
+    let mut start = 0;
+    for (index, c) in inner.char_indices() {
         match c {
-            '"' if !inner[..at].ends_with('\\') => is_quoted = !is_quoted,
+            '"' if !inner[..index].ends_with('\\') => is_quoted = !is_quoted,
             '(' | '[' | '{' if !is_quoted => depth += 1,
             ')' | ']' | '}' if !is_quoted => depth -= 1,
             ',' if depth == 0 && !is_quoted => {
-                fields.push(inner[start..at].trim().to_string());
-                start = at + 1;
+                fields.push(inner[start..index].trim().to_string());
+                start = index + 1;
             }
             _ => {}
         }

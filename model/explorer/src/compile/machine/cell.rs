@@ -59,6 +59,12 @@ fn bits(mut word: u32) -> impl Iterator<Item = u32> {
 }
 
 impl Tables {
+    /// Adds a message to an inbox that is a list.
+    #[inline]
+    pub fn put(&self, inbox: &mut Vec<u32>, message: u32) {
+        self.network.put(inbox, message, |other| self.flow(other));
+    }
+
     /// Returns the messages in flight to the cell's actor, sorted by message number. In an ordered network, they are
     /// sorted by sender, and then by arrival.
     pub fn messages(&self, cell: &Cell) -> MessageList {
@@ -81,26 +87,24 @@ impl Tables {
         new: &Cell,
         mut each: impl FnMut(u32, bool),
     ) {
-        for (first, at) in (0..)
-            .step_by(32)
-            .zip(0..old.inbox.len().max(new.inbox.len()))
-        {
-            let [old, new] = [old, new].map(|cell| cell.inbox.get(at).copied().unwrap_or(0));
-            bits(old ^ new).for_each(|bit| {
-                each(
-                    self.arrivals[actor].message(first + bit),
-                    new >> bit & 1 == 1,
-                )
-            });
+        let words = old.inbox.len().max(new.inbox.len());
+        for (first_ordinal, index) in (0..).step_by(32).zip(0..words) {
+            let old_word = old.inbox.get(index).copied().unwrap_or(0);
+            let new_word = new.inbox.get(index).copied().unwrap_or(0);
+            for bit in bits(old_word ^ new_word) {
+                let message = self.arrivals[actor].message(first_ordinal + bit);
+                each(message, new_word >> bit & 1 == 1);
+            }
         }
     }
 
+    /// Returns the numbers of the messages in a bit set of messages to `actor`.
     fn unpacked<'m>(&'m self, actor: usize, words: &'m [u32]) -> impl Iterator<Item = u32> + 'm {
         let messages = &self.arrivals[actor];
-        let of = move |(at, &word): (u32, &u32)| {
-            bits(word).map(move |bit| messages.message(at * u32::BITS + bit))
+        let in_word = move |(index, &word): (u32, &u32)| {
+            bits(word).map(move |bit| messages.message(index * u32::BITS + bit))
         };
-        (0..).zip(words).flat_map(of)
+        (0..).zip(words).flat_map(in_word)
     }
 
     /// Converts message numbers to the representation in [`Cell::inbox`].
@@ -109,12 +113,13 @@ impl Tables {
             return messages.into();
         }
         let mut words = Vec::new();
-        for &at in messages {
-            self.pack(&mut words, at);
+        for &message in messages {
+            self.pack(&mut words, message);
         }
         words.into()
     }
 
+    /// Adds a message to a bit set.
     fn pack(&self, words: &mut Vec<u32>, message: u32) {
         let ordinal = self.envelopes.get(message).ordinal;
         let word = (ordinal / u32::BITS) as usize;
@@ -124,6 +129,7 @@ impl Tables {
         words[word] |= 1 << (ordinal % u32::BITS);
     }
 
+    /// Returns whether a message is in the inbox of a cell. Only for duplicating networks.
     fn holds(&self, cell: &Cell, message: u32) -> bool {
         let ordinal = self.envelopes.get(message).ordinal;
         let word = cell.inbox.get((ordinal / u32::BITS) as usize);
@@ -159,8 +165,8 @@ impl Tables {
     /// Sets a bit in `words` for each message of `bundle`, a group of messages to one actor. The result is a mask for
     /// [`Machine::is_redundant`].
     pub fn mask(&self, words: &mut Vec<u32>, bundle: u32) {
-        for &at in self.bundles.get(bundle) {
-            self.pack(words, at);
+        for &message in self.bundles.get(bundle) {
+            self.pack(words, message);
         }
     }
 }
@@ -182,7 +188,7 @@ impl Machine<'_> {
     fn cell_of(&self, key: u128, local: u32, inbox: impl FnOnce() -> Box<[u32]>) -> u32 {
         let make = |number| {
             let known = self.locals.get(local);
-            let (inbox, crashed) = (inbox(), known.crashed);
+            let inbox = inbox();
             self.inbox_words
                 .fetch_add(inbox.len() as u64, Ordering::Relaxed);
             let cell = Cell {
@@ -190,9 +196,10 @@ impl Machine<'_> {
                 row: OnceLock::new(),
                 replies: OnceLock::new(),
                 local,
-                crashed,
+                crashed: known.crashed,
                 inbox,
             };
+
             if self.group.len() > 1 {
                 let messages = self.messages(&cell);
                 self.set_fingerprints(self.cell_fingerprints.make_all(number), |by| match by {
@@ -202,42 +209,46 @@ impl Machine<'_> {
             }
             cell
         };
+
         self.cells.intern_at(key, make).0
     }
 
     /// Adds the messages of `bundle` to the inbox of cell `number`, and returns the id of the resulting cell.
     pub fn add(&self, number: u32, bundle: u32) -> u32 {
         let cell = self.cells.get(number);
-        let useful = self
-            .bundles
-            .get(bundle)
-            .iter()
-            .copied()
-            .filter(|&at| !self.is_dead(cell.local, at));
+        let bundle = self.bundles.get(bundle).iter().copied();
+        let live = bundle.filter(|&message| !self.is_dead(cell.local, message));
+
         if self.network == NetworkKind::Queues {
             let mut messages = cell.inbox.to_vec();
-            useful.for_each(|at| self.network.put(&mut messages, at, |at| self.flow(at)));
+            for message in live {
+                self.put(&mut messages, message);
+            }
             return self.cell(cell.local, &messages);
         }
+
         // The new key is known before anything is built. Usually the cell exists already.
+        let is_set = self.network == NetworkKind::Set;
         let mut key = self.cells.key(number);
         let mut added = MessageList::new();
-        for at in useful {
-            let is_set = self.network == NetworkKind::Set;
-            if !is_set || !self.holds(cell, at) && !added.contains(&at) {
-                added.push(at);
-                key = key.wrapping_add(self.envelopes.key(at));
+        for message in live {
+            let is_duplicate = is_set && (self.holds(cell, message) || added.contains(&message));
+            if !is_duplicate {
+                added.push(message);
+                key = key.wrapping_add(self.envelopes.key(message));
             }
         }
         if added.is_empty() {
             return number;
         }
+
         self.cell_of(key, cell.local, || {
             let mut inbox = cell.inbox.to_vec();
-            for &at in &added {
-                match self.network {
-                    NetworkKind::Set => self.pack(&mut inbox, at),
-                    _ => self.network.put(&mut inbox, at, |at| self.flow(at)),
+            for &message in &added {
+                if is_set {
+                    self.pack(&mut inbox, message);
+                } else {
+                    self.put(&mut inbox, message);
                 }
             }
             inbox.into()
@@ -254,46 +265,46 @@ impl Machine<'_> {
         local: u32,
         to_self: &[u32],
     ) -> u32 {
+        // A duplicating network keeps a message that it has delivered.
         let taken = match event {
-            Event::Deliver(at) if self.network != NetworkKind::Set => Some(at),
-            Event::Drop(at) => Some(at),
+            Event::Deliver(message) if self.network != NetworkKind::Set => Some(message),
+            Event::Drop(message) => Some(message),
             _ => None,
         };
-        if local == cell.local && taken.is_none() && to_self.is_empty() {
-            return number;
-        }
-        if self.network == NetworkKind::Set && taken.is_none() && to_self.is_empty() {
-            return self.cell_of_changed_actor(cell, local);
-        }
-        let messages = || {
-            let mut messages = self.messages(cell).into_vec();
-            if let Some(at) = taken {
-                NetworkKind::take(&mut messages, at);
+        if taken.is_none() && to_self.is_empty() {
+            if local == cell.local {
+                return number;
             }
-            for &at in to_self {
-                self.network.put(&mut messages, at, |at| self.flow(at));
+            if self.network == NetworkKind::Set {
+                return self.cell_of_changed_actor(cell, local);
+            }
+        }
+
+        let next_inbox = || {
+            let mut messages = self.messages(cell).into_vec();
+            if let Some(message) = taken {
+                NetworkKind::take(&mut messages, message);
+            }
+            for &message in to_self {
+                self.put(&mut messages, message);
             }
             messages
         };
-        if self.network == NetworkKind::Bag && !self.removes_dead {
-            // As in `add`: usually the cell exists already, and its inbox need not be built.
-            let of_inbox = self
-                .cells
-                .key(number)
-                .wrapping_sub(self.locals.key(cell.local));
-            let gone = taken.map_or(0, |at| self.envelopes.key(at));
-            let come = to_self
-                .iter()
-                .fold(0, |sum: u128, &at| sum.wrapping_add(self.envelopes.key(at)));
-            let key = self
-                .locals
-                .key(local)
-                .wrapping_add(of_inbox)
-                .wrapping_sub(gone)
-                .wrapping_add(come);
-            return self.cell_of(key, local, || messages().into());
+        if self.network != NetworkKind::Bag || self.removes_dead {
+            return self.cell(local, &self.without_dead(local, next_inbox()));
         }
-        self.cell(local, &self.without_dead(local, messages()))
+
+        // As in `add`, the new key follows from the old one. Usually the cell exists already, and needs no new inbox.
+        let mut key = self.cells.key(number);
+        key = key.wrapping_sub(self.locals.key(cell.local));
+        key = key.wrapping_add(self.locals.key(local));
+        if let Some(message) = taken {
+            key = key.wrapping_sub(self.envelopes.key(message));
+        }
+        for &message in to_self {
+            key = key.wrapping_add(self.envelopes.key(message));
+        }
+        self.cell_of(key, local, || next_inbox().into())
     }
 
     /// Returns the id of the cell with the actor state `local` and the messages of `cell`, except those that the actor
@@ -302,18 +313,20 @@ impl Machine<'_> {
         let actor = self.locals.get(local).actor;
         let mut key = self.locals.key(local);
         let mut inbox = SmallVec::<[u32; 64]>::new();
-        for (at, &word) in (0..).zip(&cell.inbox) {
+
+        for (index, &word) in (0..).zip(&cell.inbox) {
             let kept = if word == 0 {
                 0
             } else {
-                word & !self.dead(local, at, word)
+                word & !self.dead(local, index, word)
             };
             for bit in bits(kept) {
-                let message = self.arrivals[actor].message(at * u32::BITS + bit);
+                let message = self.arrivals[actor].message(index * u32::BITS + bit);
                 key = key.wrapping_add(self.envelopes.key(message));
             }
             inbox.push(kept);
         }
+
         // Trailing zeros are removed, so that equal inboxes have equal length.
         while inbox.last() == Some(&0) {
             inbox.pop();
@@ -325,33 +338,35 @@ impl Machine<'_> {
     /// or will be ignored forever by its actor.
     #[cold]
     pub fn is_redundant(&self, cell: &Cell, mask: &[u32]) -> bool {
-        (0..).zip(mask).all(|(at, &word)| {
-            let missing = word & !cell.inbox.get(at as usize).copied().unwrap_or(0);
-            missing == 0 || missing & !self.dead(cell.local, at, missing) == 0
+        (0..).zip(mask).all(|(index, &word)| {
+            let missing = word & !cell.inbox.get(index as usize).copied().unwrap_or(0);
+            missing == 0 || missing & !self.dead(cell.local, index, missing) == 0
         })
     }
 
-    /// Returns word `at` of the bit set of messages that an actor in state `local` ignores forever. Only the bits in
+    /// Returns word `index` of the bit set of messages that an actor in state `local` ignores forever. Only the bits in
     /// `wanted` are reliable.
-    fn dead(&self, local: u32, at: u32, wanted: u32) -> u32 {
+    fn dead(&self, local: u32, index: u32, wanted: u32) -> u32 {
         if !self.removes_dead {
             return 0;
         }
+
+        // The model is asked only once about each message.
         let receiver = self.locals.get(local);
-        let unknown = wanted & !receiver.dead_known.bits(at);
+        let unknown = wanted & !receiver.dead_known.bits(index);
         if unknown != 0 {
             let messages = &self.arrivals[receiver.actor];
-            let is_dead = |bit: &u32| {
-                self.code
-                    .is_dead(local, messages.message(at * u32::BITS + bit))
-            };
-            let found = bits(unknown)
-                .filter(is_dead)
-                .fold(0, |word, bit| word | 1 << bit);
-            receiver.dead.add(at, found);
-            receiver.dead_known.add(at, unknown);
+            let mut found = 0;
+            for bit in bits(unknown) {
+                let message = messages.message(index * u32::BITS + bit);
+                if self.code.is_dead(local, message) {
+                    found |= 1 << bit;
+                }
+            }
+            receiver.dead.add(index, found);
+            receiver.dead_known.add(index, unknown);
         }
-        receiver.dead.bits(at)
+        receiver.dead.bits(index)
     }
 
     /// Returns whether a message to an actor in state `local` is dead. The caller drops it then, so this is recorded.

@@ -39,17 +39,26 @@ pub(crate) enum ReactionResult {
     Loss,
 }
 
+/// The messages of one step, by where they go.
+pub(crate) struct Routed {
+    /// Index of each other actor that receives messages, and the id of its bundle.
+    pub to_others: Box<[(u32, u32)]>,
+    pub to_self: Box<[u32]>,
+    /// Messages to actors that do not exist.
+    pub undeliverable: Vec<u32>,
+}
+
 impl Machine<'_> {
     /// Returns the id of the `Reaction` of an actor in state `local` to the message `envelope`.
     pub fn on_arrival(&self, local: u32, envelope: u32) -> u32 {
-        let (lanes, ordinal) = (
-            &self.locals.get(local).on_arrival,
-            self.envelopes.get(envelope).ordinal,
-        );
-        lanes.get(ordinal).unwrap_or_else(|| {
-            let number = self.keep(self.code.react(local, Event::Deliver(envelope)));
-            lanes.set(ordinal, number)
-        })
+        let known = &self.locals.get(local).on_arrival;
+        let ordinal = self.envelopes.get(envelope).ordinal;
+        if let Some(number) = known.get(ordinal) {
+            return number;
+        }
+
+        let number = self.keep(self.code.react(local, Event::Deliver(envelope)));
+        known.set(ordinal, number)
     }
 
     /// Returns the numbers of the reactions to all events without a message in this actor state: timeouts, crashes,
@@ -87,39 +96,40 @@ impl Tables {
             .expect("an assigned number")
     }
 
+    /// Stores a reaction, and returns its number.
     fn keep(&self, reaction: Reaction) -> u32 {
         let number = self.reaction_count.fetch_add(1, Ordering::Relaxed);
         let _ = self.reactions.make(number).set(reaction);
         number
     }
 
-    /// Groups messages by receiver: bundles to other actors, messages to the sender itself, undeliverable messages.
-    #[expect(clippy::type_complexity, reason = "three lists, named by the caller")]
-    pub fn sorted(&self, sender: usize, sent: &[u32]) -> (Box<[(u32, u32)]>, Box<[u32]>, Vec<u32>) {
-        let mut to: Vec<(usize, Vec<u32>)> = Vec::new();
-        let (mut to_self, mut undeliverable) = (Vec::new(), Vec::new());
-        for &at in sent {
-            match actor_index(self.flow(at).1, self.actors) {
-                None => undeliverable.push(at),
-                Some(receiver) if receiver == sender => to_self.push(at),
-                Some(other) => match to.iter_mut().find(|(actor, _)| *actor == other) {
-                    Some((_, bundle)) => bundle.push(at),
-                    None => to.push((other, vec![at])),
+    /// Groups the messages of the actor `sender` by receiver.
+    pub fn route(&self, sender: usize, sent: &[u32]) -> Routed {
+        let mut bundles: Vec<(usize, Vec<u32>)> = Vec::new();
+        let mut to_self = Vec::new();
+        let mut undeliverable = Vec::new();
+        for &message in sent {
+            let (_, receiver) = self.flow(message);
+            match actor_index(receiver, self.actors) {
+                None => undeliverable.push(message),
+                Some(receiver) if receiver == sender => to_self.push(message),
+                Some(receiver) => match bundles.iter_mut().find(|(actor, _)| *actor == receiver) {
+                    Some((_, bundle)) => bundle.push(message),
+                    None => bundles.push((receiver, vec![message])),
                 },
             }
         }
-        let number = |(actor, bundle): (usize, Vec<u32>)| {
-            let bundle = self
-                .bundles
-                .intern(content_hash(Domain::Bundle, &bundle), || bundle.into())
-                .0;
-            (u32::try_from(actor).expect("at most 15 actors"), bundle)
+
+        let intern = |(actor, bundle): (usize, Vec<u32>)| {
+            let key = content_hash(Domain::Bundle, &bundle);
+            let (number, _) = self.bundles.intern(key, || bundle.into());
+            (u32::try_from(actor).expect("at most 15 actors"), number)
         };
-        (
-            to.into_iter().map(number).collect(),
-            to_self.into(),
+        Routed {
+            to_others: bundles.into_iter().map(intern).collect(),
+            to_self: to_self.into(),
             undeliverable,
-        )
+        }
     }
 
     /// Completes the reaction of an actor in state `local` that ignores the message `envelope`.
@@ -134,8 +144,9 @@ impl Tables {
                     ..Effect::default()
                 })
             }
-            Ignored::Recorded => self.effect(reaction.event, (None, None), Vec::new(), Vec::new()),
+            Ignored::Recorded => self.effect(reaction.event, None, None, Vec::new(), Vec::new()),
         };
+
         // Like every action without an effect, it uses no budget.
         reaction.cause = None;
         reaction.result = ReactionResult::Step {
@@ -148,28 +159,31 @@ impl Tables {
     pub fn effect(
         &self,
         event: Event,
-        (cause, news): (Option<u8>, Option<u32>),
+        cause: Option<u8>,
+        news: Option<u32>,
         sent: Vec<u32>,
         undeliverable: Vec<u32>,
     ) -> u32 {
-        let is_recorded = self.records_history;
+        let records_history = self.records_history;
         let delivered = match event {
-            Event::Deliver(at) => Some(at),
+            Event::Deliver(message) => Some(message),
             _ => None,
         };
-        let remembers = self.network == NetworkKind::Set && self.remembers_last_message;
+        let remembers_last = self.network == NetworkKind::Set && self.remembers_last_message;
+
+        // Leave out what the model does not record, so that as many steps as possible have the empty effect.
         self.effect_number(Effect {
             cause: cause.map(usize::from),
             news,
-            received: delivered.filter(|_| is_recorded),
+            received: delivered.filter(|_| records_history),
             arrived: delivered.filter(|_| self.records_arrivals),
             due: if self.records_arrivals {
                 sent.clone()
             } else {
                 Vec::new()
             },
-            sent: if is_recorded { sent } else { Vec::new() },
-            last: delivered.filter(|_| remembers),
+            sent: if records_history { sent } else { Vec::new() },
+            last: delivered.filter(|_| remembers_last),
             undeliverable,
             lost: None,
         })

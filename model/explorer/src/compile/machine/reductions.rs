@@ -26,7 +26,8 @@ impl<'m> Machine<'m> {
 
     /// Returns the reactions to the messages of `cell` that happen at once.
     pub fn reactions_at_once(self, cell: &Cell) -> impl Iterator<Item = &'m Reaction> + use<'m> {
-        let (local, messages) = (cell.local, self.messages(cell).into_iter());
+        let local = cell.local;
+        let messages = self.messages(cell).into_iter();
         let reactions =
             messages.map(move |envelope| self.tables.reaction(self.on_arrival(local, envelope)));
         reactions.filter(move |reaction| self.happens_at_once(local, reaction))
@@ -36,16 +37,19 @@ impl<'m> Machine<'m> {
     fn replies_of(self, cell: u32) -> &'m [(u32, u32)] {
         let cell = self.tables.cells.get(cell);
         let number = *cell.replies.get_or_init(|| {
-            let bundles = self
-                .reactions_at_once(cell)
-                .flat_map(|reaction| &reaction.sends);
-            let mut sent: Vec<u32> = bundles
-                .flat_map(|(_, bundle)| self.bundles.get(*bundle))
-                .copied()
-                .collect();
+            let mut sent: Vec<u32> = Vec::new();
+            for reaction in self.reactions_at_once(cell) {
+                for &(_, bundle) in &reaction.sends {
+                    sent.extend_from_slice(self.bundles.get(bundle));
+                }
+            }
             sent.sort_unstable();
             sent.dedup();
-            let make = || self.sorted(self.locals.get(cell.local).actor, &sent).0;
+
+            let make = || {
+                self.route(self.locals.get(cell.local).actor, &sent)
+                    .to_others
+            };
             self.replies
                 .intern(content_hash(Domain::Bundle, &sent), make)
                 .0
@@ -64,10 +68,12 @@ impl<'m> Machine<'m> {
         before: &[u32],
         mut add: impl FnMut(u32, u32) -> u32,
     ) {
-        let is_changed = |actor: usize| before.get(actor) != Some(&state[actor]);
-        let mut changed = (0..self.actors).fold(0u32, |bits, actor| {
-            bits | u32::from(is_changed(actor)) << actor
-        });
+        // Bit `i` is set if the cell of actor `i` has changed, so that it may have new replies.
+        let mut changed = 0_u32;
+        for (actor, cell) in state[..self.actors].iter().enumerate() {
+            changed |= u32::from(before.get(actor) != Some(cell)) << actor;
+        }
+
         let mut rounds = 0;
         while changed != 0 {
             rounds += 1;
@@ -75,6 +81,7 @@ impl<'m> Machine<'m> {
                 rounds < REPLY_ROUNDS_MAX,
                 "actors that do not change answer each other without end"
             );
+
             let actor = changed.trailing_zeros() as usize;
             changed &= changed - 1;
             for &(to, bundle) in self.replies_of(state[actor]) {
@@ -96,21 +103,26 @@ impl<'m> Machine<'m> {
             .iter()
             .filter_map(|cell| self.locals.get(cell.local).waits_for)
             .min()?;
+
         let mut findings = 0;
         for (number, cell) in state.iter_mut().zip(cells) {
-            let known = self
-                .entered
-                .get(&(cell.local, term))
-                .map(|entered| *entered);
-            // The model's code runs outside the lock, so two threads may compute the same result.
-            let (local, found) = known.unwrap_or_else(|| {
-                let entered = self.code.enter_term(cell.local, term);
-                self.entered.insert((cell.local, term), entered);
-                entered
-            });
+            let (local, found) = self.enter_term(cell.local, term);
             *number = self.next_cell(*number, cell, Event::Enter(term), local, &[]);
             findings |= found;
         }
         Some(findings)
+    }
+
+    /// Returns the same as [`Code::enter_term`](super::Code::enter_term), and computes it only once.
+    #[inline]
+    fn enter_term(self, local: u32, term: u64) -> (u32, u32) {
+        if let Some(entered) = self.entered.get(&(local, term)) {
+            return *entered;
+        }
+
+        // The model's code runs outside the lock, so two threads may compute the same result.
+        let entered = self.code.enter_term(local, term);
+        self.entered.insert((local, term), entered);
+        entered
     }
 }

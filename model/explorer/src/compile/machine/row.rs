@@ -13,7 +13,7 @@ use crate::store::hash::{Domain, content_hash};
 /// All steps that one actor can take from a `Cell`: its state and its incoming messages.
 pub(crate) struct Row {
     /// Steps that lead to another state. Those that only send messages come last.
-    pub steps: Box<[Step]>,
+    pub steps: Box<[Successor]>,
     /// Id of the [`Summary`], which counts the actions of this row for the statistics.
     pub summary: u32,
     /// True if the summary depends on the global state, or contains a panic. Its visits are then counted for each
@@ -35,9 +35,9 @@ pub(crate) struct SendOnly {
     pub mask: Box<[u32]>,
 }
 
-/// A step that one actor can take from a `Cell`: its state and its incoming messages.
+/// An entry of a [`Row`]: the cell that follows when the actor takes one step.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Step {
+pub(crate) struct Successor {
     /// Change of the state's fingerprint, caused by the change of this cell.
     pub delta: u64,
     /// Id of the actor's cell (state and inbox) after the step.
@@ -46,27 +46,27 @@ pub(crate) struct Step {
     reaction: u32,
 }
 
-impl Step {
+impl Successor {
     const FLAGS_AT: u32 = 28;
     /// Flag of a step that does more than change its actor's state and inbox: it sends messages, changes the global
     /// state, violates or reaches a property, or is a crash.
-    const HAS_MORE: u32 = 1 << Step::FLAGS_AT;
+    const HAS_MORE: u32 = 1 << Successor::FLAGS_AT;
     /// Flag of a step that changes the actor's own state, and not only messages.
-    const CHANGES_ACTOR: u32 = 2 << Step::FLAGS_AT;
+    const CHANGES_ACTOR: u32 = 2 << Successor::FLAGS_AT;
 
-    fn new(delta: u64, cell: u32, number: u32, reaction: &Reaction) -> Step {
-        assert!(number < Step::HAS_MORE, "too many reactions");
+    fn new(delta: u64, cell: u32, number: u32, reaction: &Reaction) -> Successor {
+        assert!(number < Successor::HAS_MORE, "too many reactions");
         let needs_more = !reaction.sends.is_empty()
             || reaction.effect != 0
             || reaction.findings != 0
             || reaction.is_crash;
-        let more = if needs_more { Step::HAS_MORE } else { 0 };
+        let more = if needs_more { Successor::HAS_MORE } else { 0 };
         let changes = if reaction.changes_actor {
-            Step::CHANGES_ACTOR
+            Successor::CHANGES_ACTOR
         } else {
             0
         };
-        Step {
+        Successor {
             delta,
             cell,
             reaction: number | more | changes,
@@ -75,15 +75,15 @@ impl Step {
 
     /// Returns the id of the step's `Reaction`, without the flags.
     pub fn reaction(self) -> u32 {
-        self.reaction & (Step::HAS_MORE - 1)
+        self.reaction & (Successor::HAS_MORE - 1)
     }
 
     pub fn has_more(self) -> bool {
-        self.reaction & Step::HAS_MORE != 0
+        self.reaction & Successor::HAS_MORE != 0
     }
 
     pub fn changes_actor(self) -> bool {
-        self.reaction & Step::CHANGES_ACTOR != 0
+        self.reaction & Successor::CHANGES_ACTOR != 0
     }
 }
 
@@ -96,10 +96,27 @@ pub(crate) struct Summary {
     pub unconditional: Vec<(u8, u32)>,
     /// Number of unconditional steps that change nothing. They are not in the row.
     pub self_loops: u32,
-    /// Actions that the actor ignores, and that are therefore not steps: kind, budget (cause), and count.
-    pub no_ops: Vec<(u8, Option<u8>, u32)>,
+    /// Actions that the actor ignores, and that are therefore not steps.
+    pub no_ops: Vec<NoOps>,
     /// Ids of reactions in which the actor's code panics: at most one for each budget (cause).
     pub panics: Vec<u32>,
+}
+
+/// The number of ignored actions of one kind that use one budget (cause).
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct NoOps {
+    pub kind: u8,
+    pub cause: Option<u8>,
+    pub count: u32,
+}
+
+/// A step in which the network loses a message to an actor that does not exist.
+pub(crate) struct Loss {
+    pub envelope: u32,
+    /// Number of the step's effect on the global state.
+    pub effect: u32,
+    /// Kind of the action.
+    pub kind: u8,
 }
 
 impl<'m> Machine<'m> {
@@ -115,29 +132,39 @@ impl<'m> Machine<'m> {
     }
 
     fn make_row(&self, number: u32, cell: &Cell) -> Row {
-        let (mut steps, mut send_only_steps) = (Vec::new(), Vec::new());
+        let mut steps = Vec::new();
+        let mut send_only_steps = Vec::new();
         let mut summary = Summary::default();
         let mut add = |reaction: u32| {
-            if let Some(step) = self.step(number, cell, reaction, &mut summary) {
-                let only_sends = self.network == NetworkKind::Set && step.cell == number;
-                let reaction = self.reaction(reaction);
-                let only_sends_messages =
-                    only_sends && reaction.effect == 0 && reaction.findings == 0;
-                if only_sends_messages {
-                    &mut send_only_steps
-                } else {
-                    &mut steps
-                }
-                .push(step);
+            let Some(step) = self.step(number, cell, reaction, &mut summary) else {
+                return;
+            };
+            let reaction = self.reaction(reaction);
+            let only_sends = self.network == NetworkKind::Set
+                && step.cell == number
+                && reaction.effect == 0
+                && reaction.findings == 0;
+            if only_sends {
+                send_only_steps.push(step);
+            } else {
+                steps.push(step);
             }
         };
-        for envelope in self.network.heads(&self.messages(cell), |at| self.flow(at)) {
+
+        for envelope in self
+            .network
+            .heads(&self.messages(cell), |message| self.flow(message))
+        {
             if self.lossy {
                 add(self.on_loss(cell.local, envelope));
             }
             add(self.on_arrival(cell.local, envelope));
         }
-        self.on_internal(cell.local).iter().copied().for_each(add);
+        for &reaction in self.on_internal(cell.local) {
+            add(reaction);
+        }
+
+        // The steps that only send come last, so that the search can skip them all at once.
         let send_only_from = u32::try_from(steps.len()).expect("a row that fits");
         let send_only = if send_only_steps.is_empty() {
             0
@@ -147,14 +174,15 @@ impl<'m> Machine<'m> {
         steps.extend(send_only_steps);
         self.step_count
             .fetch_add(steps.len() as u64, Ordering::Relaxed);
+
+        // Sorting lets all cells with the same counts share one summary.
         summary.unconditional.sort_unstable();
         summary.no_ops.sort_unstable();
-        let is_special = !summary.panics.is_empty()
-            || summary.no_ops.iter().any(|(_, cause, _)| cause.is_some());
-        let summary = self
-            .summaries
-            .intern(content_hash(Domain::Summary, &summary), || summary)
-            .0;
+        let depends_on_budgets = summary.no_ops.iter().any(|no_ops| no_ops.cause.is_some());
+        let is_special = depends_on_budgets || !summary.panics.is_empty();
+        let key = content_hash(Domain::Summary, &summary);
+        let (summary, _) = self.summaries.intern(key, || summary);
+
         Row {
             steps: steps.into(),
             summary,
@@ -165,14 +193,14 @@ impl<'m> Machine<'m> {
     }
 
     /// Collects the messages that these steps send, by receiver. Returns the number of the collection.
-    fn send_only_of(&self, steps: &[Step]) -> u32 {
+    fn send_only_of(&self, steps: &[Successor]) -> u32 {
         let mut masks: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
-        for &(to, bundle) in steps
-            .iter()
-            .flat_map(|step| &self.reaction(step.reaction()).sends)
-        {
-            self.mask(masks.entry(to).or_default(), bundle);
+        for step in steps {
+            for &(to, bundle) in &self.reaction(step.reaction()).sends {
+                self.mask(masks.entry(to).or_default(), bundle);
+            }
         }
+
         let send_only: Box<[SendOnly]> = masks
             .into_iter()
             .map(|(to, mask)| SendOnly {
@@ -185,21 +213,24 @@ impl<'m> Machine<'m> {
             .0
     }
 
-    /// Returns the step for reaction `at` in `cell`, or `None` if it changes nothing or panics. Updates `summary`.
-    fn step(&self, number: u32, cell: &Cell, at: u32, summary: &mut Summary) -> Option<Step> {
-        let reaction = self.reaction(at);
+    /// Returns the step for reaction `reaction_id` in `cell`, or `None` if it changes nothing or panics. Updates `summary`.
+    fn step(
+        &self,
+        number: u32,
+        cell: &Cell,
+        reaction_id: u32,
+        summary: &mut Summary,
+    ) -> Option<Successor> {
+        let reaction = self.reaction(reaction_id);
         let next = match &reaction.result {
             ReactionResult::NoOp => {
                 summary.count_no_op(reaction);
                 return None;
             }
             ReactionResult::Panic(_) => {
-                if summary
-                    .panics
-                    .iter()
-                    .all(|other| self.reaction(*other).cause != reaction.cause)
-                {
-                    summary.panics.push(at);
+                let has_same_cause = |other: &u32| self.reaction(*other).cause == reaction.cause;
+                if !summary.panics.iter().any(has_same_cause) {
+                    summary.panics.push(reaction_id);
                 }
                 return None;
             }
@@ -208,6 +239,8 @@ impl<'m> Machine<'m> {
                 self.next_cell(number, cell, reaction.event, *local, to_self)
             }
         };
+
+        // A step with an effect depends on the budgets, so the search counts it state by state.
         if reaction.effect == 0 {
             summary.count_unconditional(reaction.kind);
             if next == number
@@ -217,12 +250,13 @@ impl<'m> Machine<'m> {
                 return None;
             }
         }
+
         let delta = self
             .cells
             .get(next)
             .fingerprint
             .wrapping_sub(cell.fingerprint);
-        Some(Step::new(delta, next, at, reaction))
+        Some(Successor::new(delta, next, reaction_id, reaction))
     }
 
     /// Returns the first reaction in which the actor's code panics and for which this global state has budget left.
@@ -231,39 +265,47 @@ impl<'m> Machine<'m> {
         panics
             .iter()
             .copied()
-            .find(|at| self.code.affords(global, self.reaction(*at).cause))
+            .find(|reaction| self.code.affords(global, self.reaction(*reaction).cause))
     }
 
-    /// Returns the messages to nonexistent actors that can be lost next: message id, effect id, and kind of action.
-    pub fn losses(&self, global: u32) -> Vec<(u32, u32, u8)> {
+    /// Returns the steps that lose a message to an actor that does not exist.
+    pub fn losses(&self, global: u32) -> Vec<Loss> {
         if !self.lossy {
             return Vec::new();
         }
-        let loss = |at| {
-            let (cause, kind) = self.code.loss(at);
+
+        let loss = |envelope| {
+            let (cause, kind) = self.code.loss(envelope);
             let effect = self.effect_number(Effect {
                 cause,
-                lost: Some(at),
+                lost: Some(envelope),
                 ..Effect::default()
             });
-            (at, effect, kind)
+            Loss {
+                envelope,
+                effect,
+                kind,
+            }
         };
+        let undeliverable = &self.globals.get(global).undeliverable;
         let heads = self
             .network
-            .heads(&self.globals.get(global).undeliverable, |at| self.flow(at));
+            .heads(undeliverable, |message| self.flow(message));
         heads.into_iter().map(loss).collect()
     }
 }
 
 impl Summary {
     fn count_no_op(&mut self, reaction: &Reaction) {
-        match self
-            .no_ops
-            .iter_mut()
-            .find(|(kind, cause, _)| (*kind, *cause) == (reaction.kind, reaction.cause))
-        {
-            Some((.., count)) => *count += 1,
-            None => self.no_ops.push((reaction.kind, reaction.cause, 1)),
+        let Reaction { kind, cause, .. } = *reaction;
+        let mut known = self.no_ops.iter_mut();
+        match known.find(|no_ops| no_ops.kind == kind && no_ops.cause == cause) {
+            Some(no_ops) => no_ops.count += 1,
+            None => self.no_ops.push(NoOps {
+                kind,
+                cause,
+                count: 1,
+            }),
         }
     }
 

@@ -20,12 +20,12 @@ use super::TypedModel;
 use crate::api::error::Error;
 use crate::api::symmetry::Permutation;
 use crate::api::system::{Msg, System};
+use crate::compile::fingerprint::OrbitFingerprints;
 use crate::compile::global::Effect;
 use crate::compile::inbox::{NetworkKind, borrowed};
 use crate::compile::local::{Event, Local, Transition};
-use crate::compile::sort::sort_short;
 use crate::panics::catch;
-use crate::search::fingerprint::OrbitFingerprints;
+use crate::sort::sort_short;
 use crate::store::hash::{Domain, content_hash, mix};
 
 /// Number of reactions that are all tested against the symmetries. Of later ones, only one in [`SAMPLE_EVERY`] is
@@ -45,22 +45,17 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         let local = self.local(number);
         let repeated = self.answer(local, event, self.envelope_of(event));
         if !self.is_same(&repeated, answer) {
-            let (action, state) = (
-                self.system.describe(&self.action(number, event)).1,
-                format!("{:?}", local.state),
-            );
-            let results = [answer, &repeated].map(details);
             self.tables.record_error(Error::NotDeterministic {
-                action,
-                state,
-                results,
+                action: self.system.describe(&self.action(number, event)).1,
+                state: format!("{:?}", local.state),
+                results: [answer, &repeated].map(details),
             });
         }
+
         if self.tables.group.len() > 1 {
             let sample = self.sample(number, event);
-            if self.tables.reaction_count.load(Ordering::Relaxed) < FULL_AUDIT_MAX
-                || sample.is_multiple_of(SAMPLE_EVERY)
-            {
+            let is_early = self.tables.reaction_count.load(Ordering::Relaxed) < FULL_AUDIT_MAX;
+            if is_early || sample.is_multiple_of(SAMPLE_EVERY) {
                 self.audit_symmetry(number, event, answer, self.permutation(sample));
             }
         }
@@ -78,6 +73,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         self.system.corrects_dead(&states, &messages)
     }
 
+    /// Runs an actor's code for an event, and catches its panic.
     pub fn answer(
         &self,
         local: &Local<S>,
@@ -95,9 +91,11 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
     )]
     fn sample(&self, local: u32, event: Event) -> u64 {
         let of_event = match event {
-            Event::Deliver(at) | Event::Drop(at) => self.tables.envelopes.key(at) as u64,
-            Event::Timeout(at) => u64::from(at),
-            Event::Choose(key, at) => u64::from(key) << 32 | u64::from(at),
+            Event::Deliver(message) | Event::Drop(message) => {
+                self.tables.envelopes.key(message) as u64
+            }
+            Event::Timeout(index) => u64::from(index),
+            Event::Choose(key, index) => u64::from(key) << 32 | u64::from(index),
             Event::Crash | Event::Recover | Event::Enter(_) => 0,
         };
         mix(self.tables.locals.key(local) as u64 ^ mix(of_event))
@@ -109,33 +107,33 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         &others[(mix(sample) >> 8) as usize % others.len()]
     }
 
+    /// Tests that the actor state `number` and its `answer` to an event do not depend on the names of the actors.
     fn audit_symmetry(&self, number: u32, event: Event, answer: &Answer<S>, by: &Permutation) {
         let local = self.local(number);
         let permuted = self.permuted(local, by);
         if self.permuted(&permuted, &by.inverse()) != *local {
             self.record_asymmetry("renaming a state and back changes it", by, local);
         }
-        if self
+
+        // The properties must have the same results.
+        let findings = self
             .properties
-            .of_local(Id::from(permuted.actor), &permuted.state)
-            != self.tables.locals.get(number).findings
-        {
+            .of_local(Id::from(permuted.actor), &permuted.state);
+        if findings != self.tables.locals.get(number).findings {
             self.record_asymmetry("a property distinguishes between the actors", by, local);
         }
-        if let Some(at) = event.envelope() {
-            let (sent, findings) = (self.envelope(at), self.tables.envelopes.get(at).findings);
-            if self
+        if let Some(message) = event.envelope() {
+            let sent = self.envelope(message);
+            let findings = self
                 .properties
-                .of_message(&self.permuted_envelope(sent, by))
-                != findings
-            {
-                self.record_asymmetry(
-                    "a property has another result for a message after renaming",
-                    by,
-                    sent,
-                );
+                .of_message(&self.permuted_envelope(sent, by));
+            if findings != self.tables.envelopes.get(message).findings {
+                let what = "a property has another result for a message after renaming";
+                self.record_asymmetry(what, by, sent);
             }
         }
+
+        // Renaming first and reacting then must give the same as the other way round.
         let Some(permuted_event) = self.event_of_permuted(local, &permuted, event, by) else {
             return self.record_asymmetry("a renamed actor lacks the renamed timer", by, local);
         };
@@ -143,18 +141,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             .envelope_of(event)
             .map(|envelope| self.permuted_envelope(envelope, by));
         let actual = self.answer(&permuted, permuted_event, envelope.as_ref());
-        let renamed = |(after, sent): &Transition<S>| {
-            (
-                self.permuted(after, by),
-                sent.iter()
-                    .map(|sent| self.permuted_envelope(sent, by))
-                    .collect(),
-            )
-        };
-        let expected = answer
-            .as_ref()
-            .map(|transition| transition.as_ref().map(renamed))
-            .map_err(String::clone);
+        let expected = self.permuted_answer(answer, by);
         if !self.is_same(&expected, &actual) {
             let details = (
                 self.action(number, event),
@@ -170,6 +157,17 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         }
     }
 
+    fn permuted_answer(&self, answer: &Answer<S>, by: &Permutation) -> Answer<S> {
+        match answer {
+            Ok(Some((after, sent))) => {
+                let sent = sent.iter().map(|sent| self.permuted_envelope(sent, by));
+                Ok(Some((self.permuted(after, by), sent.collect())))
+            }
+            Ok(None) => Ok(None),
+            Err(panic) => Err(panic.clone()),
+        }
+    }
+
     /// Converts an event of the actor `local` to the same event of the renamed actor `permuted`. Only the index of a
     /// timer can change, because timers are sorted. Returns `None` if the renamed actor lacks the timer.
     fn event_of_permuted(
@@ -179,10 +177,10 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         event: Event,
         by: &Permutation,
     ) -> Option<Event> {
-        let Event::Timeout(at) = event else {
+        let Event::Timeout(index) = event else {
             return Some(event);
         };
-        let timer = self.permuted_timer(&local.timers[at as usize], by);
+        let timer = self.permuted_timer(&local.timers[index as usize], by);
         let place = permuted.timers.binary_search(&timer).ok()?;
         u32::try_from(place).ok().map(Event::Timeout)
     }
@@ -199,6 +197,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         }
     }
 
+    /// Sorts messages as far as the network cannot tell their order, so that two lists can be compared.
     pub(super) fn in_order<'e>(&self, sent: &'e [Envelope<Msg<S>>]) -> Vec<&'e Envelope<Msg<S>>> {
         let mut sorted: Vec<_> = sent.iter().collect();
         if self.tables.network == NetworkKind::Queues {
@@ -211,8 +210,8 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
 
     /// Tests that renaming the actors does not change the initial state.
     pub fn audit_start(&self, state: &[u32]) {
-        if let Some(by) = OrbitFingerprints::new(self.machine()).first_change(self.machine(), state)
-        {
+        let machine = self.machine();
+        if let Some(by) = OrbitFingerprints::new(machine).first_change(machine, state) {
             self.record_asymmetry(
                 "renaming the actors changes the initial state",
                 &self.tables.group[by],
@@ -227,22 +226,30 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         if self.tables.group.len() == 1 || self.tables.globals.len() > FULL_AUDIT_MAX {
             return;
         }
+
         let model = self.system.model();
-        let received = effect.received.iter().map(|&at| (model.record_msg_in, at));
-        let sent = effect.sent.iter().map(|&at| (model.record_msg_out, at));
-        for (record, at) in received.chain(sent) {
-            let by = self.permutation(u64::from(at));
+        let received = effect
+            .received
+            .iter()
+            .map(|&message| (model.record_msg_in, message));
+        let sent = effect
+            .sent
+            .iter()
+            .map(|&message| (model.record_msg_out, message));
+        for (record, message) in received.chain(sent) {
+            let by = self.permutation(u64::from(message));
             let permute = |history: &S::History| self.permuted_history(history, by);
             let recorded = |history: &S::History, envelope: &Envelope<Msg<S>>| {
                 record(&model.cfg, history, borrowed(envelope)).unwrap_or(history.clone())
             };
-            let expected = permute(&recorded(history, self.envelope(at)));
+
+            let expected = permute(&recorded(history, self.envelope(message)));
             let actual = recorded(
                 &permute(history),
-                &self.permuted_envelope(self.envelope(at), by),
+                &self.permuted_envelope(self.envelope(message), by),
             );
             if content_hash(Domain::History, &expected) != content_hash(Domain::History, &actual) {
-                let details = (history, self.envelope(at), expected, actual);
+                let details = (history, self.envelope(message), expected, actual);
                 self.record_asymmetry(
                     "a message is recorded differently after renaming (history, message, expected, actual)",
                     by,
@@ -272,20 +279,22 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
                     Error::HashLoses(format!("{:?}", stored.state), format!("{:?}", same.state));
                 self.tables.record_error(error);
             } else if *stored != *same {
-                let (stored, same) = (format!("{stored:?}"), format!("{same:?}"));
-                self.tables.record_error(Error::PartHashLoses(
+                let error = Error::PartHashLoses(
                     "timer, choice or storage",
-                    stored,
-                    same,
-                ));
+                    format!("{stored:?}"),
+                    format!("{same:?}"),
+                );
+                self.tables.record_error(error);
             }
             return;
         }
+
+        // The sample has the latest actor states, and two older ones.
         let before = number.saturating_sub(1);
         let sample = (number.saturating_sub(HASH_SAMPLE)..number).chain([before / 2, before / 3]);
-        for at in sample.filter(|&at| at < number) {
+        for other in sample.filter(|&other| other < number) {
             // Another thread may not have stored it yet.
-            if self.try_local(at).is_some_and(|known| known == stored) {
+            if self.try_local(other).is_some_and(|known| known == stored) {
                 self.tables
                     .record_error(Error::HashAdds(format!("{:?}", stored.state)));
             }

@@ -7,33 +7,54 @@ use super::{TypedModel, state_builder};
 use crate::api::error::Error;
 use crate::api::system::{Action, Reads, System};
 use crate::compile::inbox::{Ignored, borrowed, envelopes};
+use crate::search::facts::PropertySet;
 use crate::search::result::NumberedDiscovery;
 use crate::walk::Walkable;
 use crate::watchdog::{self, Call};
 
+/// A state of stateright's model, with the budgets that only the explorer knows.
+pub(crate) struct DirectState<S: System + ?Sized> {
+    model: ActorModelState<S::Actor, S::History>,
+    /// Used amount of each budget.
+    spent: Vec<u32>,
+}
+
+impl<S: System + ?Sized> Clone for DirectState<S> {
+    fn clone(&self) -> Self {
+        DirectState {
+            model: self.model.clone(),
+            spent: self.spent.clone(),
+        }
+    }
+}
+
 impl<S: System + ?Sized> Walkable for TypedModel<'_, S> {
-    /// A state, and the used amount of each budget.
-    type State = (ActorModelState<S::Actor, S::History>, Vec<u32>);
+    type State = DirectState<S>;
     type Action = Action<S>;
 
     fn starts(&self) -> Vec<(usize, Self::State)> {
-        let initial =
-            watchdog::during(Call::Start, || self.system.model().init_states()).into_iter();
-        initial
-            .filter(|state| self.is_within(state))
-            .map(|state| (0, (state, vec![0; self.budgets.len()])))
-            .collect()
+        let mut starts = Vec::new();
+        for model in watchdog::during(Call::Start, || self.system.model().init_states()) {
+            if self.is_within(&model) {
+                let spent = vec![0; self.budgets.len()];
+                starts.push((0, DirectState { model, spent }));
+            }
+        }
+        starts
     }
 
-    fn choices(&self, (state, _): &Self::State) -> Vec<Action<S>> {
+    fn choices(&self, state: &Self::State) -> Vec<Action<S>> {
         let mut actions = Vec::new();
-        self.system.model().actions(state, &mut actions);
+        self.system.model().actions(&state.model, &mut actions);
         actions
     }
 
-    fn take(&self, (state, spent): &Self::State, action: &Action<S>) -> Option<Self::State> {
-        let (system, mut spent) = (self.system, spent.clone());
-        let unspent = spent.clone();
+    fn take(&self, from: &Self::State, action: &Action<S>) -> Option<Self::State> {
+        let system = self.system;
+        let state = &from.model;
+
+        // A delivery without budget is still tried: if its receiver ignores it, it needs none.
+        let mut spent = from.spent.clone();
         let is_affordable = system
             .cause(action)
             .is_none_or(|cause| system.spend(&self.budgets, cause, &mut spent));
@@ -51,7 +72,10 @@ impl<S: System + ?Sized> Walkable for TypedModel<'_, S> {
         let next = watchdog::during(call, || system.model().next_state(state, action.clone()));
         let Some(next) = next else {
             let next = self.deliver_ignored(state, action)?;
-            return self.is_within(&next).then_some((next, unspent));
+            let spent = from.spent.clone();
+            return self
+                .is_within(&next)
+                .then_some(DirectState { model: next, spent });
         };
 
         let step = state
@@ -59,17 +83,19 @@ impl<S: System + ?Sized> Walkable for TypedModel<'_, S> {
             .iter()
             .zip(&next.actor_states)
             .nth(actor.into());
-        if let Some(news) = step.and_then(|(before, after)| system.observation(before, after)) {
+        if let Some((before, after)) = step
+            && let Some(news) = system.observation(before, after)
+        {
             system.record_observation(news, &mut spent);
         }
-        (is_affordable && self.is_within(&next)).then_some((next, spent))
+        (is_affordable && self.is_within(&next)).then_some(DirectState { model: next, spent })
     }
 
-    fn judge(&self, (before, _): &Self::State, (after, _): &Self::State, skipped: u64) -> u64 {
+    fn judge(&self, before: &Self::State, after: &Self::State, skipped: u64) -> u64 {
+        let is_found =
+            |reads: &Reads<S>, result| self.has_result(reads, result, &before.model, &after.model);
         self.properties
-            .findings_except(skipped, |reads, result| {
-                self.has_result(reads, result, before, after)
-            })
+            .findings_except(PropertySet(skipped), is_found)
             .into()
     }
 }
@@ -77,23 +103,25 @@ impl<S: System + ?Sized> Walkable for TypedModel<'_, S> {
 impl<S: System + ?Sized> TypedModel<'_, S> {
     /// Replays the actions of a discovery, and evaluates its property again in the last state.
     pub fn confirm(&self, found: &NumberedDiscovery, actions: &[Action<S>]) -> Result<(), Error> {
-        let (_, mut after) = self
-            .starts()
-            .pop()
-            .ok_or(Error::Unconfirmed("no initial state".into()))?;
+        let Some((_, mut after)) = self.starts().pop() else {
+            return Err(Error::Unconfirmed("no initial state".into()));
+        };
         let mut before = after.clone();
-        for action in &actions[..actions.len() - usize::from(found.message.is_some())] {
-            let next = self.take(&after, action);
-            let next =
-                next.ok_or_else(|| Error::Unconfirmed(format!("stateright ignores {action:?}")))?;
+
+        // The last action of a path to a panic is not repeated.
+        let length = actions.len() - usize::from(found.message.is_some());
+        for action in &actions[..length] {
+            let Some(next) = self.take(&after, action) else {
+                return Err(Error::Unconfirmed(format!("stateright ignores {action:?}")));
+            };
             before = std::mem::replace(&mut after, next);
         }
-        let is_confirmed = found.is_confirmed(&self.tables.properties, |only| {
-            self.judge(&before, &after, !only)
-        });
-        is_confirmed
-            .then_some(())
-            .ok_or(Error::Unconfirmed("the property has another result".into()))
+
+        let evaluate = |only: u64| self.judge(&before, &after, !only);
+        if !found.is_confirmed(&self.tables.properties, evaluate) {
+            return Err(Error::Unconfirmed("the property has another result".into()));
+        }
+        Ok(())
     }
 
     /// Returns the state after an action for which stateright has none, if it is the delivery of a message that its
@@ -153,6 +181,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
                 .enumerate()
                 .map(|(id, state)| (Id::from(id), &**state))
         };
+
         match reads {
             Reads::State(holds) => holds(self.system.model(), after) == result,
             Reads::One(holds) => actors().any(|(id, state)| holds(id, state) == result),
@@ -165,7 +194,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             Reads::History(holds) => holds(&after.history) == result,
             Reads::Step(holds) => {
                 let mut steps = actors().zip(&before.actor_states);
-                steps.any(|((id, is), was)| **was != *is && holds(id, was, is) == result)
+                steps.any(|((id, new), old)| **old != *new && holds(id, old, new) == result)
             }
             Reads::Message(holds) => envelopes(&after.network)
                 .iter()

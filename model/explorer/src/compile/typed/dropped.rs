@@ -87,6 +87,8 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             }
             result
         };
+
+        // This thread tests the first part itself.
         let mut parts = orbits.chunks(orbits.len().div_ceil(threads).max(1));
         let first_part = parts.next().unwrap_or_default();
         std::thread::scope(|scope| {
@@ -99,6 +101,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         result
     }
 
+    /// Returns every message of the search under every permutation.
     fn all_renamed_messages(&self, group: &Group) -> Messages<S> {
         let mut envelopes = Vec::new();
         let mut indexes = HashMap::new();
@@ -253,7 +256,9 @@ impl<S: System + ?Sized> DroppedTest<S> {
 
     fn merge(&mut self, other: DroppedTest<S>) {
         self.pairs += other.pairs;
-        self.error = self.error.take().or(other.error);
+        if self.error.is_none() {
+            self.error = other.error;
+        }
         self.replies.extend(other.replies);
     }
 }

@@ -15,18 +15,19 @@ use super::TypedModel;
 use crate::api::system::{Msg, Random, Reads, State, Storage, System, Timer};
 use crate::compile::inbox::NetworkKind;
 use crate::compile::machine::{Cell, WholeStates};
+use crate::search::facts::PropertySet;
 use crate::watchdog::{self, Call};
 
 /// Number of actor states, and of histories, of which a thread keeps a copy.
 const SPARES: usize = 1 << 10;
 
 /// The parts of a whole state that belong to one actor.
-type Parts<S> = (
-    Arc<State<S>>,
-    Timers<Timer<S>>,
-    RandomChoices<Random<S>>,
-    Option<Storage<S>>,
-);
+struct Parts<S: System + ?Sized> {
+    state: Arc<State<S>>,
+    timers: Timers<Timer<S>>,
+    choices: RandomChoices<Random<S>>,
+    storage: Option<Storage<S>>,
+}
 
 /// Copies of values with their numbers. Swapping one into the state is much faster than cloning it.
 struct Spares<T>(Vec<Option<(u32, Box<T>)>>);
@@ -52,12 +53,16 @@ impl<T> Spares<T> {
     /// Calls `swap`, which must replace the value with the number `new` by that with the number `old`.
     fn exchange(
         &mut self,
-        (old, new): (u32, u32),
+        old: u32,
+        new: u32,
         copy: impl FnOnce() -> T,
         swap: impl FnOnce(&mut T),
     ) {
         let spare = self.0[new as usize % SPARES].take_if(|(number, _)| *number == new);
-        let mut value = spare.map_or_else(|| Box::new(copy()), |(_, value)| value);
+        let mut value = match spare {
+            Some((_, value)) => value,
+            None => Box::new(copy()),
+        };
         swap(&mut value);
         self.0[old as usize % SPARES] = Some((old, value));
     }
@@ -65,15 +70,14 @@ impl<T> Spares<T> {
 
 impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
     pub fn new(model: &'m TypedModel<'m, S>) -> Self {
-        let (numbers, cells, queues) = (Vec::new(), Vec::new(), Vec::new());
         StateBuilder {
             model,
-            numbers,
-            cells,
+            numbers: Vec::new(),
+            cells: Vec::new(),
             built: None,
             parts: Spares::new(),
             histories: Spares::new(),
-            queues,
+            queues: Vec::new(),
         }
     }
 
@@ -84,37 +88,47 @@ impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
             .built
             .take()
             .unwrap_or_else(|| Box::new(self.create(state)));
-        for (at, &new) in state.iter().enumerate() {
-            match std::mem::replace(&mut self.numbers[at], new) {
-                old if old == new => {}
-                old if at == self.cells.len() => self.update_global((old, new), &mut full_state),
-                _ => self.update_actor(at, self.model.tables.cells.get(new), &mut full_state),
+
+        for (index, &new) in state.iter().enumerate() {
+            let old = std::mem::replace(&mut self.numbers[index], new);
+            if old == new {
+                continue;
+            }
+            if index == self.cells.len() {
+                self.update_global(old, new, &mut full_state);
+            } else {
+                self.update_actor(index, self.model.tables.cells.get(new), &mut full_state);
             }
         }
         self.built.insert(full_state)
     }
 
+    /// Builds a state from nothing.
     #[cold]
     fn create(&mut self, state: &[u32]) -> ActorModelState<S::Actor, S::History> {
-        let (model, tables) = (self.model, &self.model.tables);
+        let model = self.model;
+        let tables = &model.tables;
         let cells: Vec<_> = state[..tables.actors]
             .iter()
             .map(|&cell| tables.cells.get(cell))
             .collect();
         let locals: Vec<_> = cells.iter().map(|cell| model.local(cell.local)).collect();
         let global = tables.globals.get(state[tables.actors]);
+
         let messages = cells.iter().flat_map(|cell| tables.messages(cell));
         let numbers = messages.chain(global.undeliverable.iter().copied());
-        let envelopes = numbers.map(|at| model.envelope(at).clone());
+        let envelopes = numbers.map(|message| model.envelope(message).clone());
         let network = match tables.network {
             NetworkKind::Set => {
-                let last = global.last.map(|at| model.envelope(at).clone());
+                let last = global.last.map(|message| model.envelope(message).clone());
                 Network::new_unordered_duplicating_with_last_msg(envelopes, last)
             }
             NetworkKind::Bag => Network::new_unordered_nonduplicating(envelopes),
             NetworkKind::Queues => Network::new_ordered(envelopes),
         };
-        (self.numbers, self.cells) = (state.to_vec(), cells);
+
+        self.numbers = state.to_vec();
+        self.cells = cells;
         ActorModelState {
             actor_states: locals
                 .iter()
@@ -135,29 +149,39 @@ impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
         new: &'m Cell,
         state: &mut ActorModelState<S::Actor, S::History>,
     ) {
-        let (model, old) = (self.model, std::mem::replace(&mut self.cells[actor], new));
+        let model = self.model;
+        let old = std::mem::replace(&mut self.cells[actor], new);
+
         if old.local != new.local {
             let copy = || {
                 let local = model.local(new.local);
-                (
-                    Arc::clone(&local.state),
-                    local.timers_set(),
-                    local.random_choices(),
-                    local.storage.clone(),
-                )
+                Parts {
+                    state: Arc::clone(&local.state),
+                    timers: local.timers_set(),
+                    choices: local.random_choices(),
+                    storage: local.storage.clone(),
+                }
             };
-            self.parts.exchange((old.local, new.local), copy, |parts| {
-                swap(&mut state.actor_states[actor], &mut parts.0);
-                swap(&mut state.timers_set[actor], &mut parts.1);
-                swap(&mut state.random_choices[actor], &mut parts.2);
-                swap(&mut state.actor_storages[actor], &mut parts.3);
+            self.parts.exchange(old.local, new.local, copy, |parts| {
+                swap(&mut state.actor_states[actor], &mut parts.state);
+                swap(&mut state.timers_set[actor], &mut parts.timers);
+                swap(&mut state.random_choices[actor], &mut parts.choices);
+                swap(&mut state.actor_storages[actor], &mut parts.storage);
             });
             state.crashed[actor] = new.crashed;
         }
+
         if model.tables.network == NetworkKind::Set {
-            model.tables.each_difference(actor, old, new, |at, is_new| {
-                (if is_new { put } else { take })(&mut state.network, model.envelope(at));
-            });
+            model
+                .tables
+                .each_difference(actor, old, new, |message, is_new| {
+                    let envelope = model.envelope(message);
+                    if is_new {
+                        put(&mut state.network, envelope);
+                    } else {
+                        take(&mut state.network, envelope);
+                    }
+                });
         } else {
             self.update_messages(&mut state.network, &old.inbox, &new.inbox);
         }
@@ -165,21 +189,25 @@ impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
 
     fn update_global(
         &mut self,
-        (old, new): (u32, u32),
+        old: u32,
+        new: u32,
         state: &mut ActorModelState<S::Actor, S::History>,
     ) {
         let model = self.model;
         self.histories.exchange(
-            (old, new),
+            old,
+            new,
             || model.history(new).clone(),
             |history| swap(&mut state.history, history),
         );
-        let (old, new) = (model.tables.globals.get(old), model.tables.globals.get(new));
+
+        let old = model.tables.globals.get(old);
+        let new = model.tables.globals.get(new);
         self.update_messages(&mut state.network, &old.undeliverable, &new.undeliverable);
         if let Network::UnorderedDuplicating(_, last) = &mut state.network
             && old.last != new.last
         {
-            *last = new.last.map(|at| model.envelope(at).clone());
+            *last = new.last.map(|message| model.envelope(message).clone());
         }
     }
 
@@ -189,48 +217,46 @@ impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
         let Network::Ordered(queues) = network else {
             return exchange(model, network, old, new);
         };
-        let start = old.iter().zip(new).take_while(|(a, b)| a == b).count();
-        let end = old[start..]
-            .iter()
-            .rev()
-            .zip(new[start..].iter().rev())
-            .take_while(|(a, b)| a == b)
-            .count();
-        // The messages between the common start and the common end are inserted before the old ones, which then go.
-        let position = |before: &[u32], flow| {
-            before
-                .iter()
-                .rev()
-                .take_while(|&&at| model.tables.flow(at) == flow)
-                .count()
-        };
-        for at in start..new.len() - end {
-            let Envelope { src, dst, msg } = model.envelope(new[at]);
+
+        // Only the messages between the common start and the common end differ.
+        let start = count_equal(old.iter(), new.iter());
+        let end = count_equal(old[start..].iter().rev(), new[start..].iter().rev());
+
+        // Insert the new ones before the old ones. Each goes behind the earlier messages of its queue.
+        for index in start..new.len() - end {
+            let Envelope { src, dst, msg } = model.envelope(new[index]);
+            let flow = (*src, *dst);
+            let is_same_queue = |other: &&u32| model.tables.flow(**other) == flow;
+            let earlier = new[..index].iter().rev().take_while(is_same_queue).count();
+
             let queue = queues
-                .entry((*src, *dst))
+                .entry(flow)
                 .or_insert_with(|| self.queues.pop().unwrap_or_default());
-            queue.insert(position(&new[..at], (*src, *dst)), msg.clone());
+            queue.insert(earlier, msg.clone());
         }
-        for at in start..old.len() - end {
-            let flow = model.tables.flow(old[at]);
+
+        // Remove the old ones. Their distance from the end of their queue has not changed.
+        for index in start..old.len() - end {
+            let flow = model.tables.flow(old[index]);
             let Entry::Occupied(mut queue) = queues.entry(flow) else {
                 unreachable!("it has a message")
             };
-            let later = old[at..]
-                .iter()
-                .take_while(|&&at| model.tables.flow(at) == flow)
-                .count();
-            let place = queue.get().len() - later;
-            queue.get_mut().remove(place);
-            self.queues
-                .extend(queue.get().is_empty().then(|| queue.remove()));
+            let is_same_queue = |other: &&u32| model.tables.flow(**other) == flow;
+            let from_end = old[index..].iter().take_while(is_same_queue).count();
+
+            let position = queue.get().len() - from_end;
+            queue.get_mut().remove(position);
+            if queue.get().is_empty() {
+                self.queues.push(queue.remove());
+            }
         }
     }
 }
 
 impl<S: System + ?Sized> WholeStates for StateBuilder<'_, S> {
-    fn findings(&mut self, state: &[u32], skipped: u64) -> u32 {
-        let (properties, model) = (&self.model.properties, self.model.system.model());
+    fn findings(&mut self, state: &[u32], skipped: PropertySet) -> u32 {
+        let properties = &self.model.properties;
+        let model = self.model.system.model();
         let state = self.build(state);
         properties.findings_except(
             skipped,
@@ -247,6 +273,12 @@ impl<S: System + ?Sized> WholeStates for StateBuilder<'_, S> {
     }
 }
 
+/// Returns the length of the common start of two lists.
+#[inline]
+fn count_equal<'a>(a: impl Iterator<Item = &'a u32>, b: impl Iterator<Item = &'a u32>) -> usize {
+    a.zip(b).take_while(|(a, b)| a == b).count()
+}
+
 /// Replaces the messages `old` by `new` in a network without order.
 fn exchange<S: System + ?Sized>(
     model: &TypedModel<S>,
@@ -254,17 +286,19 @@ fn exchange<S: System + ?Sized>(
     old: &[u32],
     new: &[u32],
 ) {
-    let envelope = |at: u32| model.envelope(at);
-    let (mut old, mut new) = (old.iter().peekable(), new.iter().peekable());
+    // Both lists are sorted, so one pass finds the messages that are in only one of them.
+    let mut old = old.iter().peekable();
+    let mut new = new.iter().peekable();
+
     loop {
         match (old.peek().copied(), new.peek().copied()) {
-            (Some(&gone), come) if come.is_none_or(|&come| gone < come) => {
+            (Some(&removed), added) if added.is_none_or(|&added| removed < added) => {
                 old.next();
-                take(network, envelope(gone));
+                take(network, model.envelope(removed));
             }
-            (gone, Some(&come)) if gone.is_none_or(|&gone| come < gone) => {
+            (removed, Some(&added)) if removed.is_none_or(|&removed| added < removed) => {
                 new.next();
-                put(network, envelope(come));
+                put(network, model.envelope(added));
             }
             (None, None) => return,
             _ => {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use stateright::actor::{Envelope, Id};
+use stateright::actor::{Actor, Envelope, Id};
 
 use super::TypedModel;
 use crate::api::error::Error;
@@ -14,6 +14,7 @@ use crate::api::reductions::Terms;
 use crate::api::system::{Msg, System};
 use crate::compile::local::{Event, Local, Origin, Transition};
 use crate::panics::catch;
+use crate::search::facts::PropertySet;
 use crate::store::hash::{Domain, content_hash};
 
 /// Number of pairs of an actor state and a message of another term that even the smallest search may check.
@@ -24,7 +25,13 @@ const STATES_PER_PAIR: u64 = 32;
 const SAMPLE_MIN: usize = 4;
 
 /// Messages by their term and their content hash. The order does not depend on threads.
-type Messages<S> = BTreeMap<(u64, u128), Envelope<Msg<S>>>;
+type Messages<S> = BTreeMap<MessageKey, Envelope<Msg<S>>>;
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct MessageKey {
+    term: u64,
+    hash: u128,
+}
 
 /// Origin of the messages that the premises are checked with.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -41,8 +48,9 @@ struct Sample {
     /// Number of messages of earlier terms for each actor state, and of later ones.
     size: usize,
     threads: usize,
-    /// Number of pairs that were checked, and of all pairs.
-    counts: [AtomicU64; 2],
+    /// Number of pairs of an actor state and a message that were checked.
+    checked_pairs: AtomicU64,
+    all_pairs: AtomicU64,
 }
 
 /// The steps of the search.
@@ -56,16 +64,19 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
 
     /// Returns the term that an actor has reached, if it is later than the current one.
     pub fn waits_for(&self, local: &Local<S>) -> Option<u64> {
-        Some(self.terms()?.of_state(&local.state)).filter(|term| Some(*term) > local.current_term)
+        let term = self.terms()?.of_state(&local.state);
+        (Some(term) > local.current_term).then_some(term)
     }
 
     /// Returns whether an event belongs to a later term than the current one.
     pub fn is_too_early(&self, local: &Local<S>, event: Event) -> bool {
-        let of_message = self
-            .terms()
-            .zip(self.envelope_of(event))
-            .map(|(terms, sent)| terms.of_message(&sent.msg));
-        self.waits_for(local).is_some() || of_message > local.current_term
+        let Some(terms) = self.terms() else {
+            return false;
+        };
+        let message_term = self
+            .envelope_of(event)
+            .map(|envelope| terms.of_message(&envelope.msg));
+        self.waits_for(local).is_some() || message_term > local.current_term
     }
 
     /// Returns whether a message is dropped, because its receiver is in a later term.
@@ -81,27 +92,27 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
     pub fn enter(&self, number: u32, term: u64) -> (u32, u32) {
         let before = self.local(number);
         let after = self.entered(before, term);
-        let is_changed = before.state != after.state;
-        let of_step = is_changed.then(|| {
+        let of_step = if before.state == after.state {
+            0
+        } else {
             self.properties
                 .of_step(Id::from(after.actor), &before.state, &after.state)
-        });
+        };
+
         let local = self.local_number(after, Origin::Reaction(number, Event::Enter(term)));
         self.tables.record_step(number, local);
-        (
-            local,
-            of_step.unwrap_or(0) | self.tables.locals.get(local).findings,
-        )
+        (local, of_step | self.tables.locals.get(local).findings)
     }
 
+    /// Returns an actor state after it has entered a term, and checks that it does so without sending.
     fn entered(&self, before: &Local<S>, term: u64) -> Local<S> {
         let (after, sent) = before
             .react(self.system, Event::Enter(term), None)
             .expect("entering is a step");
-        let expected = self
-            .terms()
-            .map(|terms| term.max(terms.of_state(&before.state)));
-        if self.terms().map(|terms| terms.of_state(&after.state)) != expected || !sent.is_empty() {
+
+        let terms = self.terms().expect("a search in term order");
+        let expected = term.max(terms.of_state(&before.state));
+        if terms.of_state(&after.state) != expected || !sent.is_empty() {
             self.record_disorder(
                 &format!("an actor does not enter term {term} silently"),
                 &(before, &after),
@@ -119,16 +130,19 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         let (Some(terms), Some(current)) = (self.terms(), after.current_term) else {
             return;
         };
+
         let reached = terms.of_state(&after.state);
         if reached < current {
             self.record_disorder(&format!("an actor falls back from term {current}"), after);
         }
-        if let Some(other) = sent
-            .iter()
-            .find(|sent| ![current, reached].contains(&terms.of_message(&sent.msg)))
+
+        let mut envelopes = sent.iter();
+        if let Some(other) =
+            envelopes.find(|sent| ![current, reached].contains(&terms.of_message(&sent.msg)))
         {
             self.record_disorder("an actor sends a message of another term", &(after, other));
         }
+
         if has_news {
             self.record_disorder("budgets depend on what an actor has observed", after);
         }
@@ -146,122 +160,124 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         let Some(terms) = self.terms() else {
             return (0, 0);
         };
+        let tables = &self.tables;
+
         // With symmetry, one of the states that are equal up to renaming is enough, if it meets all renamed messages.
-        let lowest_key = |number| {
-            (
-                self.tables.locals.get(number).keys.iter().min().copied(),
-                number,
-            )
-        };
-        let locals: BTreeMap<_, _> = (0..self.tables.locals.len()).map(lowest_key).collect();
-        let locals: Vec<u32> = locals.into_values().collect();
+        let mut by_lowest_key = BTreeMap::new();
+        for number in 0..tables.locals.len() {
+            by_lowest_key.insert(tables.locals.get(number).keys.iter().min(), number);
+        }
+        let locals: Vec<u32> = by_lowest_key.into_values().collect();
+
         let mut messages = Messages::<S>::new();
-        for number in 0..self.tables.envelopes.len() {
-            let (envelope, keys) = (
-                self.envelope(number),
-                &self.tables.envelopes.get(number).keys,
-            );
-            for (by, key) in self.tables.group.iter().zip(keys) {
+        for number in 0..tables.envelopes.len() {
+            let envelope = self.envelope(number);
+            let term = terms.of_message(&envelope.msg);
+            for (by, &hash) in tables.group.iter().zip(&tables.envelopes.get(number).keys) {
                 let renamed = || self.permuted_envelope(envelope, by);
                 messages
-                    .entry((terms.of_message(&envelope.msg), *key))
+                    .entry(MessageKey { term, hash })
                     .or_insert_with(renamed);
             }
         }
+
+        // A larger search may spend more time on the test.
         let pairs = usize::try_from(PAIRS_MIN + states / STATES_PER_PAIR).unwrap_or(usize::MAX);
-        let size_min = if self.tables.reductions.all_premises {
+        let size = if tables.reductions.all_premises {
             usize::MAX
         } else {
-            SAMPLE_MIN
+            SAMPLE_MIN.max(pairs / locals.len().max(1))
         };
-        let (size, counts) = (
-            size_min.max(pairs / locals.len().max(1)),
-            Default::default(),
-        );
         let sample = Sample {
             locals,
             size,
             threads,
-            counts,
+            checked_pairs: AtomicU64::new(0),
+            all_pairs: AtomicU64::new(0),
         };
-        let mut replies = self.audit_pairs(&sample, &messages, Sent::InSearch);
+
+        // The search has never delivered the replies to messages of earlier terms, so they are checked too.
+        let mut replies = self.audit_pairs(terms, &sample, &messages, Sent::InSearch);
         for reply in known_replies {
-            replies.insert(
-                (
-                    terms.of_message(&reply.msg),
-                    content_hash(Domain::Envelope, &reply),
-                ),
-                reply,
-            );
+            replies.insert(MessageKey::of(terms, &reply), reply);
         }
-        self.audit_pairs(&sample, &replies, Sent::AsReply);
-        sample.counts.map(AtomicU64::into_inner).into()
+        self.audit_pairs(terms, &sample, &replies, Sent::AsReply);
+
+        (
+            sample.checked_pairs.into_inner(),
+            sample.all_pairs.into_inner(),
+        )
     }
 
     /// Checks each of the actor states with all of the messages, or with a sample. Returns the replies to those of
     /// earlier terms.
-    fn audit_pairs(&self, sample: &Sample, messages: &Messages<S>, sent: Sent) -> Messages<S> {
-        let Sample {
-            locals, threads, ..
-        } = sample;
-        let Some(terms) = self.terms() else {
-            return Messages::<S>::new();
-        };
-        let to = |actor| {
-            messages
-                .iter()
-                .filter(move |(_, envelope)| envelope.dst == Id::from(actor))
-        };
-        let inboxes: Vec<Vec<_>> = (0..self.tables.actors)
-            .map(|actor| to(actor).collect())
-            .collect();
-        let begun: BTreeSet<u64> = locals
+    fn audit_pairs(
+        &self,
+        terms: &dyn Terms<S::Actor>,
+        sample: &Sample,
+        messages: &Messages<S>,
+        sent: Sent,
+    ) -> Messages<S> {
+        // The messages to each actor, sorted by term.
+        let mut inboxes = vec![Vec::new(); self.tables.actors];
+        for (key, envelope) in messages {
+            if let Some(inbox) = inboxes.get_mut(usize::from(envelope.dst)) {
+                inbox.push((key.term, envelope));
+            }
+        }
+        let locals = &sample.locals;
+        let begun_terms: BTreeSet<u64> = locals
             .iter()
             .filter_map(|number| self.local(*number).current_term)
             .collect();
+
         let audit = |number: u32, replies: &mut Messages<S>| {
             let local = self.local(number);
-            let (own, inbox) = (terms.of_state(&local.state), &inboxes[local.actor]);
-            let later = inbox.partition_point(|((term, _), _)| *term <= own);
-            let earlier = inbox.partition_point(|((term, _), _)| *term < own);
-            let earlier = if sent == Sent::AsReply {
-                later
-            } else {
-                earlier
+            let actor_term = terms.of_state(&local.state);
+            let inbox = &inboxes[local.actor];
+
+            // Messages of the actor's own term are left out if the search has delivered them.
+            let later = inbox.partition_point(|(term, _)| *term <= actor_term);
+            let earlier = match sent {
+                Sent::InSearch => inbox.partition_point(|(term, _)| *term < actor_term),
+                Sent::AsReply => later,
             };
+
             let key = self.tables.locals.key(number);
-            for (_, envelope) in sample.of(&inbox[..earlier], key) {
+            for (_, envelope) in sample.choose(&inbox[..earlier], key) {
                 for reply in self.audit_earlier(local, envelope, sent) {
-                    replies.insert(
-                        (
-                            terms.of_message(&reply.msg),
-                            content_hash(Domain::Envelope, &reply),
-                        ),
-                        reply,
-                    );
+                    replies.insert(MessageKey::of(terms, &reply), reply);
                 }
             }
-            for ((term, _), envelope) in sample.of(&inbox[later..], key) {
-                self.audit_later(local, envelope, begun.range(own + 1..*term).chain([term]));
+            for (term, envelope) in sample.choose(&inbox[later..], key) {
+                let between = begun_terms.range(actor_term + 1..*term);
+                self.audit_later(local, envelope, between.chain([term]));
             }
         };
+
         let audit_all = |part: &[u32]| {
             let mut replies = Messages::<S>::new();
-            if let Err(panic) =
-                catch(|| part.iter().for_each(|number| audit(*number, &mut replies)))
-            {
+            let audited = catch(|| {
+                for &number in part {
+                    audit(number, &mut replies);
+                }
+            });
+            if let Err(panic) = audited {
                 self.record_disorder("an actor panics at a message of another term", &panic);
             }
             replies
         };
-        let mut parts = locals.chunks(locals.len().div_ceil(*threads).max(1));
-        let own_part = parts.next().unwrap_or_default();
+
+        // This thread checks the first part itself.
+        let mut parts = locals.chunks(locals.len().div_ceil(sample.threads).max(1));
+        let first_part = parts.next().unwrap_or_default();
         std::thread::scope(|scope| {
             let others: Vec<_> = parts.map(|part| scope.spawn(|| audit_all(part))).collect();
-            let others = others
-                .into_iter()
-                .flat_map(|thread| thread.join().expect("panics are caught"));
-            audit_all(own_part).into_iter().chain(others).collect()
+            let mut replies = audit_all(first_part);
+            for thread in others {
+                replies.extend(thread.join().expect("panics are caught"));
+            }
+            replies
         })
     }
 
@@ -287,6 +303,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         if sent == Sent::InSearch && !self.is_outdated(local, &envelope.msg) {
             return Vec::new();
         }
+
         let (after, replies) = self.delivered(local, envelope);
         if after != *local || (sent == Sent::AsReply && !replies.is_empty()) {
             let what = match sent {
@@ -300,9 +317,11 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
                 &(envelope, local, after),
             );
         }
-        if replies.iter().any(|reply| {
-            u64::from(self.properties.of_message(reply)) & self.tables.properties.always != 0
-        }) {
+
+        if replies
+            .iter()
+            .any(|reply| self.violates(self.properties.of_message(reply)))
+        {
             self.record_disorder(
                 "the reply to a message of an earlier term violates a property",
                 &(envelope, local),
@@ -322,16 +341,22 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         if after == *local && sent.is_empty() {
             return;
         }
+
         let of_step = self
             .properties
             .of_step(Id::from(local.actor), &local.state, &after.state);
-        if after.state != local.state && u64::from(of_step) & self.tables.properties.always != 0 {
+        if after.state != local.state && self.violates(of_step) {
             return self.record_disorder(
                 "a step into a later term violates a property",
                 &(envelope, local),
             );
         }
-        let entered = terms.fold(local.clone(), |local, term| self.entered(&local, *term));
+
+        // Premise 3: a message that has an effect takes the actor to its term.
+        let mut entered = local.clone();
+        for &term in terms {
+            entered = self.entered(&entered, term);
+        }
         let (Some(terms), Some(term)) = (self.terms(), entered.current_term) else {
             return;
         };
@@ -339,10 +364,10 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             let what = "an actor handles a message of a later term, but does not reach it (message, actor)";
             return self.record_disorder(what, &(envelope, local));
         }
-        let (real, searched) = (
-            (self.entered(&after, term), sent),
-            self.delivered(&entered, envelope),
-        );
+
+        // Premise 4: the search enters the term before the delivery, and a real actor with it. The results must be equal.
+        let real = (self.entered(&after, term), sent);
+        let searched = self.delivered(&entered, envelope);
         if real.0 != searched.0 || self.in_order(&real.1) != self.in_order(&searched.1) {
             let what = "a message has another result if its term was entered before (message, actor, without, with)";
             self.record_disorder(what, &(envelope, local, real, searched));
@@ -357,6 +382,11 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             .unwrap_or_else(|| (local.clone(), Vec::new()))
     }
 
+    /// Returns whether these findings include the violation of an `always` property.
+    fn violates(&self, findings: u32) -> bool {
+        PropertySet::from(findings).intersects(self.tables.properties.always)
+    }
+
     fn record_disorder(&self, what: &str, details: &dyn Debug) {
         if self.tables.error().is_none() {
             self.tables
@@ -365,14 +395,29 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
     }
 }
 
+impl MessageKey {
+    fn of<A: Actor>(terms: &dyn Terms<A>, envelope: &Envelope<A::Msg>) -> MessageKey {
+        MessageKey {
+            term: terms.of_message(&envelope.msg),
+            hash: content_hash(Domain::Envelope, envelope),
+        }
+    }
+}
+
 impl Sample {
     /// Returns at most `size` of the messages, at equal distances. `key` decides which.
-    fn of<'m, T>(&self, messages: &'m [T], key: u128) -> impl Iterator<Item = &'m T> + use<'m, T> {
+    fn choose<'m, T>(
+        &self,
+        messages: &'m [T],
+        key: u128,
+    ) -> impl Iterator<Item = &'m T> + use<'m, T> {
         let distance = messages.len().div_ceil(self.size).max(1);
         let first = usize::try_from(key % distance as u128).unwrap_or(0);
         let chosen = messages.iter().skip(first).step_by(distance);
-        self.counts[0].fetch_add(chosen.len() as u64, Ordering::Relaxed);
-        self.counts[1].fetch_add(messages.len() as u64, Ordering::Relaxed);
+        self.checked_pairs
+            .fetch_add(chosen.len() as u64, Ordering::Relaxed);
+        self.all_pairs
+            .fetch_add(messages.len() as u64, Ordering::Relaxed);
         chosen
     }
 }

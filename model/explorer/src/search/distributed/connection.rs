@@ -153,46 +153,51 @@ impl Stream for Connection {
 /// Connects to all other processes. Returns a connection for each process (`None` for this one), and their common
 /// state.
 pub(crate) fn connect(cluster: &Cluster) -> Result<(Vec<Option<Connection>>, Arc<Health>), Error> {
-    let (me, count) = (cluster.process, cluster.hosts.len());
+    let me = cluster.process;
+    let count = cluster.hosts.len();
     if me >= count {
         return Err(Error::Cluster(format!(
             "there is no process {me}: {count} hosts are listed, and the first is process 0"
         )));
     }
-    let (lost, written, released) = Default::default();
-    let health = Arc::new(Health {
-        lost,
-        written,
-        waiter: std::thread::current(),
-        released,
-    });
+
     let deadline = Instant::now() + cluster.connect_timeout;
-    let to_error = |doing: &str| {
-        let (doing, host) = (doing.to_owned(), cluster.hosts[me].clone());
-        move |error: io::Error| Error::Cluster(format!("process {me} at {host}, {doing}: {error}"))
+    let address = &cluster.hosts[me];
+    let failed = |doing: &str, error: io::Error| {
+        Error::Cluster(format!("process {me} at {address}, {doing}: {error}"))
     };
-    let listener = TcpListener::bind(&cluster.hosts[me]).map_err(to_error("listening"))?;
+
+    // Each process connects to those with a lower index, and waits for those with a higher one.
+    let listener = TcpListener::bind(address).map_err(|error| failed("listening", error))?;
     let mut streams: Vec<Option<TcpStream>> = (0..count).map(|_| None).collect();
     for (process, host) in cluster.hosts.iter().enumerate().take(me) {
-        let stream = connect_to(host, me, count, deadline);
-        streams[process] = Some(stream.map_err(to_error(&format!(
-            "connecting to process {process} at {host}"
-        )))?);
+        let doing = format!("connecting to process {process} at {host}");
+        let stream =
+            connect_to(host, me, count, deadline).map_err(|error| failed(&doing, error))?;
+        streams[process] = Some(stream);
     }
     accept_others(&listener, &mut streams[me + 1..], me + 1, deadline)
-        .map_err(to_error("waiting for the other processes"))?;
+        .map_err(|error| failed("waiting for the other processes", error))?;
+
+    let health = Arc::new(Health {
+        lost: AtomicUsize::new(0),
+        written: AtomicU64::new(0),
+        waiter: std::thread::current(),
+        released: AtomicBool::new(false),
+    });
     let mut connections = Vec::new();
     for (process, stream) in streams.into_iter().enumerate() {
-        let connection = |stream| Connection {
+        let Some(stream) = stream else {
+            connections.push(None);
+            continue;
+        };
+        prepare(&stream).map_err(|error| failed("preparing a connection", error))?;
+        connections.push(Some(Connection {
             stream,
             process,
             health: Arc::clone(&health),
             zeros: 0,
-        };
-        if let Some(stream) = &stream {
-            prepare(stream).map_err(to_error("preparing a connection"))?;
-        }
-        connections.push(stream.map(connection));
+        }));
     }
     Ok((connections, health))
 }
@@ -213,14 +218,12 @@ fn connect_to(host: &str, me: usize, count: usize, deadline: Instant) -> io::Res
     loop {
         match TcpStream::connect(host) {
             Ok(mut stream) => {
-                stream.write_all(
-                    &[
-                        GREETING,
-                        (count as u64).to_le_bytes(),
-                        (me as u64).to_le_bytes(),
-                    ]
-                    .concat(),
-                )?;
+                let greeting = [
+                    GREETING,
+                    (count as u64).to_le_bytes(),
+                    (me as u64).to_le_bytes(),
+                ];
+                stream.write_all(&greeting.concat())?;
                 return Ok(stream);
             }
             Err(error) if Instant::now() >= deadline => return Err(error),
@@ -237,14 +240,14 @@ fn accept_others(
     deadline: Instant,
 ) -> io::Result<()> {
     listener.set_nonblocking(true)?;
+
     while streams.iter().any(Option::is_none) {
         match listener.accept() {
             Ok((mut stream, _)) => {
                 // Connections without a valid greeting are dropped.
                 if let Ok(process) = read_greeting(&mut stream, first + streams.len(), deadline)
-                    && let Some(place) = process
-                        .checked_sub(first)
-                        .and_then(|at| streams.get_mut(at))
+                    && let Some(index) = process.checked_sub(first)
+                    && let Some(place) = streams.get_mut(index)
                     && place.is_none()
                 {
                     *place = Some(stream);
@@ -266,13 +269,15 @@ fn read_greeting(stream: &mut TcpStream, count: usize, deadline: Instant) -> io:
         .saturating_duration_since(Instant::now())
         .max(RETRY_INTERVAL);
     stream.set_read_timeout(Some(connect_timeout.min(Duration::from_secs(2))))?;
+
     let mut greeting = [[0; 8]; 3];
-    greeting
-        .iter_mut()
-        .try_for_each(|word| stream.read_exact(word))?;
-    let is_ours = greeting[0] == GREETING && u64::from_le_bytes(greeting[1]) == count as u64;
-    let process = usize::try_from(u64::from_le_bytes(greeting[2])).map_err(io::Error::other)?;
-    is_ours
-        .then_some(process)
-        .ok_or_else(|| io::Error::other("not a process of this exploration"))
+    for word in &mut greeting {
+        stream.read_exact(word)?;
+    }
+
+    let [magic, processes, process] = greeting;
+    if magic != GREETING || u64::from_le_bytes(processes) != count as u64 {
+        return Err(io::Error::other("not a process of this exploration"));
+    }
+    usize::try_from(u64::from_le_bytes(process)).map_err(io::Error::other)
 }

@@ -84,6 +84,8 @@ impl Link {
         let (sockets, health) = connect(cluster)?;
         let copies = sockets.iter().flatten().map(Connection::try_clone);
         let connections = copies.collect::<Result<_, _>>().map_err(to_error)?;
+
+        // Start timely with one worker, on our own sockets.
         let hooks = Hooks::default();
         let inner = ProcessBuilder::new_typed_vector(1, hooks.refill.clone(), None);
         let (mut builders, guard) =
@@ -97,10 +99,12 @@ impl Link {
         let config = timely::WorkerConfig::default().idle_spin(Duration::ZERO);
         // Pass a clock: without one, timely never puts its thread to sleep.
         let mut worker = Worker::new(config, allocator, Some(Instant::now()));
+
         let mailbox = Rc::new(RefCell::new(Mailbox::default()));
         let mut input = InputHandle::new();
         let mut probe = ProbeHandle::new();
         worker.dataflow(|scope| dataflow(scope, &mut input, &mut probe, &mailbox));
+
         let number = |place: usize| {
             u32::try_from(place).map_err(|_| Error::Cluster("too many processes".into()))
         };
@@ -145,8 +149,10 @@ impl Link {
     pub fn request_round_end(&mut self) {
         let round = self.round();
         let below = round + 1;
-        self.others()
-            .for_each(|to| self.send(to, Payload::EndRound(round)));
+        for to in self.others() {
+            self.send(to, Payload::EndRound(round));
+        }
+
         let mut mailbox = self.mailbox.borrow_mut();
         mailbox.ended_below = mailbox.ended_below.max(below);
     }
@@ -202,16 +208,17 @@ impl Link {
         if let Some(process) = self.health.lost() {
             return Err(lost(process));
         }
+
         // If a connection breaks after the check above, timely panics.
         let worker = &mut self.worker;
         let stepped = catch(|| {
-            worker
-                .as_mut()
-                .is_some_and(|worker| worker.step_or_park(Some(wait)))
+            if let Some(worker) = worker {
+                worker.step_or_park(Some(wait));
+            }
         });
         match self.health.lost() {
             Some(process) => Err(lost(process)),
-            None => stepped.map(drop).map_err(Error::Cluster),
+            None => stepped.map_err(Error::Cluster),
         }
     }
 
@@ -225,6 +232,7 @@ impl Link {
             from: self.process,
             ..status
         };
+
         for to in self.others() {
             self.send(to, Payload::Status(Box::new(status.clone())));
         }
@@ -232,26 +240,40 @@ impl Link {
             .borrow_mut()
             .statuses
             .insert((number, self.process), status);
+
         loop {
             self.step(Duration::ZERO)?;
-            let keys = (0..self.processes).map(|from| (number, from));
-            if keys
-                .clone()
-                .all(|key| self.mailbox.borrow().statuses.contains_key(&key))
-            {
-                return Ok(keys
-                    .filter_map(|key| self.mailbox.borrow_mut().statuses.remove(&key))
-                    .collect());
+            if let Some(statuses) = self.take_statuses(number) {
+                return Ok(statuses);
             }
             self.step(Duration::from_millis(5))?;
         }
     }
 
+    /// Removes and returns the statuses of the exchange with this number, if those of all processes have arrived.
+    fn take_statuses(&self, number: u64) -> Option<Vec<Status>> {
+        let statuses = &mut self.mailbox.borrow_mut().statuses;
+        if !(0..self.processes).all(|from| statuses.contains_key(&(number, from))) {
+            return None;
+        }
+
+        let mut taken = Vec::new();
+        for from in 0..self.processes {
+            taken.extend(statuses.remove(&(number, from)));
+        }
+        Some(taken)
+    }
+
     /// Ends the dataflow together with all other processes.
     pub fn close(mut self) {
-        let (Some(mut worker), Some(guard)) = (self.worker.take(), self.guard.take()) else {
+        let Some(mut worker) = self.worker.take() else {
             return;
         };
+        let Some(guard) = self.guard.take() else {
+            return;
+        };
+
+        // The dataflow ends when every process has dropped its input.
         self.input = InputHandle::new();
         let health = Arc::clone(&self.health);
         let ended = catch(|| {
@@ -261,6 +283,7 @@ impl Link {
             drop(worker);
         });
         health.release();
+
         // Nothing after the last status exchange matters. But waiting for a broken thread could take forever.
         if ended.is_err() || health.lost().is_some() {
             std::mem::forget(guard);
@@ -292,23 +315,28 @@ fn lost(process: usize) -> Error {
     Error::Cluster(format!("the connection to process {process} was lost"))
 }
 
+/// Builds the dataflow that the top of this file shows.
 fn dataflow(
     scope: Scope<u64>,
     input: &mut InputHandle<u64, Packets>,
     probe: &mut ProbeHandle<u64>,
     mailbox: &Rc<RefCell<Mailbox>>,
 ) {
-    let (of_owner, of_asker) = (Rc::clone(mailbox), Rc::clone(mailbox));
+    let of_owner = Rc::clone(mailbox);
+    let of_asker = Rc::clone(mailbox);
+
     // An input holds messages for other processes back until its time advances. An operator sends them immediately.
     let sent = scope
         .input_from(input)
         .unary::<Packets, _, _, _>(Pipeline, "sender", |_, _| {
             move |input, output| {
                 input.for_each(|capability, packets| {
-                    output.session(&capability).give_container(packets)
+                    output.session(&capability).give_container(packets);
                 });
             }
         });
+
+    // The owner puts what arrives into the mailbox, and sends the answers that it finds there.
     let to = |packet: &Packet| u64::from(packet.to);
     let answered = sent.unary::<Packets, _, _, _>(Exchange::new(to), "owner", |_, info| {
         of_owner.borrow_mut().activator = Some(scope.activator_for(info.address));
@@ -321,15 +349,14 @@ fn dataflow(
                         mailbox.arrived(payload);
                         continue;
                     };
-                    let query = |capability| Query {
-                        from,
-                        number,
-                        fingerprints,
-                        capability,
-                    };
-                    mailbox
-                        .queries
-                        .extend(capability.retain_least(port).map(query));
+                    if let Some(capability) = capability.retain_least(port) {
+                        mailbox.queries.push_back(Query {
+                            from,
+                            number,
+                            fingerprints,
+                            capability,
+                        });
+                    }
                 }
             });
             for (capability, packet) in std::mem::take(&mut mailbox.replies) {
@@ -337,13 +364,15 @@ fn dataflow(
             }
         }
     });
+
+    // The asker puts the answers into the mailbox.
     let taken = answered.unary::<Packets, _, _, _>(Exchange::new(to), "asker", |_, _| {
         move |input, _| {
             input.for_each(|_, packets| {
                 let mut mailbox = of_asker.borrow_mut();
-                packets
-                    .drain(..)
-                    .for_each(|packet| mailbox.arrived(packet.payload));
+                for packet in packets.drain(..) {
+                    mailbox.arrived(packet.payload);
+                }
             });
         }
     });

@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::report::Limit;
 use crate::search::candidate::StepId;
-use crate::search::tally::Tally;
+use crate::search::facts::PropertySet;
+use crate::search::tally::{Counts, Tally};
 
 /// A message from one process to another.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -36,19 +37,18 @@ pub(crate) struct Status {
     pub from: u32,
     /// Hash of the model and options, which must be equal in all processes.
     pub identity: u128,
-    pub states: u64,
-    pub generated: u64,
+    pub counts: Counts,
     pub tally: Tally,
     /// Depth of the first state that each kind of action led to.
     pub first_depths: Vec<Option<u32>>,
     /// Number of states of the current level that are not yet expanded.
-    pub left: u64,
+    pub remaining: u64,
     /// Number of new states that were found in the current level.
     pub frontier: u64,
-    /// Bit set of the properties that were already violated or reached in an earlier level.
-    pub reported: u64,
-    /// Bit set of the properties that were violated or reached in the current level.
-    pub found: u64,
+    /// Properties that were already violated or reached in an earlier level.
+    pub reported: PropertySet,
+    /// Properties that were violated or reached in the current level.
+    pub found: PropertySet,
     /// Limit that this process reached, if any.
     pub limit: Option<Limit>,
     /// Error that prevents this process from continuing.

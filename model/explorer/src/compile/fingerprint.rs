@@ -62,26 +62,28 @@ impl OrbitFingerprints {
     /// divided by the number of those that leave the state unchanged.
     pub fn orbit_size(&self) -> u64 {
         let canonical = self.canonical();
-        (self.sums.len() / self.sums.iter().filter(|&&sum| sum == canonical).count()) as u64
+        let unchanged = self.sums.iter().filter(|&&sum| sum == canonical).count();
+        (self.sums.len() / unchanged) as u64
     }
 
     /// Returns a second fingerprint, which tells states apart whose first one collides. It is the minimum over all
     /// renamings of the actors that have the lowest first fingerprint.
     pub fn check(&self, machine: Machine, state: &[u32]) -> u64 {
-        let (order, canonical) = (self.sums.len(), self.canonical());
-        let second = |by: usize| {
-            let global = machine.global_fingerprints(state[machine.actors])[order + by]
-                .load(Ordering::Relaxed);
-            let cells = state[..machine.actors].iter();
-            cells.fold(global, |sum, &cell| {
-                sum.wrapping_add(machine.fingerprints(cell)[order + by].load(Ordering::Relaxed))
-            })
+        // The second fingerprints of a part are stored after the first ones.
+        let order = self.sums.len();
+        let second = |permutation: usize| {
+            let index = order + permutation;
+            let mut sum =
+                machine.global_fingerprints(state[machine.actors])[index].load(Ordering::Relaxed);
+            for &cell in &state[..machine.actors] {
+                sum = sum.wrapping_add(machine.fingerprints(cell)[index].load(Ordering::Relaxed));
+            }
+            sum
         };
-        (0..order)
-            .filter(|&by| self.sums[by] == canonical)
-            .map(second)
-            .min()
-            .unwrap_or(0)
+
+        let canonical = self.canonical();
+        let lowest = (0..order).filter(|&permutation| self.sums[permutation] == canonical);
+        lowest.map(second).min().unwrap_or(0)
     }
 }
 
@@ -92,11 +94,4 @@ pub(crate) fn fingerprint(machine: Machine, state: &[u32]) -> u64 {
     state[..machine.actors].iter().fold(global, |sum, &cell| {
         sum.wrapping_add(machine.cells.get(cell).fingerprint)
     })
-}
-
-/// Converts a fingerprint to a key for the table. A minimum of several fingerprints is not uniformly distributed;
-/// multiplying it by an odd number spreads it over the table.
-#[inline]
-pub(crate) fn table_key(fingerprint: u64) -> u64 {
-    fingerprint.wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }

@@ -6,10 +6,10 @@ use std::cmp::Ordering;
 /// and its code, which is compiled again for every model, would be a sixth of what a model takes to build.
 pub(crate) fn sort_short<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
     for end in 1..items.len() {
-        let mut at = end;
-        while at > 0 && compare(&items[at - 1], &items[at]).is_gt() {
-            items.swap(at - 1, at);
-            at -= 1;
+        let mut index = end;
+        while index > 0 && compare(&items[index - 1], &items[index]).is_gt() {
+            items.swap(index - 1, index);
+            index -= 1;
         }
     }
 }

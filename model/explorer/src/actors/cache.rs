@@ -3,12 +3,14 @@
 //! It holds copies of what expanding a state needs: the rows of cells, cells after receiving messages, and global
 //! states after an effect. Each slot holds one entry, and a new entry replaces the old one.
 
-use crate::compile::machine::{Machine, NOT_AFFORDABLE, Step};
+use crate::compile::machine::{Machine, NOT_AFFORDABLE, Successor};
 
 /// Initial and maximum number of cache slots for cells. A cell is an actor's state with its incoming messages.
-const CELLS: (usize, usize) = (1 << 10, 1 << 18);
+const CELLS_MIN: usize = 1 << 10;
+const CELLS_MAX: usize = 1 << 18;
 /// Initial and maximum number of cache slots for the results of adding messages to an actor's inbox.
-const ADDED: (usize, usize) = (1 << 12, 1 << 19);
+const ADDED_MIN: usize = 1 << 12;
+const ADDED_MAX: usize = 1 << 19;
 /// Number of cache slots for the results of applying a step's effect to the global state (history, used budgets).
 const EFFECTS: usize = 1 << 12;
 
@@ -17,7 +19,7 @@ const EFFECTS: usize = 1 << 12;
 pub(crate) struct CachedCell<'m> {
     /// Contribution of the cell to the fingerprint of a state, which is a sum.
     pub fingerprint: u64,
-    pub steps: &'m [Step],
+    pub steps: &'m [Successor],
     /// Number of the cell, which identifies the entry.
     number: u32,
     /// Number of the row's [`Summary`](crate::compile::machine::Summary). The three upper bits are flags.
@@ -41,13 +43,22 @@ pub(crate) struct CachedGlobal {
     pub fingerprint: u64,
 }
 
+/// Cached result of adding a bundle of messages to the inbox of a cell.
+#[derive(Clone, Copy)]
+struct CachedAddition {
+    /// Number of the old cell (upper half) and of the bundle (lower half).
+    key: u64,
+    /// Number of the new cell.
+    cell: u32,
+    /// Contribution of the new cell to the fingerprint of a state.
+    fingerprint: u64,
+}
+
 /// The cache of one thread.
 pub(crate) struct ThreadCache<'m> {
     machine: Machine<'m>,
     cells: Box<[CachedCell<'m>]>,
-    /// Cells after receiving a bundle of messages. An entry contains the old cell and the bundle (as one key), the
-    /// number of the new cell, and its contribution to the fingerprint of a state.
-    added: Box<[(u64, u32, u64)]>,
+    added: Box<[CachedAddition]>,
     /// Results of [`Machine::is_redundant`]. An entry contains the row's `send_only` id (upper half), the receiver's
     /// cell (lower half), and the result in the highest bit. The cell also tells which actor the receiver is.
     redundant: Box<[u64]>,
@@ -97,38 +108,46 @@ impl CachedCell<'_> {
     }
 }
 
+impl CachedAddition {
+    const NONE: CachedAddition = CachedAddition {
+        key: u64::MAX,
+        cell: 0,
+        fingerprint: 0,
+    };
+}
+
+impl CachedGlobal {
+    const NONE: CachedGlobal = CachedGlobal {
+        key: u64::MAX,
+        global: NOT_AFFORDABLE,
+        findings: 0,
+        fingerprint: 0,
+    };
+}
+
 impl<'m> ThreadCache<'m> {
     pub fn new(machine: Machine<'m>) -> Self {
-        let (cells, added) = (
-            vec![CachedCell::NONE; CELLS.0].into(),
-            vec![(u64::MAX, 0, 0); ADDED.0].into(),
-        );
-        let none = CachedGlobal {
-            key: u64::MAX,
-            global: NOT_AFFORDABLE,
-            findings: 0,
-            fingerprint: 0,
-        };
-        let redundant = vec![u64::MAX; ADDED.0].into();
         ThreadCache {
             machine,
-            cells,
-            added,
-            redundant,
-            after_effect: vec![none; EFFECTS].into(),
+            cells: vec![CachedCell::NONE; CELLS_MIN].into(),
+            added: vec![CachedAddition::NONE; ADDED_MIN].into(),
+            redundant: vec![u64::MAX; ADDED_MIN].into(),
+            after_effect: vec![CachedGlobal::NONE; EFFECTS].into(),
         }
     }
 
     /// Grows the cache with the number of cells in the model's tables, up to its maximum. Growing empties it.
     pub fn make_room(&mut self) {
         let cells = self.machine.cells.len() as usize;
-        let places = |(least, most): (usize, usize)| cells.next_power_of_two().clamp(least, most);
-        if self.cells.len() < places(CELLS) {
-            self.cells = vec![CachedCell::NONE; places(CELLS)].into();
+        let cell_slots = cells.next_power_of_two().clamp(CELLS_MIN, CELLS_MAX);
+        if self.cells.len() < cell_slots {
+            self.cells = vec![CachedCell::NONE; cell_slots].into();
         }
-        if self.added.len() < 2 * places(CELLS).min(ADDED.1) {
-            self.added = vec![(u64::MAX, 0, 0); (2 * places(CELLS)).clamp(ADDED.0, ADDED.1)].into();
-            self.redundant = vec![u64::MAX; self.added.len()].into();
+
+        let added_slots = (2 * cell_slots).clamp(ADDED_MIN, ADDED_MAX);
+        if self.added.len() < added_slots {
+            self.added = vec![CachedAddition::NONE; added_slots].into();
+            self.redundant = vec![u64::MAX; added_slots].into();
         }
     }
 
@@ -153,14 +172,14 @@ impl<'m> ThreadCache<'m> {
     fn fetch(&self, number: u32) -> CachedCell<'m> {
         let cell = self.machine.tables.cells.get(number);
         let row = self.machine.row_of(number, cell);
+        let waits = self.machine.locals.get(cell.local).waits_for.is_some();
+
         let flag = |is_set: bool, flag: u32| if is_set { flag } else { 0 };
         let flags = flag(row.is_special, CachedCell::SPECIAL)
             | flag(cell.crashed, CachedCell::CRASHED)
-            | flag(
-                self.machine.locals.get(cell.local).waits_for.is_some(),
-                CachedCell::WAITS,
-            );
+            | flag(waits, CachedCell::WAITS);
         assert!(row.summary < CachedCell::WAITS, "too many summaries");
+
         CachedCell {
             fingerprint: cell.fingerprint,
             steps: &row.steps,
@@ -177,16 +196,20 @@ impl<'m> ThreadCache<'m> {
     pub fn add(&mut self, cell: u32, bundle: u32) -> (u32, u64) {
         let key = u64::from(cell) << 32 | u64::from(bundle);
         let slot = slot_hash(key) & (self.added.len() - 1);
-        if self.added[slot].0 != key {
+        if self.added[slot].key != key {
             self.added[slot] = self.fetch_added(key, cell, bundle);
         }
-        (self.added[slot].1, self.added[slot].2)
+        (self.added[slot].cell, self.added[slot].fingerprint)
     }
 
     #[cold]
-    fn fetch_added(&self, key: u64, cell: u32, bundle: u32) -> (u64, u32, u64) {
+    fn fetch_added(&self, key: u64, cell: u32, bundle: u32) -> CachedAddition {
         let cell = self.machine.add(cell, bundle);
-        (key, cell, self.machine.cells.get(cell).fingerprint)
+        CachedAddition {
+            key,
+            cell,
+            fingerprint: self.machine.cells.get(cell).fingerprint,
+        }
     }
 
     /// Returns whether the send-only steps of a cell change nothing in `state`, because all their messages are
@@ -195,10 +218,12 @@ impl<'m> ThreadCache<'m> {
     pub fn is_send_only_redundant(&mut self, state: &[u32], send_only: u32) -> bool {
         const YES: u64 = 1 << 63;
         let machine = self.machine;
+
         machine.tables.send_only.get(send_only).iter().all(|send| {
             let cell = state[send.to as usize];
             let key = u64::from(send_only) << 32 | u64::from(cell);
             let slot = slot_hash(key) & (self.redundant.len() - 1);
+
             let known = &mut self.redundant[slot];
             if *known & !YES != key {
                 *known = if machine.is_redundant(machine.cells.get(cell), &send.mask) {
@@ -228,9 +253,7 @@ impl<'m> ThreadCache<'m> {
         if global == NOT_AFFORDABLE {
             return CachedGlobal {
                 key,
-                global,
-                findings: 0,
-                fingerprint: 0,
+                ..CachedGlobal::NONE
             };
         }
         let findings = self.machine.globals.get(global).findings;

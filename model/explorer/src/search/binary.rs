@@ -16,25 +16,31 @@ use siphasher::sip::SipHasher13;
 const BATCH: usize = 1 << 16;
 
 /// Writer for a file of values.
-pub(crate) struct Writer(BufWriter<File>, SipHasher13);
+pub(crate) struct Writer {
+    file: BufWriter<File>,
+    checksum: SipHasher13,
+}
 
 /// Reader for a file that a [`Writer`] wrote. The values must be read with the types that they were written with.
-pub(crate) struct Reader(BufReader<File>, SipHasher13);
+pub(crate) struct Reader {
+    file: BufReader<File>,
+    checksum: SipHasher13,
+}
 
 impl Writer {
     pub fn create(path: &Path) -> io::Result<Writer> {
-        Ok(Writer(
-            BufWriter::new(File::create(path)?),
-            SipHasher13::new(),
-        ))
+        Ok(Writer {
+            file: BufWriter::new(File::create(path)?),
+            checksum: SipHasher13::new(),
+        })
     }
 
     pub fn put(&mut self, value: &impl Serialize) -> io::Result<()> {
         let bytes = postcard::to_stdvec(value).map_err(io::Error::other)?;
-        self.1.write(&bytes);
-        self.0.write_all(&(bytes.len() as u64).to_le_bytes())?;
-        self.0.write_all(&bytes)?;
-        self.0.write_all(&self.1.finish().to_le_bytes())
+        self.checksum.write(&bytes);
+        self.file.write_all(&(bytes.len() as u64).to_le_bytes())?;
+        self.file.write_all(&bytes)?;
+        self.file.write_all(&self.checksum.finish().to_le_bytes())
     }
 
     /// Writes a list of any length, in batches. The last batch is not full.
@@ -50,23 +56,25 @@ impl Writer {
 
     /// Waits until everything is on disk.
     pub fn finish(self) -> io::Result<()> {
-        self.0.into_inner()?.sync_all()
+        self.file.into_inner()?.sync_all()
     }
 }
 
 impl Reader {
     pub fn open(path: &Path) -> io::Result<Reader> {
-        Ok(Reader(
-            BufReader::new(File::open(path)?),
-            SipHasher13::new(),
-        ))
+        Ok(Reader {
+            file: BufReader::new(File::open(path)?),
+            checksum: SipHasher13::new(),
+        })
     }
 
     pub fn get<T: DeserializeOwned>(&mut self) -> io::Result<T> {
-        let (length, mut bytes) = (self.number()?, Vec::new());
-        self.0.by_ref().take(length).read_to_end(&mut bytes)?;
-        self.1.write(&bytes);
-        if self.number()? != self.1.finish() {
+        let length = self.number()?;
+        let mut bytes = Vec::new();
+        self.file.by_ref().take(length).read_to_end(&mut bytes)?;
+
+        self.checksum.write(&bytes);
+        if self.number()? != self.checksum.finish() {
             return Err(damaged());
         }
         postcard::from_bytes(&bytes)
@@ -81,7 +89,9 @@ impl Reader {
         loop {
             let batch: Vec<T> = self.get()?;
             let is_last = batch.len() < BATCH;
-            batch.into_iter().try_for_each(&mut each)?;
+            for item in batch {
+                each(item)?;
+            }
             if is_last {
                 return Ok(());
             }
@@ -98,7 +108,7 @@ impl Reader {
 
     /// Returns an error if the file contains more than was read.
     pub fn finish(mut self) -> io::Result<()> {
-        if self.0.fill_buf()?.is_empty() {
+        if self.file.fill_buf()?.is_empty() {
             Ok(())
         } else {
             Err(damaged())
@@ -107,11 +117,11 @@ impl Reader {
 
     fn number(&mut self) -> io::Result<u64> {
         let mut bytes = [0; 8];
-        let is_cut = |error: &io::Error| error.kind() == io::ErrorKind::UnexpectedEof;
-        self.0
-            .read_exact(&mut bytes)
-            .map_err(|error| if is_cut(&error) { damaged() } else { error })?;
-        Ok(u64::from_le_bytes(bytes))
+        match self.file.read_exact(&mut bytes) {
+            Ok(()) => Ok(u64::from_le_bytes(bytes)),
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Err(damaged()),
+            Err(error) => Err(error),
+        }
     }
 }
 

@@ -2,6 +2,8 @@
 
 use crate::compile::machine::{Machine, WholeStates};
 use crate::panics;
+use crate::search::facts::PropertySet;
+use crate::store::hash::mix;
 
 /// Number of slots in each of a thread's two caches.
 const SLOTS: usize = 1 << 17;
@@ -14,7 +16,9 @@ pub(crate) struct Evaluator<'m> {
     pairs: Vec<[u32; 3]>,
     /// Keys of the cache `tuples`. Each key consists of the ids of all actors' states.
     keys: Vec<u32>,
+    /// Findings of the properties that read all actors together.
     tuples: Vec<u32>,
+    /// Ids of the actors' states in the state that is being evaluated.
     locals: Vec<u32>,
     whole_states: Box<dyn WholeStates + 'm>,
     /// Message of the first panic in a property or in the model's boundary, until the worker takes it.
@@ -40,13 +44,16 @@ impl<'m> Evaluator<'m> {
     /// `changed` is the only actor that differs from a state that was already evaluated. Then only the pairs with this
     /// actor are evaluated. `None` evaluates all pairs.
     pub fn of_actors(&mut self, cells: &[u32], changed: Option<usize>) -> u32 {
-        let (machine, properties) = (self.machine, &self.machine.tables.properties);
+        let machine = self.machine;
+        let properties = &machine.tables.properties;
         if !properties.reads_pairs && !properties.reads_all {
             return 0;
         }
+
         for (local, &cell) in self.locals.iter_mut().zip(cells) {
             *local = machine.cells.get(cell).local;
         }
+
         let mut findings = 0;
         if properties.reads_pairs {
             for a in 0..cells.len() {
@@ -65,17 +72,26 @@ impl<'m> Evaluator<'m> {
 
     /// Returns the findings of a state in all properties that read actors or the history.
     pub fn of_parts(&mut self, state: &[u32]) -> u32 {
-        let (machine, cells) = (self.machine, &state[..self.machine.actors]);
-        let findings =
-            machine.globals.get(state[machine.actors]).findings | self.of_actors(cells, None);
-        cells.iter().fold(findings, |all, &cell| {
-            all | machine.locals.get(machine.cells.get(cell).local).findings
-        })
+        let machine = self.machine;
+        let cells = &state[..machine.actors];
+
+        let mut findings = machine.globals.get(state[machine.actors]).findings;
+        findings |= self.of_actors(cells, None);
+        for &cell in cells {
+            findings |= machine.locals.get(machine.cells.get(cell).local).findings;
+        }
+        findings
     }
 
     /// Evaluates the properties that read whole states, except the `skipped`. Returns the violated or reached ones.
-    pub fn of_state(&mut self, state: &[u32], skipped: u64) -> u32 {
-        if self.machine.properties.of_states & !skipped == 0 {
+    pub fn of_state(&mut self, state: &[u32], skipped: PropertySet) -> u32 {
+        if self
+            .machine
+            .properties
+            .of_states
+            .without(skipped)
+            .is_empty()
+        {
             return 0;
         }
         catch(&mut self.panic, "a property", || {
@@ -89,34 +105,39 @@ impl<'m> Evaluator<'m> {
         catch(&mut self.panic, "the boundary", within) == 1
     }
 
+    /// Returns the findings of the actors with the indexes `a` and `b`, from the cache if possible.
     fn pair(&mut self, a: usize, b: usize) -> u32 {
-        let key = (self.locals[a], self.locals[b]);
-        let at = slot(u64::from(key.0) << 32 | u64::from(key.1));
-        if self.pairs[at][..2] != [!key.0, !key.1] {
-            let evaluate = || self.machine.code.findings_of_pair(key.0, key.1);
+        let first = self.locals[a];
+        let second = self.locals[b];
+        let slot = slot(u64::from(first) << 32 | u64::from(second));
+
+        if self.pairs[slot][..2] != [!first, !second] {
+            let evaluate = || self.machine.code.findings_of_pair(first, second);
             let findings = catch(&mut self.panic, "a property", evaluate);
-            self.pairs[at] = [!key.0, !key.1, findings];
+            self.pairs[slot] = [!first, !second, findings];
         }
-        self.pairs[at][2]
+        self.pairs[slot][2]
     }
 
+    /// Returns the findings of all actors together, from the cache if possible.
     fn tuple(&mut self) -> u32 {
         let actors = self.locals.len();
-        let hash = self.locals.iter().fold(0, |hash, &local| {
-            crate::store::hash::mix(hash ^ u64::from(local))
-        });
-        let at = slot(hash);
-        let keys = at * actors..(at + 1) * actors;
+        let hash = self
+            .locals
+            .iter()
+            .fold(0, |hash, &local| mix(hash ^ u64::from(local)));
+        let slot = slot(hash);
+
+        let key = &mut self.keys[slot * actors..(slot + 1) * actors];
         let inverted = || self.locals.iter().map(|local| !local);
-        if !self.keys[keys.clone()].iter().copied().eq(inverted()) {
+        if !key.iter().copied().eq(inverted()) {
             let evaluate = || self.machine.code.findings_of_all(&self.locals);
-            self.tuples[at] = catch(&mut self.panic, "a property", evaluate);
-            self.keys[keys]
-                .iter_mut()
-                .zip(inverted())
-                .for_each(|(key, local)| *key = local);
+            self.tuples[slot] = catch(&mut self.panic, "a property", evaluate);
+            for (word, local) in key.iter_mut().zip(inverted()) {
+                *word = local;
+            }
         }
-        self.tuples[at]
+        self.tuples[slot]
     }
 }
 
@@ -129,5 +150,5 @@ fn catch(first: &mut Option<String>, what: &str, evaluate: impl FnOnce() -> u32)
 }
 
 fn slot(key: u64) -> usize {
-    (crate::store::hash::mix(key) >> 40) as usize % SLOTS
+    (mix(key) >> 40) as usize % SLOTS
 }

@@ -1,4 +1,4 @@
-//! What a verdict about actors assumes of their network, and the test of one of these assumptions.
+//! The assumptions that a verdict about actors makes about their network, and the test of one of them.
 //!
 //! **Problem.** In an unordered network, stateright does not deliver a message that its receiver would ignore: the
 //! message stays in flight. The actors reach the same states as if it had arrived, and the search is much smaller. But a
@@ -50,15 +50,15 @@ impl<S: System> Explorer<'_, S> {
     /// Adds to a report what its search has assumed about the network, and how it has differed from stateright's.
     pub(super) fn add_network_notes(&self, model: &TypedModel<Erased<S>>, report: &mut Report<S>) {
         let tables = &model.tables;
-        let is_liveness = tables.properties.goals != 0;
+        let is_liveness = tables.properties.needs_graph();
         let is_ordered = tables.network == NetworkKind::Queues;
-        let reads_states = tables.properties.of_states != 0;
+        let reads_states = tables.properties.reads_states();
         let has_messages = tables.envelopes.len() > 0;
         let may_crash = tables.max_crashes > 0;
 
         let mut no_ops =
             (0..tables.summaries.len()).flat_map(|number| &tables.summaries.get(number).no_ops);
-        let has_free_inputs = no_ops.any(|(_, cause, _)| cause.is_some());
+        let has_free_inputs = no_ops.any(|no_ops| no_ops.cause.is_some());
 
         // Where nothing waits behind a message or looks at it, an endless delay covers its loss.
         let loss_matters = is_liveness || is_ordered || reads_states || tables.has_boundary;
@@ -106,7 +106,7 @@ impl<S: System> Explorer<'_, S> {
         let tables = &model.tables;
         let is_visible = match tables.ignored {
             Ignored::Skipped => {
-                tables.records_history || tables.has_boundary || tables.properties.of_states != 0
+                tables.records_history || tables.has_boundary || tables.properties.reads_states()
             }
             Ignored::Consumed => tables.records_history,
             Ignored::Recorded => false,
@@ -144,6 +144,7 @@ impl<S: System> Explorer<'_, S> {
             ),
             ..Settings::default()
         };
+
         let second = S::search(&explorer)?;
         if !second.is_complete() || !second.cut_off.is_empty() {
             let finished_depth = second.levels.last().map(|level| level.depth);
@@ -158,11 +159,10 @@ impl<S: System> Explorer<'_, S> {
         let may_record_duplicates = is_duplicating && self.system.records_history();
         let mut undecided = None;
         for found in second.discoveries {
-            if !found.is_violation
-                || report
-                    .violations()
-                    .any(|known| known.property == found.property)
-            {
+            let is_known = report
+                .violations()
+                .any(|known| known.property == found.property);
+            if !found.is_violation || is_known {
                 continue;
             }
             if may_record_duplicates && repeats_a_delivery::<S>(&found.path) {

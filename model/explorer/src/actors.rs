@@ -1,4 +1,21 @@
-//! Starts the exploration of a [`System`], and turns its paths into actions.
+//! Explores a [`System`] of actors: compiles it, lets the search expand its tables, and turns the paths into actions.
+//!
+//! | modules | purpose |
+//! |---|---|
+//! | `expand`, `cache`, `evaluator` | the hot path: expanding states, and evaluating properties on the new ones |
+//! | `network` | what a verdict assumes about the network |
+//! | `path`, `trace` | from stored paths to actions, and from those to the viewer |
+//! | `checkpoint`, `witness` | the model's part of a checkpoint, and of a distributed search |
+
+mod cache;
+mod checkpoint;
+mod evaluator;
+mod expand;
+mod network;
+mod path;
+mod trace;
+#[cfg(feature = "distributed")]
+mod witness;
 
 use raftlab_viewer::stream::Stream;
 use stateright::Expectation;
@@ -14,14 +31,13 @@ use crate::api::settings::Settings;
 use crate::api::symmetric::Rewrites;
 use crate::api::symmetry::Permutation;
 use crate::api::system::{Action, Condition, Erased, Property, Reads, System};
-use crate::api::{growth, trace};
 use crate::compile::inbox::Ignored;
 use crate::compile::machine::Machine;
 use crate::compile::property::Properties;
 use crate::compile::typed::{DroppedTest, TypedModel};
 use crate::platform::Instant;
-use crate::search::Search;
 use crate::search::result::Numbered;
+use crate::search::{Search, growth};
 use crate::walk;
 
 /// Maximum number of states that are visited to find a violation again without reductions.
@@ -49,6 +65,8 @@ impl<S: System> Explorable for S {
             Some(_) => walk::run(&model, &model.tables.properties, &explorer.settings),
             None => explorer.exhaust(&model)?,
         };
+
+        // If the system has guessed wrongly which messages are dead, states were missed.
         if matches!(report.limit, None | Some(Limit::Violation)) && model.corrects_dead() {
             if explorer.settings.resume.is_some() || explorer.settings.cluster.is_some() {
                 return Err(Error::NotDead(
@@ -92,7 +110,10 @@ impl<S: System> Explorable for S {
     }
 
     fn test_source(system: &S, violation: &Discovery<S>) -> Option<String> {
-        (violation.ending == Ending::Open).then(|| system.regression_test(violation))?
+        if violation.ending != Ending::Open {
+            return None;
+        }
+        system.regression_test(violation)
     }
 }
 
@@ -118,45 +139,38 @@ impl<S: System> Explorer<'_, S> {
 
     /// Returns the model with empty tables.
     fn compile(&self) -> Result<TypedModel<'_, Erased<'_, S>>, Error> {
-        let (system, settings) = (self.system, &self.settings);
-        let goal = |&(name, _, holds)| Property {
-            expectation: Expectation::Eventually,
-            name,
-            reads: Reads::State(holds),
-        };
-        let all = system
-            .properties()
-            .into_iter()
-            .chain(self.goals.iter().map(goal))
-            .chain(system.preconditions());
-        let all = all.filter(|property| {
-            !settings.is_safety_only || property.expectation != Expectation::Eventually
-        });
-        let properties = Properties::new(all.map(Property::erased).collect(), self.claims())?;
+        let system = self.system;
+        let settings = &self.settings;
+        let properties = self.properties()?;
         system.audit()?;
         let actors = system.model().actors.len();
         if actors > ACTORS_MAX {
             return Err(Error::TooManyActors(actors));
         }
-        // Symmetry confuses the classes of fairness, and reductions leave out steps.
-        let needs_graph = properties.facts.goals != 0;
-        let group = match &self.symmetry {
-            _ if !settings.symmetry || needs_graph => vec![Permutation::identity(actors)],
-            Some(rewrites) => rewrites.group.clone(),
-            None => system.symmetries(),
+
+        // Symmetry confuses the classes of fairness, and reductions leave out steps. So liveness allows neither.
+        let needs_graph = properties.facts.needs_graph();
+        let group = if !settings.symmetry || needs_graph {
+            vec![Permutation::identity(actors)]
+        } else if let Some(rewrites) = &self.symmetry {
+            rewrites.group.clone()
+        } else {
+            system.symmetries()
         };
         Permutation::check_group(&group, actors).map_err(Error::NotSymmetric)?;
-        let mut reductions = settings
-            .reductions
-            .possible_for(system, properties.facts.of_states != 0 || needs_graph);
+
+        let reads_states = properties.facts.reads_states() || needs_graph;
+        let mut reductions = settings.reductions.possible_for(system, reads_states);
         // Each process knows other actor states, so they could disagree about the premises.
         reductions.term_order &= settings.cluster.is_none();
+
         let rewrites = self.symmetry.as_ref();
         let mut model = TypedModel::<Erased<S>>::new(
             system,
             rewrites,
             properties,
-            (group, reductions),
+            group,
+            reductions,
             settings.seed(),
         );
         model.fairness = self.fairness.as_deref();
@@ -166,13 +180,35 @@ impl<S: System> Explorer<'_, S> {
         Ok(model)
     }
 
+    /// Returns the properties to check: the system's own, those that were added to the explorer, and the preconditions.
+    fn properties<'s>(&self) -> Result<Properties<Erased<'s, S>>, Error> {
+        let mut properties = self.system.properties();
+        for &(name, _, holds) in &self.goals {
+            properties.push(Property {
+                expectation: Expectation::Eventually,
+                name,
+                reads: Reads::State(holds),
+            });
+        }
+        properties.extend(self.system.preconditions());
+        if self.settings.is_safety_only {
+            properties.retain(|property| property.expectation != Expectation::Eventually);
+        }
+
+        let erased = properties.into_iter().map(Property::erased).collect();
+        Properties::new(erased, self.claims())
+    }
+
     /// Searches the model, and confirms each discovery with stateright's own model.
     fn exhaust(&self, model: &TypedModel<Erased<S>>) -> Result<Report<S>, Error> {
-        let (machine, reductions) = (model.machine(), model.tables.reductions);
-        let (mut numbered, mut premise_pairs) = (search(&self.settings, machine)?, (0, 0));
+        let machine = model.machine();
+        let reductions = model.tables.reductions;
         let threads = self.settings.threads;
-        let began = Instant::now();
-        // A search that has run out of time or memory, or was interrupted, must end at once.
+        let mut numbered = search(&self.settings, machine)?;
+
+        // Test what the reductions have assumed. But a search that has run out of time or memory, or was interrupted, must
+        // end at once.
+        let tests_began = Instant::now();
         let must_end = matches!(
             numbered.limit,
             Some(Limit::Time | Limit::Memory | Limit::Interrupt)
@@ -182,17 +218,21 @@ impl<S: System> Explorer<'_, S> {
         } else {
             model.test_dropped(threads)
         };
-        if numbered.limit.is_none() {
-            premise_pairs =
-                model.audit_other_terms(numbered.progress.states, threads, dropped.replies);
-        }
-        numbered.progress.elapsed += began.elapsed();
+        let premise_pairs = match numbered.limit {
+            None => model.audit_other_terms(numbered.progress.states, threads, dropped.replies),
+            Some(_) => (0, 0),
+        };
+        numbered.progress.elapsed += tests_began.elapsed();
+
         // A violation is real even if a reduction is wrong, but there may be a shorter one.
         let wrong_reduction = model.tables.error().or(dropped.error);
         let is_exhaustive = wrong_reduction.is_none();
-        if let Some(error) = wrong_reduction.filter(|_| numbered.limit != Some(Limit::Violation)) {
+        if let Some(error) = wrong_reduction
+            && numbered.limit != Some(Limit::Violation)
+        {
             return Err(error);
         }
+
         let mut discoveries = Vec::new();
         for found in &numbered.discoveries {
             let path = machine.follow(&found.hops)?;
@@ -205,65 +245,61 @@ impl<S: System> Explorer<'_, S> {
             }
             discoveries.push(discovery);
         }
-        numbered.growing = growth::find(&numbered.deepest, |hops, each| {
-            for (at, state) in machine.follow(hops)?.states.iter().enumerate() {
-                model.visit_parts(state, &mut |name, part| each(at, name, part));
+
+        numbered.growing = growth::find(&numbered.deepest, |hops, visit| {
+            for (position, state) in machine.follow(hops)?.states.iter().enumerate() {
+                model.visit_parts(state, &mut |name, part| visit(position, name, part));
             }
             Ok(())
         })?;
-        let report = numbered.report(&machine.properties, discoveries);
+
         Ok(Report {
             reductions,
             premise_pairs,
             dropped_pairs: dropped.pairs,
-            ..report
+            ..numbered.report(&machine.properties, discoveries)
         })
     }
 
     /// Searches without reductions for the violation of a property, or for a panic, near the path on which a reduced
     /// search has found it. `guide` has the actions of that path. Returns those of the new one.
     fn find_again(&self, property: &str, guide: Vec<Action<S>>) -> Result<Vec<Action<S>>, Error> {
-        let (
-            system,
-            Settings {
-                threads,
-                max_memory,
-                ..
-            },
-        ) = (self.system, &self.settings);
-        // An interrupt must not lose a violation that is found already.
-        let (threads, max_memory) = (*threads, *max_memory);
-        let max_states = Some(FIND_AGAIN_STATES_MAX);
+        // Other limits are not taken over: an interrupt must not lose a violation that is found already.
         let settings = Settings {
-            threads,
-            max_states,
-            max_memory,
+            threads: self.settings.threads,
+            max_states: Some(FIND_AGAIN_STATES_MAX),
+            max_memory: self.settings.max_memory,
             ..Settings::default()
         };
+
+        let system = self.system;
         let wanted = system
             .properties()
             .into_iter()
             .filter(|other| other.name == property);
         let properties = Properties::new(wanted.map(Property::erased).collect(), Vec::new())?;
-        let unreduced = (
-            vec![Permutation::identity(system.model().actors.len())],
-            Reductions::default(),
+        let no_symmetry = vec![Permutation::identity(system.model().actors.len())];
+        let mut model = TypedModel::<Erased<S>>::new(
+            system,
+            None,
+            properties,
+            no_symmetry,
+            Reductions::NONE,
+            0,
         );
-        let mut model = TypedModel::<Erased<S>>::new(system, None, properties, unreduced, 0);
         model.guide = Some(guide);
+
         // If there is a property, it has the first index. Otherwise a panic has.
-        let found = search(&settings, model.machine())?
-            .discoveries
-            .into_iter()
-            .find(|found| found.property == 0);
-        let missed = || {
-            Error::Unconfirmed(format!(
+        let discoveries = search(&settings, model.machine())?.discoveries;
+        let Some(found) = discoveries.into_iter().find(|found| found.property == 0) else {
+            return Err(Error::Unconfirmed(format!(
                 "`{property}` was not violated again without the reductions"
-            ))
+            )));
         };
-        let found = found.ok_or_else(missed)?;
+
         let actions = model.actions(&model.machine().follow(&found.hops)?);
-        model.confirm(&found, &actions).map(|()| actions)
+        model.confirm(&found, &actions)?;
+        Ok(actions)
     }
 }
 
@@ -278,12 +314,12 @@ fn search(settings: &Settings, machine: Machine) -> Result<Numbered, Error> {
 }
 
 fn run<const W: usize>(settings: &Settings, machine: Machine) -> Result<Numbered, Error> {
-    let search = Search::<W>::new(settings, &machine);
     #[cfg(feature = "distributed")]
     if let Some(cluster) = &settings.cluster {
-        return search.run_in(cluster);
+        return crate::search::distributed::run::<W, _>(settings, &machine, cluster);
     }
-    search.run()
+    Search::<W, _>::new(settings, &machine).run()
 }
 
+// The widest state has a word for each actor, and one for the global part.
 const _: () = assert!(ACTORS_MAX == 15);

@@ -1,0 +1,510 @@
+//! Runs a distributed search, level after level.
+//!
+//! After each round, all processes exchange their status. Every decision, such as whether to start another level,
+//! depends only on these statuses. So all processes decide alike, without a coordinator.
+
+use std::fs;
+use std::io;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::link::Link;
+use super::member::Member;
+use super::message::{Status, Witness};
+use crate::api::error::Error;
+use crate::api::report::{Limit, SharedLevel};
+use crate::api::settings::{Cluster, Settings};
+use crate::search::facts::PropertySet;
+use crate::search::frontier::count_states;
+use crate::search::partition::Partition;
+use crate::search::result::{Numbered, NumberedDiscovery};
+use crate::search::space::Space;
+use crate::search::tally::{Counts, Tally, Totals};
+use crate::search::worker::{LevelContext, Worker};
+use crate::search::{Search, checkpoint};
+use crate::store::hash::{Domain, content_hash};
+
+/// Number of checkpoints that each process keeps. If a process dies while writing one, the previous checkpoint still
+/// exists everywhere.
+const KEPT: usize = 2;
+/// Minimum interval between checkpoints, so that there is progress in between.
+const CHECKPOINT_INTERVAL_MIN: Duration = Duration::from_millis(20);
+
+/// A state space that several processes can explore together.
+pub(crate) trait Distributable<const W: usize>: Space<W> {
+    /// Counts and checks the states that their owners have confirmed to be new.
+    fn add_confirmed(
+        &self,
+        worker: &mut Worker<Self::Cache>,
+        level: &LevelContext<W>,
+        partition: &Partition<W>,
+    );
+
+    /// Describes a discovery so that other processes can find its path.
+    fn witness(&self, discovery: NumberedDiscovery) -> Result<Witness, Error>;
+
+    /// Finds the path of a witness in the tables of this process.
+    fn discovery(&self, witness: Witness) -> Result<NumberedDiscovery, Error>;
+}
+
+/// One process of a distributed search.
+struct Process<'a, const W: usize, S: Distributable<W>> {
+    member: Member<W>,
+    agreed: Agreed,
+    space: &'a S,
+    search: Search<'a, W, S::Cache>,
+}
+
+/// State of a distributed search that is equal in all processes.
+#[derive(Default)]
+struct Agreed {
+    /// Number of states of the current level that are not yet expanded, in all processes together.
+    remaining: u64,
+    /// Number of states found so far for the next level, in all processes together.
+    frontier: u64,
+    /// Number of rounds since the start, including those before a checkpoint was resumed. Checkpoint directories are
+    /// named after it.
+    rounds: u64,
+    /// Counts of all processes together.
+    tally: Tally,
+    /// True if all processes know about the error that ends the search, so that none waits for this one.
+    is_error_announced: bool,
+}
+
+/// Runs this process's part of a distributed search, and returns the report of all.
+pub(crate) fn run<const W: usize, S: Distributable<W>>(
+    settings: &Settings,
+    space: &S,
+    cluster: &Cluster,
+) -> Result<Numbered, Error> {
+    let mut search = Search::new(settings, space);
+    search.peers.distribution_mut().processes = cluster.hosts.len();
+    let mut process = Process {
+        member: Member::new(Link::connect(cluster)?),
+        agreed: Agreed::default(),
+        space,
+        search,
+    };
+
+    let explored = process
+        .explore(cluster)
+        .and_then(|()| process.share_discoveries());
+
+    // If the others do not know of an error, the link is dropped instead. They then see a lost connection.
+    if explored.is_ok() || process.agreed.is_error_announced {
+        process.member.link.close();
+    }
+
+    let found = Numbered {
+        discoveries: explored?,
+        ..Numbered::default()
+    };
+    Ok(process.search.report(found, &process.agreed.tally))
+}
+
+/// Levels and rounds.
+impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
+    fn explore(&mut self, cluster: &Cluster) -> Result<(), Error> {
+        let mut remaining = self.start(cluster)?;
+
+        while !self.search.limits.is_reached() {
+            if self.agreed.remaining == 0 {
+                let Some(level) = self.search.next_level(self.agreed.frontier > 0) else {
+                    break;
+                };
+                remaining = level;
+            }
+
+            remaining = self.round(remaining)?;
+            self.agreed.rounds += 1;
+            let status = self.search.check_model().map(|()| self.status(&remaining));
+            let statuses = self.agree(status)?;
+
+            if self.agreed.remaining == 0 {
+                self.end_level(&statuses);
+            }
+            if statuses[0].saves && !self.search.limits.is_reached() {
+                self.save(&remaining)?;
+            }
+        }
+
+        let limits = &mut self.search.limits;
+        let is_divided = self.search.peers.distribution().split_depth.is_some();
+        if self.agreed.remaining == 0 && self.agreed.frontier == 0 && !limits.has_lost_states() {
+            limits.note_exhausted();
+        } else if limits.is_reached() && is_divided {
+            self.save(&remaining)?;
+        }
+        Ok(())
+    }
+
+    /// Explores the first levels, or loads a checkpoint. Returns the states of the current level that are not yet
+    /// expanded.
+    fn start(&mut self, cluster: &Cluster) -> Result<Vec<Range<u32>>, Error> {
+        let identity = self.identity(cluster);
+        let resume = self
+            .search
+            .settings
+            .resume
+            .as_deref()
+            .map(|base| self.checkpoint_directory(base));
+        let saved = match &resume {
+            Some(directory) => saved_rounds(directory),
+            None => Ok(Vec::new()),
+        };
+
+        // Tell each other what we run, and which checkpoints we have.
+        let status = saved.map(|saved| Status {
+            identity,
+            saved,
+            ..Status::default()
+        });
+        let statuses = self.exchange(status)?;
+        if statuses.iter().any(|status| status.identity != identity) {
+            self.agreed.is_error_announced = true;
+            return Err(Error::Cluster(
+                "the processes run different models or options".into(),
+            ));
+        }
+
+        let remaining = match resume {
+            Some(directory) => self.load(&directory, &statuses),
+            None => self
+                .explore_first_levels(cluster.split_at)
+                .map(|()| Vec::new()),
+        };
+        let status = remaining.clone().map(|remaining| self.status(&remaining));
+        self.agree(status)?;
+        remaining
+    }
+
+    /// Returns a hash of everything that must be equal in all processes.
+    fn identity(&self, cluster: &Cluster) -> u128 {
+        let settings = self.search.settings;
+        let model = (
+            self.space.identity(),
+            format!("{:?}", settings.mode),
+            settings.max_depth,
+        );
+        let options = (
+            settings.keeps_going,
+            settings.resume.is_some(),
+            settings.checkpoint.is_some(),
+        );
+        content_hash(
+            Domain::Summary,
+            &(model, options, cluster.split_at, cluster.hosts.len()),
+        )
+    }
+
+    /// Explores the first levels, which every process does on its own, until a level is large enough to be divided.
+    /// Then drops the states that other processes own.
+    fn explore_first_levels(&mut self, split_at: u64) -> Result<(), Error> {
+        let search = &mut self.search;
+        search.begin();
+        while count_states(search.frontier.next()) < split_at
+            && let Some(level) = search.next_level(!search.frontier.is_empty())
+        {
+            // If a limit ended the level early, keep its unexpanded states, so the search is not taken for complete.
+            let remaining = search.expand_level(level)?;
+            search
+                .frontier
+                .set_next([search.frontier.next(), &remaining].concat());
+            search.check_model()?;
+        }
+        if !search.limits.is_reached() && count_states(search.frontier.next()) >= split_at {
+            search.peers.distribution_mut().split_depth = Some(search.levels.depth());
+        }
+
+        let this_process = self.member.link.process as usize;
+        let mut fingerprint = self.space.fingerprinter();
+        let mut owned = Vec::new();
+        for number in search.frontier.next().iter().cloned().flatten() {
+            let state = search.states.read(number);
+            if self.member.partition.owner(fingerprint(&state)) == this_process {
+                owned.push(number..number + 1);
+            }
+        }
+        search.frontier.set_next(owned);
+
+        // The first process keeps the counts of the first levels, and all others start again from 0.
+        if this_process != 0 {
+            search.totals = Totals::new(Counts::default(), search.totals.words());
+            search.pool.gather().tally = Tally::new(search.facts.kinds.len());
+        }
+        Ok(())
+    }
+
+    /// Expands the `remaining` states until they are finished or there is a reason to stop, then waits for all other
+    /// processes. Returns the states that are not yet expanded.
+    fn round(&mut self, mut remaining: Vec<Range<u32>>) -> Result<Vec<Range<u32>>, Error> {
+        let Process { search, member, .. } = self;
+        let partition = Arc::clone(&member.partition);
+
+        while !remaining.is_empty() && !member.link.is_round_end_requested() {
+            search.make_room()?;
+            if search.limits.is_reached() || search.has_error() || is_save_due(search, &member.link)
+            {
+                member.link.request_round_end();
+                break;
+            }
+
+            let mut pump = |search: &Search<W, S::Cache>| {
+                member.pump(search)?;
+                Ok(member.link.is_round_end_requested()
+                    || !search.has_room()
+                    || is_save_due(search, &member.link))
+            };
+            remaining = search.expand_until_pause(&remaining, Some(&partition), Some(&mut pump))?;
+        }
+
+        self.settle()?;
+        Ok(remaining)
+    }
+
+    /// Sends the remaining queries, and answers those of other processes until the round is over.
+    fn settle(&mut self) -> Result<(), Error> {
+        let Process {
+            search,
+            member,
+            space,
+            ..
+        } = self;
+        member.send_queries();
+        member.link.close_round();
+
+        loop {
+            if !search.has_room() {
+                // Every query must be answered, regardless of limits. Otherwise a state would be lost.
+                search.grow();
+            }
+            member.pump(search)?;
+
+            let partition = &*member.partition;
+            search.with_level(&[], Some(partition), |_, workers, level| {
+                space.add_confirmed(&mut workers[0], level, partition);
+            });
+            if member.link.is_settled() {
+                break;
+            }
+        }
+
+        assert!(
+            !member.has_unanswered_queries(),
+            "a round ended with unanswered queries"
+        );
+        if search.limits.has_lost_states() {
+            search.limits.set(Some(Limit::States));
+        }
+        Ok(())
+    }
+
+    /// Ends a level that all processes have finished.
+    fn end_level(&mut self, statuses: &[Status]) {
+        self.search.end_level();
+        for status in statuses {
+            self.search.findings.add_reported(status.found);
+        }
+
+        let most = statuses.iter().map(|status| status.frontier).max();
+        let level = SharedLevel {
+            depth: self.search.levels.depth(),
+            states: self.agreed.frontier,
+            most: most.unwrap_or(0),
+        };
+        self.search.peers.distribution_mut().levels.push(level);
+    }
+
+    /// Returns the violations, reached properties and panics that any process found, each with its path.
+    fn share_discoveries(&mut self) -> Result<Vec<NumberedDiscovery>, Error> {
+        self.search.collect_findings();
+        let status = self.witnesses().map(|witnesses| Status {
+            witnesses,
+            ..self.status(&[])
+        });
+        let statuses = self.agree(status)?;
+
+        // All processes choose the same path to each discovery: the first of the shortest.
+        let mut witnesses: Vec<_> = statuses
+            .into_iter()
+            .flat_map(|status| status.witnesses)
+            .collect();
+        witnesses.sort_by_key(|witness| (witness.property, witness.fingerprints.len()));
+        witnesses.dedup_by_key(|witness| witness.property);
+
+        witnesses
+            .into_iter()
+            .map(|witness| self.space.discovery(witness))
+            .collect()
+    }
+
+    /// Returns the discoveries of this process in the form that the others understand.
+    fn witnesses(&self) -> Result<Vec<Witness>, Error> {
+        let discoveries = self.search.discoveries()?;
+        discoveries
+            .into_iter()
+            .map(|found| self.space.witness(found))
+            .collect()
+    }
+}
+
+/// The exchange of statuses.
+impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
+    /// Returns the status of this process. `remaining` are its states of the current level that are not yet expanded.
+    fn status(&mut self, remaining: &[Range<u32>]) -> Status {
+        self.search.pool.gather();
+        let search = &self.search;
+        let worker = search.pool.gathered();
+
+        Status {
+            counts: search.totals.counts(),
+            tally: worker.tally.clone(),
+            first_depths: search.levels.first_depths().to_vec(),
+            remaining: count_states(remaining),
+            frontier: count_states(search.frontier.next())
+                + count_states(&worker.cursor.assigned()),
+            reported: search.findings.reported(),
+            found: PropertySet::matching(&worker.found, Option::is_some),
+            limit: search.limits.reached(),
+            saves: is_save_due(search, &self.member.link),
+            queries: self.member.take_queries_sent(),
+            bytes: self.member.link.written(),
+            ..Status::default()
+        }
+    }
+
+    /// Exchanges the status, or an error, with all processes, and updates what they agree on. Returns the statuses of
+    /// all processes.
+    fn agree(&mut self, status: Result<Status, Error>) -> Result<Vec<Status>, Error> {
+        let mut statuses = self.exchange(status)?;
+        let sum = |field: fn(&Status) -> u64| statuses.iter().map(field).sum::<u64>();
+        let search = &mut self.search;
+
+        let all = Counts {
+            states: sum(|status| status.counts.states),
+            steps: sum(|status| status.counts.steps),
+        };
+        search.peers.synchronize(all, search.totals.counts());
+        search
+            .limits
+            .set(statuses.iter().find_map(|status| status.limit));
+        self.agreed.remaining = sum(|status| status.remaining);
+        self.agreed.frontier = sum(|status| status.frontier);
+
+        let distribution = search.peers.distribution_mut();
+        distribution.queries += sum(|status| status.queries);
+        distribution.bytes = sum(|status| status.bytes);
+
+        self.agreed.tally = Tally::new(search.facts.kinds.len());
+        for status in &mut statuses {
+            self.agreed.tally.absorb(&mut status.tally);
+            search.findings.add_reported(status.reported);
+            search.levels.merge_first_depths(&status.first_depths);
+        }
+        Ok(statuses)
+    }
+
+    /// Exchanges the status, or an error, with all processes. Returns an error if any process reports one.
+    fn exchange(&mut self, status: Result<Status, Error>) -> Result<Vec<Status>, Error> {
+        let status = match status {
+            Ok(status) => status,
+            Err(error) => {
+                let failure = Status {
+                    error: Some(error.to_string()),
+                    ..Status::default()
+                };
+                self.agreed.is_error_announced = self.member.link.agree(failure).is_ok();
+                return Err(error);
+            }
+        };
+
+        let statuses = self.member.link.agree(status)?;
+        for status in &statuses {
+            if let Some(error) = &status.error {
+                self.agreed.is_error_announced = true;
+                return Err(Error::Cluster(format!(
+                    "process {} failed: {error}",
+                    status.from
+                )));
+            }
+        }
+        Ok(statuses)
+    }
+}
+
+/// Checkpoints.
+impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
+    /// Writes a checkpoint, as all processes do after this round. The previous one is kept.
+    fn save(&mut self, remaining: &[Range<u32>]) -> Result<(), Error> {
+        let Some((base, _)) = &self.search.settings.checkpoint else {
+            return Ok(());
+        };
+        let directory = self.checkpoint_directory(base);
+
+        let written = self
+            .search
+            .save(&of_round(&directory, self.agreed.rounds), remaining);
+        let status = written.map(|()| self.status(remaining));
+        self.agree(status)?;
+
+        // Old checkpoints are deleted only now, when every process has the new one.
+        for round in saved_rounds(&directory)?.into_iter().rev().skip(KEPT) {
+            fs::remove_dir_all(of_round(&directory, round))
+                .map_err(|error| Error::checkpoint(&directory, error))?;
+        }
+
+        // Waiting for the others is part of saving. Otherwise a slow disk would leave no time to search.
+        self.search.clock.note_checkpoint();
+        Ok(())
+    }
+
+    /// Loads the latest checkpoint that exists in every process. Returns the states of the current level that are not
+    /// yet expanded.
+    fn load(&mut self, directory: &Path, statuses: &[Status]) -> Result<Vec<Range<u32>>, Error> {
+        let is_common = |round: &&u64| statuses.iter().all(|status| status.saved.contains(round));
+        let Some(&round) = statuses[0].saved.iter().filter(is_common).max() else {
+            return Err(Error::checkpoint(
+                directory,
+                "the processes have none in common",
+            ));
+        };
+
+        self.agreed.rounds = round;
+        self.search.load(&of_round(directory, round))
+    }
+
+    /// Returns the checkpoint directory of this process. Processes may share one base directory.
+    fn checkpoint_directory(&self, base: &Path) -> PathBuf {
+        let link = &self.member.link;
+        base.join(format!("{}-of-{}", link.process, link.processes))
+    }
+}
+
+/// Returns whether it is time for a checkpoint. Only the first process decides this; all others return false.
+fn is_save_due<const W: usize, C>(search: &Search<W, C>, link: &Link) -> bool {
+    let Some((_, interval)) = search.settings.checkpoint else {
+        return false;
+    };
+    link.process == 0 && search.clock.since_checkpoint() >= interval.max(CHECKPOINT_INTERVAL_MIN)
+}
+
+/// Returns the directory of the checkpoint that was written after this round.
+fn of_round(directory: &Path, round: u64) -> PathBuf {
+    directory.join(format!("{round:012}"))
+}
+
+/// Returns the numbers of the rounds for which `directory` contains a complete checkpoint, in ascending order.
+fn saved_rounds(directory: &Path) -> Result<Vec<u64>, Error> {
+    let entries = fs::read_dir(directory).and_then(Iterator::collect::<io::Result<Vec<_>>>);
+    let entries = entries.map_err(|error| Error::checkpoint(directory, error))?;
+    let complete = entries
+        .iter()
+        .filter(|entry| entry.path().join(checkpoint::FILE).exists());
+    let mut rounds: Vec<u64> = complete
+        .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+        .collect();
+    rounds.sort_unstable();
+    Ok(rounds)
+}

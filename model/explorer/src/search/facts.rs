@@ -1,0 +1,162 @@
+//! The facts about a model and its properties that the search needs. They do not depend on the model's types.
+
+use std::ops::{BitAnd, BitOr, BitOrAssign};
+use std::sync::OnceLock;
+
+use serde::{Deserialize, Serialize};
+
+use crate::api::error::Error;
+use crate::api::report::Claim;
+
+/// The constants of a model that the search needs.
+#[derive(Clone, Copy)]
+pub(crate) struct Facts<'a> {
+    pub properties: &'a PropertyList,
+    /// Place for the first error that is found in the model.
+    pub error: &'a OnceLock<Error>,
+    /// Names of the kinds of actions.
+    pub kinds: &'static [&'static str],
+    /// Number of permutations in the symmetry group.
+    pub symmetry: usize,
+    pub initial_states: usize,
+    /// Number of words at the start of a stored state that describe the system itself. The others are bookkeeping.
+    pub system_words: usize,
+    /// True if the stored words only identify a state, so that it takes the steps of its path to get it back.
+    pub needs_steps: bool,
+    /// Smallest level that several threads expand. For fewer states, starting threads takes longer than it saves.
+    pub parallel_min: u64,
+}
+
+/// The properties of a model. Each is known by its index in `claims`.
+#[derive(Clone, Default)]
+pub(crate) struct PropertyList {
+    pub claims: Vec<(&'static str, Claim)>,
+    /// Number of properties. This is also the index under which a panic of the model's code is reported.
+    pub count: usize,
+    /// Properties that must hold in every state.
+    pub always: PropertySet,
+    /// Properties that are decided on the state graph. Their finding is that a state meets the goal.
+    pub goals: PropertySet,
+    /// The `eventually` properties among the `goals`.
+    pub eventually: PropertySet,
+    /// True if a property reads pairs of actors.
+    pub reads_pairs: bool,
+    /// True if a property reads the states of all actors together, without the network.
+    pub reads_all: bool,
+    /// Properties that read whole states of actors.
+    pub of_states: PropertySet,
+}
+
+/// A set of properties, in which bit `i` stands for the property with index `i`.
+///
+/// A model of actors has at most 32 properties, so its tables save space by storing such a set as a `u32`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct PropertySet(pub u64);
+
+impl PropertyList {
+    /// Creates the list, or returns an error if there are more than `max` properties.
+    pub fn new(claims: Vec<(&'static str, Claim)>, max: usize) -> Result<PropertyList, Error> {
+        let count = claims.len();
+        if count > max {
+            return Err(Error::TooManyProperties(count));
+        }
+
+        Ok(PropertyList {
+            count,
+            always: PropertySet::matching(&claims, |(_, claim)| *claim == Claim::Always),
+            goals: PropertySet::matching(&claims, |(_, claim)| claim.needs_graph()),
+            eventually: PropertySet::matching(&claims, |(_, claim)| *claim == Claim::Eventually),
+            claims,
+            ..PropertyList::default()
+        })
+    }
+
+    /// Returns whether a property is decided on the state graph.
+    #[inline]
+    pub fn needs_graph(&self) -> bool {
+        !self.goals.is_empty()
+    }
+
+    /// Returns whether a property reads whole states of actors.
+    pub fn reads_states(&self) -> bool {
+        !self.of_states.is_empty()
+    }
+
+    /// Returns whether the findings include the violation of an `always` property, or a panic.
+    pub fn has_violation(&self, findings: PropertySet) -> bool {
+        findings.intersects(self.always) || findings.contains(self.count)
+    }
+}
+
+impl PropertySet {
+    pub const EMPTY: PropertySet = PropertySet(0);
+    pub const ALL: PropertySet = PropertySet(u64::MAX);
+
+    /// Returns the indexes of the `items` for which `predicate` holds.
+    pub fn matching<T>(items: &[T], predicate: impl Fn(&T) -> bool) -> PropertySet {
+        let mut set = PropertySet::EMPTY;
+        for (index, item) in items.iter().enumerate() {
+            if predicate(item) {
+                set.insert(index);
+            }
+        }
+        set
+    }
+
+    #[inline]
+    pub fn is_empty(self) -> bool {
+        self.0 == 0
+    }
+
+    #[inline]
+    pub fn contains(self, property: usize) -> bool {
+        self.0 >> property & 1 == 1
+    }
+
+    #[inline]
+    pub fn insert(&mut self, property: usize) {
+        self.0 |= 1 << property;
+    }
+
+    #[inline]
+    pub fn intersects(self, other: PropertySet) -> bool {
+        self.0 & other.0 != 0
+    }
+
+    #[inline]
+    pub fn without(self, other: PropertySet) -> PropertySet {
+        PropertySet(self.0 & !other.0)
+    }
+}
+
+impl From<u32> for PropertySet {
+    #[inline]
+    fn from(bits: u32) -> PropertySet {
+        PropertySet(bits.into())
+    }
+}
+
+impl BitAnd for PropertySet {
+    type Output = PropertySet;
+
+    #[inline]
+    fn bitand(self, other: PropertySet) -> PropertySet {
+        PropertySet(self.0 & other.0)
+    }
+}
+
+impl BitOr for PropertySet {
+    type Output = PropertySet;
+
+    #[inline]
+    fn bitor(self, other: PropertySet) -> PropertySet {
+        PropertySet(self.0 | other.0)
+    }
+}
+
+impl BitOrAssign for PropertySet {
+    #[inline]
+    fn bitor_assign(&mut self, other: PropertySet) {
+        self.0 |= other.0;
+    }
+}

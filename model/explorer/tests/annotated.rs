@@ -48,12 +48,14 @@ fn annotated_raft_has_the_same_states_and_verdicts() {
         let model = raft::raft(servers, network());
         let plain = explored(&model, depth, false, Mode::Exact);
         let annotated = raft::Annotated(model);
+
         for mode in [Mode::Exact, Mode::Fingerprints { seed: 1 }] {
             let full = explored(&annotated, depth, false, mode);
             assert_eq!(
                 (full.progress.states, &full.levels),
                 (plain.progress.states, &plain.levels)
             );
+
             let reduced = explored(&annotated, depth, true, mode);
             assert_eq!(reduced.full_states, plain.progress.states);
             assert!(reduced.progress.states < plain.progress.states);
@@ -62,6 +64,7 @@ fn annotated_raft_has_the_same_states_and_verdicts() {
                 (path_lengths(&plain), path_lengths(&plain))
             );
         }
+
         assert_eq!(
             path_lengths(&plain).contains_key("Election Safety"),
             servers == 3

@@ -80,16 +80,17 @@ fn all_timer_combinations() -> Vec<CompleteState<raft::Server, ()>> {
     let model = raft::raft(2, Network::new_unordered_nonduplicating([]));
     let timers = |bits: usize| {
         let mut timers = Timers::new();
-        for (at, timer) in [raft::Timer::Election, raft::Timer::Replication]
+        for (index, timer) in [raft::Timer::Election, raft::Timer::Replication]
             .into_iter()
             .enumerate()
         {
-            if bits & (1 << at) != 0 {
+            if bits & (1 << index) != 0 {
                 timers.set(timer);
             }
         }
         timers
     };
+
     let state = |bits: usize| {
         let mut state = model.init_states().remove(0);
         state.timers_set = vec![timers(bits & 0b11), timers(bits >> 2)];
@@ -108,25 +109,22 @@ fn moving_a_timer_between_servers_changes_the_hash() {
     assert!(incomplete.len() < states.len());
 }
 
-type Judged = ActorModel<raft::Server>;
+type RaftModel = ActorModel<raft::Server>;
 
 /// Creates a model with a single state and one property for each name. Properties whose name starts with "not" are
 /// false.
-fn model_with_properties(names: &[&'static str]) -> Complete<Judged> {
-    let model_with_properties = |model: Judged, name: &&'static str| {
-        let condition: fn(&Judged, &ActorModelState<raft::Server>) -> bool =
+fn model_with_properties(names: &[&'static str]) -> Complete<RaftModel> {
+    let mut model = RaftModel::new((), ());
+    for &name in names {
+        let condition: fn(&RaftModel, &ActorModelState<raft::Server>) -> bool =
             if name.starts_with("not") {
                 |_, _| false
             } else {
                 |_, _| true
             };
-        model.property(Expectation::Always, name, condition)
-    };
-    Complete(
-        names
-            .iter()
-            .fold(ActorModel::new((), ()), model_with_properties),
-    )
+        model = model.property(Expectation::Always, name, condition);
+    }
+    Complete(model)
 }
 
 const NAMES: [&str; PROPERTIES_MAX + 1] = [
@@ -154,24 +152,25 @@ fn too_many_properties_are_rejected() {
 fn wrapper_preserves_steps_and_diagrams() {
     let model = lottery(2, false, Network::new_unordered_duplicating([]));
     let wrapped = Complete(model.clone());
-    let (plain, complete) = (
-        model.init_states().remove(0),
-        wrapped.init_states().remove(0),
-    );
+    let plain = model.init_states().remove(0);
+    let complete = wrapped.init_states().remove(0);
     assert_eq!(complete.0, plain);
     assert_eq!(format!("{complete:?}"), format!("{plain:?}"));
+
     let mut steps: Vec<_> = wrapped
         .next_steps(&complete)
         .into_iter()
         .map(|(action, next)| (action, next.0))
         .collect();
     assert_eq!(model.next_steps(&plain), steps);
+
     let (action, _) = steps.remove(0);
     assert_eq!(wrapped.format_action(&action), model.format_action(&action));
     assert_eq!(
         wrapped.format_step(&complete, action.clone()),
         model.format_step(&plain, action.clone())
     );
+
     let path = Path::from_actions(&model, plain, [&action]).expect("a path");
     let wrapped_path = Path::from_actions(&wrapped, complete, [&action]).expect("a path");
     let picture = wrapped.as_svg(wrapped_path);

@@ -19,7 +19,7 @@ use crate::protocols::single_copy::single_copy;
 use crate::support::random_system::for_each_system;
 use proptest::prelude::TestCaseError;
 use proptest::prop_assert_eq;
-use raftlab_explorer::{Cluster, Error, Explorer, Mode, Permutation, Report, System, explore};
+use raftlab_explorer::{Cluster, Error, Mode, Permutation, Report, System, explore};
 use stateright::Expectation;
 use stateright::actor::{Actor, ActorModel, Id, Network, Out};
 
@@ -117,39 +117,39 @@ impl Job {
 
     fn explore<S: System>(&self, model: &S) -> Result<String, Error> {
         let abort_at = self.abort_at;
-        let explorer = explore(model)
+        let mut explorer = explore(model)
             .threads(self.threads)
-            .mode(Mode::Fingerprints { seed: 7 });
-        let explorer = explorer.on_progress(move |progress| {
-            if abort_at.is_some_and(|depth| progress.depth >= depth) {
-                std::process::abort();
-            }
-        });
-        let explorer = if self.keeps_going {
-            explorer.keep_going()
-        } else {
-            explorer
-        };
-        let explorer = self
-            .max_depth
-            .into_iter()
-            .fold(explorer, Explorer::max_depth);
-        let explorer = self
-            .max_states
-            .into_iter()
-            .fold(explorer, Explorer::max_states);
+            .mode(Mode::Fingerprints { seed: 7 })
+            .on_progress(move |progress| {
+                if abort_at.is_some_and(|depth| progress.depth >= depth) {
+                    std::process::abort();
+                }
+            });
+        if self.keeps_going {
+            explorer = explorer.keep_going();
+        }
+        if let Some(depth) = self.max_depth {
+            explorer = explorer.max_depth(depth);
+        }
+        if let Some(states) = self.max_states {
+            explorer = explorer.max_states(states);
+        }
         if self.hosts.is_empty() {
             return explorer.run().map(|report| outcome(&report));
         }
-        let explorer = self.checkpoints.iter().fold(explorer, |explorer, to| {
-            explorer.checkpoint(to, Duration::ZERO)
-        });
-        let resume = self.checkpoints.iter().filter(|_| self.resume);
-        let explorer = resume.fold(explorer, Explorer::resume).model_id(());
+
+        explorer = explorer.model_id(());
+        if let Some(directory) = &self.checkpoints {
+            explorer = explorer.checkpoint(directory, Duration::ZERO);
+            if self.resume {
+                explorer = explorer.resume(directory);
+            }
+        }
         let cluster = Cluster::new(self.process, self.hosts.clone()).split_at(self.split_at);
         let report = explorer
             .distributed(cluster.connect_timeout(Duration::from_secs(10)))
             .run()?;
+
         let distribution = report
             .distribution
             .as_ref()
@@ -456,31 +456,29 @@ fn random_systems() {
             .mode(mode)
             .run()
             .map_err(failed)?;
-        let (processes, split_at) = (
-            2 + usize::from(expected.progress.states % 2 == 0),
-            1 + expected.progress.states / 20,
-        );
+
+        let processes = 2 + usize::from(expected.progress.states % 2 == 0);
+        let split_at = 1 + expected.progress.states / 20;
         let hosts = hosts(processes);
-        let found: Vec<Result<String, Error>> = std::thread::scope(|scope| {
-            let explored: Vec<_> = (0..processes)
-                .map(|process| {
-                    let cluster = Cluster::new(process, hosts.clone()).split_at(split_at);
-                    let model = &model;
-                    scope.spawn(move || {
-                        let explorer = explore(model).keep_going().threads(1).mode(mode);
-                        explorer
-                            .distributed(cluster)
-                            .run()
-                            .map(|report| outcome(&report))
-                    })
-                })
+        let run = |process| {
+            let cluster = Cluster::new(process, hosts.clone()).split_at(split_at);
+            let explorer = explore(&model).keep_going().threads(1).mode(mode);
+            explorer
+                .distributed(cluster)
+                .run()
+                .map(|report| outcome(&report))
+        };
+        let outcomes: Vec<Result<String, Error>> = std::thread::scope(|scope| {
+            let threads: Vec<_> = (0..processes)
+                .map(|process| scope.spawn(move || run(process)))
                 .collect();
-            explored
+            threads
                 .into_iter()
                 .map(|thread| thread.join().unwrap())
                 .collect()
         });
-        for found in found {
+
+        for found in outcomes {
             prop_assert_eq!(found.map_err(failed)?, outcome(&expected));
         }
         Ok(())
@@ -501,9 +499,11 @@ fn limit_in_one_process_ends_all_and_they_can_resume() {
     for found in run_all(&jobs) {
         assert!(found.contains("Some(States)"), "{found}");
     }
+
     let expected = Job::of("paxos").run().unwrap();
     for job in &mut jobs {
-        (job.max_states, job.resume) = (None, true);
+        job.max_states = None;
+        job.resume = true;
     }
     for found in run_all(&jobs) {
         assert_eq!(found, expected);
@@ -522,6 +522,7 @@ fn killed_process_ends_all_and_they_can_resume_from_the_last_checkpoint() {
     };
     let mut jobs = jobs(&job, 3, &scratch.0);
     jobs[1].abort_at = Some(7);
+
     let found = run_all(&jobs);
     assert_eq!(found[1], "no result");
     for found in [&found[0], &found[2]] {
@@ -530,8 +531,10 @@ fn killed_process_ends_all_and_they_can_resume_from_the_last_checkpoint() {
             "{found}"
         );
     }
+
     for job in &mut jobs {
-        (job.abort_at, job.resume) = (None, true);
+        job.abort_at = None;
+        job.resume = true;
     }
     let expected = Job {
         max_depth: Some(8),

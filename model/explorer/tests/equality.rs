@@ -77,7 +77,9 @@ fn random_systems_match_a_naive_search_in_all_cases() {
 fn compare_random_systems(systems: u32) {
     let directory =
         std::env::temp_dir().join(format!("raftlab-explorer-{}-{systems}", std::process::id()));
-    let (explored, resumed) = (Cell::new(0), Cell::new(0));
+    let explored = Cell::new(0_u32);
+    let resumed = Cell::new(0);
+
     for_each_system(systems, |system| {
         let model = system.model();
         let expected = survey(&model, None);
@@ -87,6 +89,7 @@ fn compare_random_systems(systems: u32) {
             sums(&expected),
             (counts.unique as u64, counts.generated as u64)
         );
+
         compare(&model, &expected, "exact, one thread", |explorer| {
             explorer.threads(1)
         })?;
@@ -103,20 +106,21 @@ fn compare_random_systems(systems: u32) {
         compare(&model, &expected, "spilling", |explorer| {
             explorer.threads(2).spill(spill.clone())
         })?;
+
         explored.set(explored.get() + 1);
-        if explored.get() % IN_PARTS == 0 {
+        if explored.get().is_multiple_of(IN_PARTS) {
             for mode in [Mode::Exact, fingerprints(5)] {
                 let part = (sums(&expected).0 / 4).max(10);
                 let report = in_parts(&model, mode, part, &directory)?;
-                resumed.set(
-                    resumed.get() + usize::from(directory.join("0").join("checkpoint").exists()),
-                );
+                let has_checkpoint = directory.join("0").join("checkpoint").exists();
+                resumed.set(resumed.get() + usize::from(has_checkpoint));
                 let _ = std::fs::remove_dir_all(&directory);
                 check(&report, &expected, "in parts")?;
             }
         }
         Ok(())
     });
+
     assert!(
         resumed.get() > systems as usize / 5,
         "only {} explorations were resumed",
@@ -133,20 +137,19 @@ fn in_parts(
 ) -> Result<Report<TableModel>, TestCaseError> {
     let mut parts = 0;
     loop {
-        let at = |parts: u64| directory.join(parts.to_string());
-        let explorer = explore(model)
+        let directory_of = |part: u64| directory.join(part.to_string());
+        let mut explorer = explore(model)
             .keep_going()
             .threads(1 + usize::from(parts % 2 == 1))
-            .mode(mode);
-        let explorer = explorer.take_ignored_deliveries(false).model_id(());
-        let explorer = if parts == 0 {
-            explorer
-        } else {
-            explorer.resume(at(parts - 1))
-        };
-        let explorer = explorer
-            .checkpoint(at(parts), Duration::from_secs(60))
+            .mode(mode)
+            .take_ignored_deliveries(false)
+            .model_id(())
+            .checkpoint(directory_of(parts), Duration::from_secs(60))
             .max_states(part * (parts + 1));
+        if parts > 0 {
+            explorer = explorer.resume(directory_of(parts - 1));
+        }
+
         let report = explorer
             .run()
             .map_err(|error| TestCaseError::fail(error.to_string()))?;

@@ -28,14 +28,13 @@ fn without_properties() -> WithoutProperties<Raft> {
 
 /// Compares the finished levels with known counts.
 fn assert_levels<S: System>(report: &Report<S>) {
-    let sums: Vec<u64> = report
-        .levels
-        .iter()
-        .scan(0, |sum, level| {
-            *sum += level.states;
-            Some(*sum)
-        })
-        .collect();
+    let mut sums = Vec::new();
+    let mut total = 0;
+    for level in &report.levels {
+        total += level.states;
+        sums.push(total);
+    }
+
     for (steps, states) in [(5, 5_332), (7, 73_408), (8, 277_096), (9, 1_062_112)] {
         assert!(sums.get(steps).is_none_or(|&sum| sum == states), "{sums:?}");
     }
@@ -59,12 +58,14 @@ fn max_states() {
 fn max_depth_checks_the_last_level() {
     let model = raft_with_three_servers();
     let within = |steps| run(&explore(&model).max_depth(steps));
+
     let seven = within(7);
     assert_eq!(
         (seven.limit, seven.depth, seven.progress.states),
         (Some(Limit::Depth), 7, 73_408)
     );
     assert!(seven.discovery("Election Safety").is_none());
+
     // Two leaders are elected after eight steps, in the last level here.
     let eight = within(8);
     assert_eq!(eight.limit, Some(Limit::Violation));
@@ -80,6 +81,7 @@ fn max_depth_checks_the_last_level() {
         run(&explore(&model).keep_going().max_depth(8)).limit,
         Some(Limit::Depth)
     );
+
     assert_eq!(within(0).progress.states, 1);
 }
 
@@ -99,7 +101,8 @@ fn timeout() {
 
 #[test]
 fn interrupt() {
-    let (model, flag) = (without_properties(), AtomicBool::new(false));
+    let model = without_properties();
+    let flag = AtomicBool::new(false);
     let explorer =
         explore(&model)
             .keep_going()
@@ -162,27 +165,29 @@ fn limit_reached_after_the_last_state_is_not_reported() {
             (None, all.progress.states)
         );
     };
+
     exactly(explore(&single_server).max_depth(all.depth + 1));
     // Whether the last level has successors is only known after expanding it.
     assert_eq!(
         run(&explore(&single_server).max_depth(all.depth)).limit,
         Some(Limit::Depth)
     );
+
     exactly(explore(&single_server).max_states(all.progress.states + 1));
     // The same is true for the last state.
     assert_eq!(
         run(&explore(&single_server).max_states(all.progress.states)).limit,
         Some(Limit::States)
     );
+
     // A model without actors has one state. It was expanded, so nothing is left.
-    let (empty, flag) = (
-        raft(0, Network::new_unordered_nonduplicating([])),
-        AtomicBool::new(true),
-    );
+    let empty = raft(0, Network::new_unordered_nonduplicating([]));
+    let flag = AtomicBool::new(true);
     assert_eq!(
         run(&explore(&empty).interrupt(&flag).timeout(Duration::ZERO)).limit,
         None
     );
+
     // Here the last state is a violation, which ends the search unless `keep_going` is set.
     let finite = raft(1, Network::new_unordered_nonduplicating([])).max_crashes(0);
     let finite = finite.property(Expectation::Always, "has successors", |_, state| {
@@ -199,10 +204,12 @@ fn limit_reached_after_the_last_state_is_not_reported() {
 
 #[test]
 fn progress_is_monotonic() {
-    let (model, seen) = (without_properties(), Mutex::new(Vec::<Progress>::new()));
+    let model = without_properties();
+    let seen = Mutex::new(Vec::<Progress>::new());
     let explorer = explore(&model).keep_going().max_depth(9);
     let report =
         run(&explorer.on_progress(|progress| seen.lock().expect("seen").push(progress.clone())));
+
     let mut seen = seen.into_inner().expect("seen");
     assert!(seen.len() >= 5, "only {} progress reports", seen.len());
     seen.push(report.progress);

@@ -22,32 +22,32 @@ use crate::support::step::TableAction;
 const NAMES: [&str; 3] = ["eventually", "reachable", "no deadlock"];
 
 /// The next state, and the fairness class.
-type Step = (usize, Option<usize>);
+type Edge = (usize, Option<usize>);
 type States = BTreeSet<usize>;
 
 /// A graph as a model. States without a list of steps are outside the boundary.
 #[derive(Clone, Debug, Default)]
 struct Graph {
     initial: Vec<usize>,
-    steps: Vec<Vec<Step>>,
+    steps: Vec<Vec<Edge>>,
     goal: Vec<bool>,
 }
 
 impl Model for Graph {
     type State = usize;
-    type Action = Step;
+    type Action = Edge;
 
     fn init_states(&self) -> Vec<usize> {
         self.initial.clone()
     }
 
-    fn actions(&self, state: &usize, actions: &mut Vec<Step>) {
+    fn actions(&self, state: &usize, actions: &mut Vec<Edge>) {
         actions.extend(&self.steps[*state]);
         // A step that changes nothing must not matter.
         actions.push((*state, Some(0)));
     }
 
-    fn next_state(&self, _: &usize, (to, _): Step) -> Option<usize> {
+    fn next_state(&self, _: &usize, (to, _): Edge) -> Option<usize> {
         Some(to)
     }
 
@@ -74,63 +74,71 @@ impl Graph {
     }
 
     fn reachable(&self, from: &[usize], allowed: impl Fn(usize) -> bool) -> States {
-        let (mut seen, mut open) = (States::new(), from.to_vec());
-        while let Some(at) = open.pop() {
-            if at < self.steps.len() && allowed(at) && seen.insert(at) {
-                open.extend(self.steps[at].iter().map(|step| step.0));
+        let mut seen = States::new();
+        let mut open = from.to_vec();
+        while let Some(state) = open.pop() {
+            if state < self.steps.len() && allowed(state) && seen.insert(state) {
+                open.extend(self.steps[state].iter().map(|step| step.0));
             }
         }
         seen
     }
 
-    fn is_enabled(&self, at: usize, class: usize) -> bool {
-        self.steps[at].iter().any(|step| step.1 == Some(class))
+    fn is_enabled(&self, state: usize, class: usize) -> bool {
+        self.steps[state].iter().any(|step| step.1 == Some(class))
     }
 
-    fn is_cut(&self, at: usize) -> bool {
-        self.steps[at].iter().any(|step| step.0 >= self.steps.len())
+    fn is_cut(&self, state: usize) -> bool {
+        self.steps[state]
+            .iter()
+            .any(|step| step.0 >= self.steps.len())
     }
 
     /// Decides the three properties without components: `eventually` by the fixpoint of Emerson and Lei.
     fn naive(&self) -> [Result<usize, ()>; 3] {
-        let waiting = self.reachable(&self.initial, |at| !self.goal[at]);
+        // Keep the states before the goal from which every class can be served without leaving them.
+        let waiting = self.reachable(&self.initial, |state| !self.goal[state]);
         let mut stays = waiting.clone();
         for _ in 0..self.steps.len() {
             let old = stays.clone();
-            let serves = |at: usize, class| {
-                !self.is_enabled(at, class)
-                    || self.steps[at]
+            let serves = |state: usize, class| {
+                !self.is_enabled(state, class)
+                    || self.steps[state]
                         .iter()
                         .any(|step| step.1 == Some(class) && old.contains(&step.0))
             };
-            stays.retain(|&at| {
-                let later = self.reachable(&[at], |at| old.contains(&at));
-                (0..3).all(|class| later.iter().any(|&at| serves(at, class)))
+            stays.retain(|&state| {
+                let later = self.reachable(&[state], |state| old.contains(&state));
+                (0..3).all(|class| later.iter().any(|&state| serves(state, class)))
             });
         }
+
+        // The lost states are those from which the goal cannot be reached.
         let all = self.reachable(&self.initial, |_| true);
-        let reaches =
-            |at, is: &dyn Fn(usize) -> bool| self.reachable(&[at], |_| true).into_iter().any(is);
+        let reaches = |state, is: &dyn Fn(usize) -> bool| {
+            self.reachable(&[state], |_| true).into_iter().any(is)
+        };
         let lost: States = all
             .iter()
             .copied()
-            .filter(|&at| !reaches(at, &|at| self.goal[at]))
+            .filter(|&state| !reaches(state, &|state| self.goal[state]))
             .collect();
-        let cut = |states: &States| states.iter().filter(|&&at| self.is_cut(at)).count();
+
+        let cut = |states: &States| states.iter().filter(|&&state| self.is_cut(state)).count();
         [
             stays.is_empty().then(|| cut(&waiting)),
             lost.iter()
-                .all(|&at| reaches(at, &|at| self.is_cut(at)))
+                .all(|&state| reaches(state, &|state| self.is_cut(state)))
                 .then(|| cut(&all)),
             all.iter()
-                .all(|&at| self.goal[at] || (0..3).any(|class| self.is_enabled(at, class)))
+                .all(|&state| self.goal[state] || (0..3).any(|class| self.is_enabled(state, class)))
                 .then(|| cut(&all)),
         ]
         .map(|verdict| verdict.ok_or(()))
     }
 
     /// Asserts that a path avoids the goal, and ends or loops fairly.
-    fn assert_lasso(&self, initial: usize, path: &[Step], ending: Ending) {
+    fn assert_lasso(&self, initial: usize, path: &[Edge], ending: Ending) {
         let states: Vec<_> = [self.initial[initial]]
             .into_iter()
             .chain(path.iter().map(|step| step.0))
@@ -139,9 +147,11 @@ impl Graph {
             states
                 .iter()
                 .zip(path)
-                .all(|(at, step)| self.steps[*at].contains(step))
+                .all(|(state, step)| self.steps[*state].contains(step))
         );
-        assert!(states.iter().all(|at| !self.goal[*at]));
+        assert!(states.iter().all(|state| !self.goal[*state]));
+
+        // In the part that repeats, each class is taken or disabled.
         let start = if let Ending::Loop { start } = ending {
             start
         } else {
@@ -154,7 +164,7 @@ impl Graph {
                 is_taken
                     || states[start..]
                         .iter()
-                        .any(|at| !self.is_enabled(*at, class)),
+                        .any(|state| !self.is_enabled(*state, class)),
                 "{self:?} {path:?}"
             );
         }
@@ -164,7 +174,8 @@ impl Graph {
     fn promela(&self) -> String {
         let mut text = format!("byte s = {}; bit t;\n", self.initial[0]);
         for class in [None, Some(0), Some(1), Some(2)] {
-            let (name, idles) = (class.unwrap_or(3), class.is_none());
+            let name = class.unwrap_or(3);
+            let idles = class.is_none();
             write!(
                 text,
                 "active proctype p{name}() {{ do :: d_step {{ {idles} -> t = 1 - t }}"
@@ -177,9 +188,10 @@ impl Graph {
             }
             text += " od }\n";
         }
+
         let goals: Vec<_> = (0..self.goal.len())
-            .filter(|at| self.goal[*at])
-            .map(|at| format!(" || s == {at}"))
+            .filter(|state| self.goal[*state])
+            .map(|state| format!(" || s == {state}"))
             .collect();
         format!("{text}ltl goal {{ <> (t == 2{}) }}\n", goals.concat())
     }
@@ -194,13 +206,13 @@ fn graphs(outside: usize) -> impl Iterator<Item = Graph> {
         vec(vec(step, 1..4), 8),
         vec(prop::bool::weighted(0.25), 8),
     );
+
     let mut runner = TestRunner::deterministic();
     std::iter::repeat_with(move || parts.new_tree(&mut runner).unwrap().current())
         .map(|(initial, mut steps, goal)| {
-            steps
-                .iter_mut()
-                .enumerate()
-                .for_each(|(at, steps)| steps.retain(|step| step.0 != at));
+            for (from, steps) in steps.iter_mut().enumerate() {
+                steps.retain(|(to, _)| *to != from);
+            }
             Graph {
                 initial,
                 steps,
@@ -254,7 +266,8 @@ fn random_graphs_have_the_verdicts_of_a_naive_algorithm() {
 #[test]
 #[ignore = "needs Spin and a C compiler"]
 fn random_graphs_have_the_verdicts_of_spin() {
-    let (directory, mut violated) = (tempfile::tempdir().unwrap(), 0);
+    let directory = tempfile::tempdir().unwrap();
+    let mut violated = 0;
     for graph in graphs(0).take(60) {
         std::fs::write(directory.path().join("m.pml"), graph.promela()).unwrap();
         let script = "spin -a m.pml && cc -w -DNOREDUCE -DNFAIR=3 -o pan pan.c && ./pan -a -f -w10";
@@ -278,7 +291,7 @@ fn random_graphs_have_the_verdicts_of_spin() {
 type Situation = (CompleteState<TableActor, History>, BTreeSet<Envelope<u8>>);
 
 /// The step of a graph for each state and action.
-type Steps = HashMap<(usize, TableAction), Step>;
+type Steps = HashMap<(usize, TableAction), Edge>;
 
 /// Returns the situation after an action. Unlike in stateright, a message that its receiver ignores is used up.
 fn after(
@@ -425,7 +438,7 @@ fn random_actors_have_the_verdicts_of_their_graph() {
         }
 
         if let Some(lasso) = report.discovery(NAMES[0]) {
-            let mut path: Vec<Step> = Vec::new();
+            let mut path: Vec<Edge> = Vec::new();
             for action in &lasso.path {
                 path.push(steps[&(path.last().map_or(0, |step| step.0), action.clone())]);
             }

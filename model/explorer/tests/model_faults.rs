@@ -127,6 +127,7 @@ impl Actor for Counter {
             out.set_timer((), model_timeout());
             return;
         }
+
         assert!(
             self.bug != Bug::PanicsOnTimeout || state.count < 2,
             "a third tick"
@@ -134,6 +135,7 @@ impl Actor for Counter {
         let state = state.to_mut();
         state.count += 1;
         out.set_timer((), model_timeout());
+
         let message = |count| Message {
             is_lost: self.bug == Bug::MessageHashLoses,
             count,
@@ -223,17 +225,16 @@ fn nondeterministic_actors() {
 
 #[test]
 fn too_many_actors_or_properties_are_rejected() {
-    let many = (0..33).fold(model(Bug::None), |model, at| {
-        model.property(
-            Expectation::Always,
-            format!("property {at}").leak(),
-            |_, _| true,
-        )
-    });
+    let mut many = model(Bug::None);
+    for index in 0..33 {
+        let name = format!("property {index}").leak();
+        many = many.property(Expectation::Always, name, |_, _| true);
+    }
     assert_eq!(
         run(&explore(&many)).err(),
         Some(Error::TooManyProperties(34))
     );
+
     let actor = |_| Counter {
         bug: Bug::None,
         called: AtomicU32::new(0),
@@ -291,6 +292,7 @@ fn panic_in_a_property_of_whole_states_is_a_counterexample() {
         panic_of(&late),
         (2, "a property panicked: cannot judge".into())
     );
+
     let outside = model(Bug::None).within_boundary(|(), state: &ActorModelState<Counter>| {
         assert!(state.actor_states[1].count < 3, "no boundary");
         true
@@ -299,6 +301,7 @@ fn panic_in_a_property_of_whole_states_is_a_counterexample() {
         panic_of(&outside),
         (3, "the boundary panicked: no boundary".into())
     );
+
     let first = model(Bug::None).property(Expectation::Always, "panics", |_, _| panic!("never"));
     let error = run(&explore(&first)).err();
     assert_eq!(
@@ -444,15 +447,17 @@ fn damaged_checkpoints_are_rejected() {
             .checkpoint(&scratch.0, NEVER);
         assert_eq!(run(&explorer).expect("a part").limit, Some(Limit::States));
         let original = fs::read(scratch.file()).expect("a checkpoint");
+
+        // Changed, missing and additional bytes are all noticed.
         let refused = |bytes: &[u8]| {
             fs::write(scratch.file(), bytes).expect("a file");
             reason(run(&resumed(&model, mode, &scratch)))
         };
-        for at in (0..original.len()).step_by(original.len().div_ceil(4_000)) {
+        for offset in (0..original.len()).step_by(original.len().div_ceil(4_000)) {
             for flip in [1, 0x80] {
                 let mut damaged = original.clone();
-                damaged[at] ^= flip;
-                assert!(refused(&damaged).contains("damaged"), "byte {at}");
+                damaged[offset] ^= flip;
+                assert!(refused(&damaged).contains("damaged"), "byte {offset}");
             }
         }
         for length in [0, 1, 7, 8, 9, 40, original.len() / 2, original.len() - 1] {
@@ -462,6 +467,8 @@ fn damaged_checkpoints_are_rejected() {
             );
         }
         assert!(refused(&[&original[..], &[0]].concat()).contains("damaged"));
+
+        // The intact file still works.
         fs::write(scratch.file(), &original).expect("a file");
         let rest = run(&resumed(&model, mode, &scratch)).expect("the rest");
         let all = run(&explore(&model).mode(mode)).expect("all");
@@ -474,13 +481,15 @@ fn damaged_checkpoints_are_rejected() {
 
 #[test]
 fn checkpoints_of_another_model_are_rejected() {
-    let (scratch, fingerprints) = (Scratch::new(), Mode::Fingerprints { seed: 1 });
+    let scratch = Scratch::new();
+    let fingerprints = Mode::Fingerprints { seed: 1 };
     let original = model(Bug::None);
     let explorer = explore(&original)
         .mode(fingerprints)
         .max_states(5)
         .checkpoint(&scratch.0, NEVER);
     run(&explorer).expect("a part");
+
     let others = [
         model(Bug::None).max_crashes(1),
         model(Bug::None).lossy_network(stateright::actor::LossyNetwork::Yes),
@@ -491,10 +500,12 @@ fn checkpoints_of_another_model_are_rejected() {
     for other in &others {
         assert!(reason(run(&resumed(other, fingerprints, &scratch))).contains("another model"));
     }
+
     // Fingerprints depend on the seed, and exact mode does not store them.
     let seed = Mode::Fingerprints { seed: 2 };
     assert!(reason(run(&resumed(&original, seed, &scratch))).contains("another"));
     assert!(reason(run(&resumed(&original, Mode::Exact, &scratch))).contains("another"));
+
     // A model with different behaviour is detected when its actors are run again.
     let other = bounded(Bug::None, 1);
     let states = run(&explore(&original)).expect("all").progress.states;
@@ -509,7 +520,8 @@ fn checkpoints_of_another_model_are_rejected() {
 
 #[test]
 fn unreadable_and_unwritable_checkpoints_are_errors() {
-    let (scratch, model) = (Scratch::new(), model(Bug::None));
+    let scratch = Scratch::new();
+    let model = model(Bug::None);
     let file = scratch.0.join("a file");
     fs::write(&file, "not a directory").expect("a file");
     for directory in [file.clone(), file.join("below")] {

@@ -154,6 +154,7 @@ fn an_always_property_that_fails_on_a_stricter_network_fails_on_a_looser_one() {
                 .property(Always, "network", |model, state| {
                     state.network.len() > 0 || !has_rare_values(model, state, 4)
                 });
+
             let explorer = || explore(&model).threads(1).keep_going();
             match explorer().run() {
                 // The explorer gives no verdict, so follow its advice.
@@ -165,6 +166,7 @@ fn an_always_property_that_fails_on_a_stricter_network_fails_on_a_looser_one() {
         };
         (0..PROTOCOLS).map(explore_protocol).collect()
     };
+
     let ordered = reports(queues(), LossyNetwork::No);
     let ordered_lossy = reports(queues(), LossyNetwork::Yes);
     let unordered = reports(bag(), LossyNetwork::No);
@@ -200,6 +202,7 @@ fn an_always_property_that_fails_on_a_stricter_network_fails_on_a_looser_one() {
             &all[..2],
         ),
     ];
+
     for (networks, stricter, looser, properties) in pairs {
         for property in properties {
             let [stricter, looser] = [stricter, looser].map(|reports| {

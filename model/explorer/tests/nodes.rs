@@ -157,6 +157,7 @@ fn a_violation_is_saved_as_a_page_a_test_and_a_junit_file() {
         .regression_tests("use super::Counter;", "Counter::start");
     let directory = directory("violation");
     assert_eq!(explore(&nodes).check(&directory), Verdict::Violated);
+
     let read = |name| fs::read_to_string(directory.join(name)).expect(name);
     assert!(read("no-more-than-one-message.html").contains("raftlab-events/2"));
     assert!(read("junit.xml").contains("<failure message=\"violated after 4 steps\">"));
@@ -392,6 +393,7 @@ fn the_tutorial_shows_the_code_and_the_result_of_the_example() {
     for line in blocks.flat_map(str::lines) {
         assert!(example.contains(line), "not in the example: {line}");
     }
+
     assert_eq!(lock::main(), Verdict::Violated);
     let junit = std::fs::read_to_string("target/explorer/junit.xml").expect("the results");
     let steps = junit

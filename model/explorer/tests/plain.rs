@@ -37,13 +37,13 @@ impl Model for Grid {
         actions.extend(
             (self.actions)()
                 .into_iter()
-                .filter(|at| state.values[at % 5] < self.max),
+                .filter(|index| state.values[index % 5] < self.max),
         );
     }
 
-    fn next_state(&self, state: &Counters, at: usize) -> Option<Counters> {
+    fn next_state(&self, state: &Counters, index: usize) -> Option<Counters> {
         let mut next = state.clone();
-        (self.change)(&mut next, at);
+        (self.change)(&mut next, index);
         Some(next)
     }
 
@@ -57,7 +57,7 @@ fn grid() -> Grid {
     Grid {
         max: 8,
         actions: || (0..5).collect(),
-        change: |state, at| state.values[at] += 1,
+        change: |state, index| state.values[index] += 1,
         property,
     }
 }
@@ -73,18 +73,17 @@ fn live_grid() -> Grid {
 fn random_systems_have_the_same_results_as_plain_models() {
     for_each_system(30, |system| {
         let model = Complete(system.model());
-        let (actors, plain) = (
-            explore(&model.0)
-                .keep_going()
-                .take_ignored_deliveries(false)
-                .run()
-                .unwrap(),
-            explore_model(&model).keep_going().run().unwrap(),
-        );
+        let actors = explore(&model.0)
+            .keep_going()
+            .take_ignored_deliveries(false)
+            .run()
+            .unwrap();
+        let plain = explore_model(&model).keep_going().run().unwrap();
         assert_eq!(
             (&plain.levels, plain.verdict()),
             (&actors.levels, actors.verdict())
         );
+
         let walks = explore(&model.0)
             .keep_going()
             .max_depth(20)
@@ -109,10 +108,9 @@ fn random_systems_have_the_same_results_as_plain_models() {
 
 #[test]
 fn threads_and_the_disk_do_not_change_the_counts_of_stateright() {
-    let (directory, expected) = (
-        tempfile::tempdir().unwrap(),
-        grid().checker().spawn_bfs().join(),
-    );
+    let directory = tempfile::tempdir().unwrap();
+    let expected = grid().checker().spawn_bfs().join();
+
     // The order of the actions is another in each call.
     let model = Grid {
         actions: || (0..5).collect::<HashSet<_>>().into_iter().collect(),
@@ -143,6 +141,7 @@ fn a_checkpoint_continues_safety_and_liveness_but_not_a_changed_model() {
             .max_states(20_000)
             .checkpoint(directory.path(), Duration::MAX);
         assert_eq!(first.run().unwrap().verdict(), Verdict::Incomplete);
+
         let report = explore_model(&model)
             .resume(directory.path())
             .run()
@@ -151,8 +150,9 @@ fn a_checkpoint_continues_safety_and_liveness_but_not_a_changed_model() {
             (report.progress.states, report.verdict()),
             (59_049, verdict)
         );
+
         let changed = Grid {
-            change: |state, at| state.values[at] += 2,
+            change: |state, index| state.values[index] += 2,
             ..model.clone()
         };
         assert_eq!(
@@ -164,7 +164,8 @@ fn a_checkpoint_continues_safety_and_liveness_but_not_a_changed_model() {
 
 #[test]
 fn a_state_may_have_more_successors_than_the_table_has_room() {
-    let change = |state: &mut Counters, at| state.values = [u32::try_from(at).unwrap() + 9; 5];
+    let change =
+        |state: &mut Counters, index| state.values = [u32::try_from(index).unwrap() + 9; 5];
     let model = Grid {
         actions: || (0..50_000).collect(),
         change,
@@ -193,11 +194,11 @@ fn symmetry_is_off_for_liveness() {
 
 #[test]
 fn a_livelock_is_found_in_a_model_without_end() {
-    let change = |state: &mut Counters, at| {
-        state.values[at] = if at == 0 {
+    let change = |state: &mut Counters, index| {
+        state.values[index] = if index == 0 {
             1 - state.values[0]
         } else {
-            state.values[at] + 1
+            state.values[index] + 1
         }
     };
     let model = Grid {
@@ -205,14 +206,16 @@ fn a_livelock_is_found_in_a_model_without_end() {
         change,
         ..live_grid()
     };
+
     let lasso = explore_model(&model).max_states(1_000_000).run().unwrap();
     assert_eq!(
         (lasso.limit, lasso.discoveries[0].ending),
         (Some(Limit::Violation), Ending::Loop { start: 0 })
     );
     assert_eq!(lasso.discoveries[0].stream(&model).loop_start, Some(0));
+
     let fair = explore_model(&model)
-        .fairness(|at| Some(*at))
+        .fairness(|index| Some(*index))
         .max_depth(1)
         .run()
         .unwrap();
@@ -225,7 +228,7 @@ fn a_livelock_is_found_in_a_model_without_end() {
 #[test]
 fn a_search_without_end_names_the_field_that_grows() {
     let model = Grid {
-        change: |state, at| state.notes.push(at == 0),
+        change: |state, index| state.notes.push(index == 0),
         ..grid()
     };
     let report = explore_model(&model).max_memory(4 << 20).run().unwrap();
@@ -265,7 +268,9 @@ fn a_random_walk_is_shrunk() {
 fn a_panic_has_a_path_and_chance_has_both_results() {
     static CALLS: AtomicU32 = AtomicU32::new(0);
     let model = Grid {
-        change: |state, at| state.values[at] += 1 / u32::from(at + state.values[at] as usize != 6),
+        change: |state, index| {
+            state.values[index] += 1 / u32::from(index + state.values[index] as usize != 6);
+        },
         max: 3,
         ..grid()
     };
@@ -278,8 +283,9 @@ fn a_panic_has_a_path_and_chance_has_both_results() {
             [4, 4, 4]
         );
     }
+
     let model = Grid {
-        change: |state, at| state.values[at] = CALLS.fetch_add(1, Ordering::Relaxed) % 2,
+        change: |state, index| state.values[index] = CALLS.fetch_add(1, Ordering::Relaxed) % 2,
         ..grid()
     };
     let Err(Error::NotDeterministic { results, .. }) = explore_model(&model).run() else {
@@ -302,6 +308,7 @@ fn a_property_that_never_returns_is_named() {
             .run();
         return;
     }
+
     let mut itself = std::process::Command::new(std::env::current_exe().unwrap());
     let output = itself
         .env("HANG", "1")

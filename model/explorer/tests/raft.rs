@@ -8,7 +8,7 @@ use raftlab_explorer::{Node, Nodes, Vacuity, Verdict, explore};
 /// A node that goes through a list of states. Only node 1 does anything.
 struct Scripted {
     states: Vec<RaftState>,
-    at: usize,
+    position: usize,
 }
 
 impl Node for Scripted {
@@ -19,11 +19,11 @@ impl Node for Scripted {
     fn deliver(&mut self, _: u64, (): ()) {}
 
     fn input(&mut self, (): &()) {
-        self.at += 1;
+        self.position += 1;
     }
 
     fn inputs(&self) -> Vec<()> {
-        if self.at + 1 < self.states.len() {
+        if self.position + 1 < self.states.len() {
             vec![()]
         } else {
             vec![]
@@ -35,7 +35,7 @@ impl Node for Scripted {
     }
 
     fn view(&self) -> (usize, RaftState) {
-        (self.at, self.states[self.at].clone())
+        (self.position, self.states[self.position].clone())
     }
 }
 
@@ -49,7 +49,7 @@ fn scripted(count: u64, states: &[RaftState]) -> Nodes<Scripted> {
     let states = [&[follower(0, &[], 0)], states].concat();
     Nodes::new(count, move |id| Scripted {
         states: states[..if id == 1 { states.len() } else { 1 }].to_vec(),
-        at: 0,
+        position: 0,
     })
 }
 
@@ -127,7 +127,8 @@ fn a_node_that_wins_a_term_twice_is_caught() {
 
 #[test]
 fn a_node_that_has_two_entries_of_one_index_and_term_is_caught() {
-    let (first, empty) = (follower(2, &[(1, "a"), (2, "b")], 0), follower(2, &[], 0));
+    let first = follower(2, &[(1, "a"), (2, "b")], 0);
+    let empty = follower(2, &[], 0);
     for second in [[(1, "a"), (2, "c")], [(2, "z"), (2, "b")]] {
         assert_violates(
             &[first.clone(), empty.clone(), follower(2, &second, 0)],
@@ -153,22 +154,22 @@ fn a_node_may_lose_truncate_and_compact_what_raft_allows() {
 
 #[test]
 fn a_search_that_checks_nothing_is_vacuous() {
-    let judged = |nodes: Nodes<Scripted>| {
+    let verdict = |nodes: Nodes<Scripted>| {
         let report = explore(&nodes).run().expect("a report");
         (report.verdict(), report.vacuities())
     };
     let nodes = || scripted(2, &[leader(1, &[(1, "a")], 1)]);
-    assert_eq!(judged(nodes().raft()), (Verdict::Verified, vec![]));
+    assert_eq!(verdict(nodes().raft()), (Verdict::Verified, vec![]));
     assert_eq!(
-        judged(nodes()),
+        verdict(nodes()),
         (Verdict::Vacuous, vec![Vacuity::NoProperty])
     );
     assert_eq!(
-        judged(nodes().raft().restarts(2)),
+        verdict(nodes().raft().restarts(2)),
         (Verdict::Vacuous, vec![Vacuity::IdleRestarts])
     );
     assert_eq!(
-        judged(nodes().restarts(2)).1,
+        verdict(nodes().restarts(2)).1,
         [Vacuity::NoProperty, Vacuity::IdleRestarts]
     );
 }
@@ -181,6 +182,7 @@ fn a_property_without_data_is_not_checked() {
             .expect("a report")
             .unchecked
     };
+
     let full = RaftState {
         progress: [(2, Progress::new(0, 1))].into(),
         ..leader(1, &[(1, "a")], 1)
@@ -190,6 +192,7 @@ fn a_property_without_data_is_not_checked() {
         unchecked(leader(1, &[(1, "a")], 1)),
         ["nextIndex above matchIndex"]
     );
+
     let without_log = RaftState {
         log: Vec::new(),
         ..full

@@ -32,13 +32,15 @@ impl Node for Voter {
     type View = RaftState;
 
     fn deliver(&mut self, from: u64, message: Message) {
-        let (term, state) = (Voter::term(&message).expect("a term"), &mut self.state);
+        let term = Voter::term(&message).expect("a term");
+        let state = &mut self.state;
         if term > state.term {
             *state = RaftState {
                 term,
                 ..RaftState::default()
             };
         }
+
         let counts = term == state.term || self.bug == Bug::CountsStaleVotes;
         match message {
             Message::Request(_) if term == state.term && state.vote.is_none() => {
@@ -47,7 +49,7 @@ impl Node for Voter {
             }
             Message::Request(_) => self.outbox.push((from, Message::Refused(state.term))),
             Message::Granted(_) if state.role == Role::Candidate && counts => {
-                state.role = Role::Leader
+                state.role = Role::Leader;
             }
             _ => {}
         }

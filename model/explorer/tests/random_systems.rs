@@ -33,7 +33,9 @@ fn every_feature_occurs_in_reachable_steps_in_all_cases() {
     });
     let tally = tally.into_inner();
     let systems = |name| tally.get(name).copied().unwrap_or(0);
-    features().for_each(|name| println!("{:5} systems: {name}", systems(name)));
+    for name in features() {
+        println!("{:5} systems: {name}", systems(name));
+    }
     let rare: Vec<_> = features()
         .filter(|name| systems(name) < SYSTEMS_MIN)
         .collect();
@@ -44,7 +46,7 @@ fn every_feature_occurs_in_reachable_steps_in_all_cases() {
 fn verdicts(model: &TableModel) -> (Vec<&'static str>, Vec<&'static str>) {
     let mut silent = model.properties();
     let mut reported = Vec::new();
-    let mut judge = |state: &TableModelState| {
+    let mut check = |state: &TableModelState| {
         if Model::within_boundary(model, state) {
             let reports = |property: &Property<TableModel>| {
                 let holds = (property.condition)(model, state);
@@ -57,10 +59,15 @@ fn verdicts(model: &TableModel) -> (Vec<&'static str>, Vec<&'static str>) {
             );
         }
     };
-    model.init_states().iter().for_each(&mut judge);
+
+    for state in model.init_states() {
+        check(&state);
+    }
     let searched = walk_by(model, STATES_MAX, |state, action| {
         let next = model.next_state(state, action);
-        next.iter().for_each(&mut judge);
+        if let Some(next) = &next {
+            check(next);
+        }
         next
     });
     searched.expect("the systems are small");
@@ -90,6 +97,7 @@ fn properties_have_both_results_across_systems_in_all_cases() {
         }
         Ok(())
     });
+
     let (reported_in, silent_in, failing) = tallies.into_inner();
     println!("{failing:5} systems violate an always property");
     for (_, name, _) in PROPERTIES {
@@ -121,12 +129,13 @@ fn state_spaces_are_neither_trivial_nor_large_in_all_cases() {
         Ok(())
     });
     let sizes = sizes.into_inner();
+
     let percentiles = |name: &str, of: fn(&Counts) -> usize| {
         let mut numbers: Vec<_> = sizes.iter().map(of).collect();
         numbers.sort_unstable();
-        let at = |percent: usize| numbers[percent * (numbers.len() - 1) / 100];
+        let percentile = |percent: usize| numbers[percent * (numbers.len() - 1) / 100];
         let total: usize = numbers.iter().sum();
-        let [p0, p5, p25, p50, p75, p95, p100] = [0, 5, 25, 50, 75, 95, 100].map(at);
+        let [p0, p5, p25, p50, p75, p95, p100] = [0, 5, 25, 50, 75, 95, 100].map(percentile);
         println!(
             "{name}: min {p0}, 5 % {p5}, 25 % {p25}, median {p50}, 75 % {p75}, 95 % {p95}, max {p100}, all {total}"
         );
@@ -134,6 +143,7 @@ fn state_spaces_are_neither_trivial_nor_large_in_all_cases() {
     percentiles("unique", |counts| counts.unique);
     percentiles("generated", |counts| counts.generated);
     percentiles("depth", |counts| counts.depth);
+
     let not_trivial = sizes
         .iter()
         .filter(|counts| counts.unique > STATES_MIN)

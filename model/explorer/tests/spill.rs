@@ -65,6 +65,7 @@ fn compare<'a, S: System + 'a>(
         };
         let expected = run(&configure());
         assert_eq!(expected.spilled, None);
+
         for slots in slots {
             let report = run(&configure().spill(Spill::new(&directory).slots_max(slots)));
             assert_eq!(
@@ -79,6 +80,7 @@ fn compare<'a, S: System + 'a>(
             );
         }
     }
+
     let left = fs::read_dir(&directory).expect("the directory").count();
     assert_eq!(left, 0, "files were left behind");
     spilled
@@ -141,9 +143,11 @@ fn spilling_stays_within_the_memory_limit() {
             .max_depth(18)
     };
     let full = run(&configure());
+
     let budget = full.peak_bytes / 16 * 15;
     let configure = || configure().max_memory(budget);
     assert_eq!(run(&configure()).limit, Some(Limit::Memory));
+
     let report = run(&configure().spill(Spill::new(directory("budget"))));
     assert_eq!(results(&report), results(&full));
     let spilled = report.spilled.expect("spill statistics");
@@ -164,19 +168,23 @@ fn limits_apply_while_spilling() {
     let configure = || explore(&model).symmetry(false).keep_going().threads(2);
     let full = run(&configure().max_depth(8));
     let configure = || configure().spill(Spill::new(&directory).slots_max(8 * 1024));
+
     let limited = run(&configure().max_states(100_000));
     assert_eq!(limited.limit, Some(Limit::States));
     assert!(
         limited.progress.states >= 100_000,
         "the search stopped early"
     );
+
     let interrupted = std::sync::atomic::AtomicBool::new(true);
     assert_eq!(
         run(&configure().interrupt(&interrupted)).limit,
         Some(Limit::Interrupt)
     );
+
     let timed = run(&configure().timeout(std::time::Duration::from_millis(300)));
     assert_eq!(timed.limit, Some(Limit::Time));
+
     for report in [limited, timed] {
         let finished = report.levels.len().min(full.levels.len());
         assert_eq!(report.levels[..finished], full.levels[..finished]);

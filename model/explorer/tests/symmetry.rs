@@ -50,9 +50,9 @@ where
     // When stateright 0.31 rewrites a set of timers, it does not rewrite the timers.
     let timers = |timers: &Timers<A::Timer>| {
         let mut renamed = Timers::new();
-        timers.iter().for_each(|timer| {
+        for timer in timers.iter() {
             renamed.set(timer.rewrite(&plan));
-        });
+        }
         renamed
     };
     ActorModelState {
@@ -83,18 +83,22 @@ where
     let mut seen = HashSet::new();
     let mut next = model.init_states();
     let mut levels = Vec::new();
+
     for _ in 0..=steps {
-        let (mut level, mut all) = (Vec::new(), 0);
+        let mut level = Vec::new();
+        let mut all = 0;
         for state in std::mem::take(&mut next) {
             if seen.contains(&state) {
                 continue;
             }
-            all += group
-                .iter()
-                .filter(|by| seen.insert(permuted(&state, by)))
-                .count() as u64;
+            for by in &group {
+                if seen.insert(permuted(&state, by)) {
+                    all += 1;
+                }
+            }
             level.push(state);
         }
+
         levels.push((level.len() as u64, all));
         next = level
             .iter()
@@ -126,6 +130,7 @@ where
         states > 100 && 2 * full > 3 * states,
         "{states} orbits of {full} states are too few"
     );
+
     let unreduced = symmetric()
         .symmetry(false)
         .keep_going()
@@ -133,6 +138,7 @@ where
         .run()
         .expect("all");
     assert_eq!(unreduced.progress.states, full);
+
     let check = |report: &Report<_>, setting: &str| {
         assert_eq!(report.full_states, full, "{setting}");
         assert_eq!(report.progress.states, states, "{setting}");
@@ -152,6 +158,7 @@ where
         };
         assert_eq!(path_lengths(report), path_lengths(&unreduced), "{setting}");
     };
+
     for mode in [Mode::Exact, Mode::Fingerprints { seed: 1 }] {
         let configure = || symmetric().keep_going().mode(mode).max_depth(steps);
         for threads in 1..=3 {
@@ -161,6 +168,7 @@ where
                 &setting,
             );
         }
+
         let name = format!("raftlab-explorer-symmetry-{}-{full}", std::process::id());
         let directory = std::env::temp_dir().join(name);
         let first = configure()
@@ -326,8 +334,8 @@ fn incomplete_renaming_is_detected() {
             ..renamed
         },
     ];
-    for mistakes in mistakes {
-        assert!(!error_of(Mistake::State(mistakes)).is_empty());
+    for mistake in mistakes {
+        assert!(!error_of(Mistake::State(mistake)).is_empty());
     }
     assert!(!error_of(Mistake::Messages).is_empty());
 }
@@ -348,8 +356,11 @@ fn asymmetric_property_is_detected() {
 #[test]
 fn invalid_symmetry_groups_are_rejected() {
     let new = |places: &[usize]| Permutation::new(places.to_vec()).expect("a permutation");
-    let (identity, swap, other) = (new(&[0, 1, 2]), new(&[1, 0, 2]), new(&[0, 2, 1]));
+    let identity = new(&[0, 1, 2]);
+    let swap = new(&[1, 0, 2]);
+    let other = new(&[0, 2, 1]);
     let rotation = new(&[1, 2, 0]);
+
     for (group, reason) in [
         (vec![], "identity"),
         (vec![swap.clone(), identity.clone()], "identity"),
@@ -362,6 +373,7 @@ fn invalid_symmetry_groups_are_rejected() {
         let error = error_of(Mistake::Symmetries(group));
         assert!(error.contains(reason), "{error}");
     }
+
     // Rotations form a group, and the servers are interchangeable under it too.
     let rotations = Mistake::Symmetries(vec![identity, rotation, new(&[2, 0, 1])]);
     let report = explore(&with_mistake(rotations))
@@ -410,6 +422,7 @@ fn paxos_symmetry_is_rejected() {
     // Clients choose their servers by number.
     let error = symmetry_error(explore(&SymmetricPaxos(paxos::paxos(2, 3, bag()))));
     assert!(error.contains("initial state"), "{error}");
+
     // Even if the only client sends a write to every server, ballots are ordered by server.
     let client = Id::from(3);
     let requests = (0..3).map(|server| Envelope {

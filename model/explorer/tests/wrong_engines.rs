@@ -6,7 +6,7 @@ use std::cell::RefCell;
 use crate::support::random_system::{
     STATES_MAX, System, TableModel, TableModelState, for_each_system,
 };
-use crate::support::step::{Response, Step, TableCommand};
+use crate::support::step::{Response, TableCommand, Transition};
 use crate::support::walk::{Counts, TooLarge, walk, walk_by};
 use stateright::actor::{ActorModelAction as Action, Command, Envelope, Id, LossyNetwork, Network};
 use stateright::{Checker, Model};
@@ -22,11 +22,11 @@ enum Bug {
     /// Explores a different model.
     ChangesModel(fn(&mut TableModel)),
     /// Skips steps for which this holds.
-    SkipsStep(fn(&Step<'_>) -> bool),
+    SkipsStep(fn(&Transition<'_>) -> bool),
     /// Adds a step to the same state where there is none, if this holds.
-    AddsStep(fn(&Step<'_>) -> bool),
+    AddsStep(fn(&Transition<'_>) -> bool),
     /// Changes the result of a step.
-    ChangesResult(fn(&Step<'_>, &mut TableModelState)),
+    ChangesResult(fn(&Transition<'_>, &mut TableModelState)),
 }
 
 const MODEL_BUGS: [(&str, Bug); 11] = [
@@ -105,12 +105,12 @@ const NETWORK_BUGS: [(&str, Bug); 13] = [
         Bug::ChangesResult(|_, next| {
             if let Network::UnorderedDuplicating(set, _) = &mut next.network {
                 let all: Vec<_> = set.iter().copied().collect();
-                let same = |one: &Envelope<u8>, other: &Envelope<u8>| {
-                    (one.dst, one.msg) == (other.dst, other.msg)
+                let same = |envelope: &Envelope<u8>, other: &Envelope<u8>| {
+                    (envelope.dst, envelope.msg) == (other.dst, other.msg)
                 };
-                set.retain(|one| {
+                set.retain(|envelope| {
                     !all.iter()
-                        .any(|other| same(one, other) && other.src < one.src)
+                        .any(|other| same(envelope, other) && other.src < envelope.src)
                 });
             }
         }),
@@ -378,17 +378,17 @@ const ACTOR_BUGS: [(&str, Bug); 9] = [
 fn retain(network: &mut Network<u8>, test: impl Fn(Id, Id) -> bool) {
     match network {
         Network::UnorderedDuplicating(set, _) => {
-            set.retain(|envelope| test(envelope.src, envelope.dst))
+            set.retain(|envelope| test(envelope.src, envelope.dst));
         }
         Network::UnorderedNonDuplicating(bag) => {
-            bag.retain(|envelope, _| test(envelope.src, envelope.dst))
+            bag.retain(|envelope, _| test(envelope.src, envelope.dst));
         }
         Network::Ordered(queues) => queues.retain(|(src, dst), _| test(*src, *dst)),
     }
 }
 
 /// Returns the commands of the actor, with its index.
-fn commands<'a>(step: &'a Step<'_>) -> impl Iterator<Item = (usize, &'a TableCommand)> {
+fn commands<'a>(step: &'a Transition<'_>) -> impl Iterator<Item = (usize, &'a TableCommand)> {
     let response = step.response.iter();
     response.flat_map(|response| {
         response
@@ -414,7 +414,7 @@ fn count_with_bug(system: &System, bug: Bug) -> Result<Counts, TooLarge> {
     }
     walk_by(&model, STATES_MAX, |from, action| {
         let right = model.next_state(from, action.clone());
-        let step = Step::of(&model, from, &action, right.as_ref());
+        let step = Transition::of(&model, from, &action, right.as_ref());
         match (bug, right.clone()) {
             (Bug::ChangesResult(change), Some(mut next)) => {
                 change(&step, &mut next);
@@ -437,6 +437,7 @@ fn every_wrong_engine_is_detected_in_all_cases() {
         Ok(())
     });
     let systems = systems.into_inner();
+
     let engines = MODEL_BUGS
         .into_iter()
         .chain(NETWORK_BUGS)
@@ -461,6 +462,7 @@ fn every_wrong_engine_is_detected_in_all_cases() {
             undetected.push(name);
         }
     }
+
     assert!(
         undetected.is_empty(),
         "detected by fewer than {DETECTIONS_MIN} of {SYSTEMS} systems: {undetected:?}"

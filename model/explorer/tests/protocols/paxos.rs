@@ -77,7 +77,7 @@ pub struct Vote {
 
 /// Messages between servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Step {
+pub enum PeerMessage {
     /// Phase 1a: asks not to accept older ballots.
     Prepare(Ballot),
     /// Phase 1b: promises not to accept older ballots, and reports the vote that the sender accepted last.
@@ -91,12 +91,12 @@ pub enum Step {
 }
 
 /// Messages between clients and servers.
-pub type Message = register::Message<Step>;
+pub type Message = register::Message<PeerMessage>;
 
 /// Creates a model with `servers` that decide on a value, and `clients` that each write once and read once.
 pub fn paxos(clients: usize, servers: usize, network: Network<Message>) -> RegisterModel<Server> {
-    let server = |at| Server {
-        peers: model_peers(at, servers),
+    let server = |index| Server {
+        peers: model_peers(index, servers),
     };
     register_model((0..servers).map(server), clients, network)
 }
@@ -169,7 +169,7 @@ impl Actor for Server {
                     out,
                 );
             }
-            Internal(step) => self.on_step(id, state, src, step, out),
+            Internal(message) => self.on_peer_message(id, state, src, message, out),
             _ => {}
         }
     }
@@ -180,33 +180,40 @@ impl Actor for Server {
 }
 
 impl Server {
-    fn on_step(&self, id: Id, state: &mut Cow<State>, src: Id, step: Step, out: &mut Out<Self>) {
-        match step {
-            Step::Prepare(ballot) if ballot > state.ballot => {
+    fn on_peer_message(
+        &self,
+        id: Id,
+        state: &mut Cow<State>,
+        src: Id,
+        message: PeerMessage,
+        out: &mut Out<Self>,
+    ) {
+        match message {
+            PeerMessage::Prepare(ballot) if ballot > state.ballot => {
                 state.to_mut().ballot = ballot;
-                out.send(src, Internal(Step::Promise(ballot, state.accepted)));
+                out.send(src, Internal(PeerMessage::Promise(ballot, state.accepted)));
             }
-            Step::Promise(ballot, last) if ballot == state.ballot => {
+            PeerMessage::Promise(ballot, last) if ballot == state.ballot => {
                 let state = state.to_mut();
                 state.promises.insert(src, last);
                 if self.is_majority(state.promises.len()) {
                     self.propose(id, state, out);
                 }
             }
-            Step::Accept(vote) if vote.ballot >= state.ballot => {
+            PeerMessage::Accept(vote) if vote.ballot >= state.ballot => {
                 let state = state.to_mut();
                 state.ballot = vote.ballot;
                 state.accepted = Some(vote);
-                out.send(src, Internal(Step::Accepted(vote.ballot)));
+                out.send(src, Internal(PeerMessage::Accepted(vote.ballot)));
             }
-            Step::Accepted(ballot) if ballot == state.ballot => {
+            PeerMessage::Accepted(ballot) if ballot == state.ballot => {
                 let state = state.to_mut();
                 state.accepts.insert(src);
                 if self.is_majority(state.accepts.len()) {
                     self.decide(state, out);
                 }
             }
-            Step::Decided(vote) => {
+            PeerMessage::Decided(vote) => {
                 let state = state.to_mut();
                 state.ballot = vote.ballot;
                 state.accepted = Some(vote);
@@ -225,7 +232,7 @@ impl Server {
         };
         state.promises = BTreeMap::from([(id, state.accepted)]);
         state.accepts = BTreeSet::new();
-        out.broadcast(&self.peers, &Internal(Step::Prepare(state.ballot)));
+        out.broadcast(&self.peers, &Internal(PeerMessage::Prepare(state.ballot)));
     }
 
     /// Starts phase 2, and adds the leader's own vote.
@@ -243,7 +250,7 @@ impl Server {
         state.proposal = Some(proposal);
         state.accepted = Some(vote);
         state.accepts.insert(id);
-        out.broadcast(&self.peers, &Internal(Step::Accept(vote)));
+        out.broadcast(&self.peers, &Internal(PeerMessage::Accept(vote)));
     }
 
     /// Announces the decision to all servers and to the client.
@@ -252,7 +259,7 @@ impl Server {
         state.is_decided = true;
         out.broadcast(
             &self.peers,
-            &Internal(Step::Decided(Vote {
+            &Internal(PeerMessage::Decided(Vote {
                 ballot: state.ballot,
                 proposal,
             })),
@@ -294,14 +301,16 @@ impl Rewrite<Id> for Vote {
     }
 }
 
-impl Rewrite<Id> for Step {
+impl Rewrite<Id> for PeerMessage {
     fn rewrite<S>(&self, plan: &RewritePlan<Id, S>) -> Self {
         match self {
-            Step::Prepare(ballot) => Step::Prepare(ballot.rewrite(plan)),
-            Step::Promise(ballot, last) => Step::Promise(ballot.rewrite(plan), last.rewrite(plan)),
-            Step::Accept(vote) => Step::Accept(vote.rewrite(plan)),
-            Step::Accepted(ballot) => Step::Accepted(ballot.rewrite(plan)),
-            Step::Decided(vote) => Step::Decided(vote.rewrite(plan)),
+            PeerMessage::Prepare(ballot) => PeerMessage::Prepare(ballot.rewrite(plan)),
+            PeerMessage::Promise(ballot, last) => {
+                PeerMessage::Promise(ballot.rewrite(plan), last.rewrite(plan))
+            }
+            PeerMessage::Accept(vote) => PeerMessage::Accept(vote.rewrite(plan)),
+            PeerMessage::Accepted(ballot) => PeerMessage::Accepted(ballot.rewrite(plan)),
+            PeerMessage::Decided(vote) => PeerMessage::Decided(vote.rewrite(plan)),
         }
     }
 }

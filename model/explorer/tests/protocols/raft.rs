@@ -177,8 +177,8 @@ pub enum Timer {
 /// Creates a model with this many servers. A minority of them may be down at any time.
 pub fn raft(servers: usize, network: Network<Message>) -> ActorModel<Server> {
     ActorModel::new((), ())
-        .actors((0..servers).map(|at| Server {
-            peers: model_peers(at, servers),
+        .actors((0..servers).map(|index| Server {
+            peers: model_peers(index, servers),
         }))
         .init_network(network)
         .max_crashes(servers.saturating_sub(1) / 2)
@@ -241,6 +241,7 @@ impl System for Annotated {
                 move |(_, a): (Id, &State), (_, b): (Id, &State)| holds(a, b),
             ))
         };
+
         vec![
             property(
                 Expectation::Sometimes,
@@ -405,9 +406,9 @@ impl Server {
 
     fn replicate(&self, state: &State, out: &mut Out<Self>) {
         if state.role == Role::Leader {
-            self.peers
-                .iter()
-                .for_each(|&peer| replicate_to(state, peer, out));
+            for &peer in &self.peers {
+                replicate_to(state, peer, out);
+            }
         }
     }
 }
@@ -432,6 +433,7 @@ fn on_vote_request(state: &mut State, request: VoteRequest, out: &mut Out<Server
     if request.term > state.term {
         state.follow(request.term);
     }
+
     let is_up_to_date =
         (request.last_term, request.log_length) >= (state.last_term(), state.log.len());
     let is_free = state
@@ -441,6 +443,7 @@ fn on_vote_request(state: &mut State, request: VoteRequest, out: &mut Out<Server
     if granted {
         state.voted_for = Some(request.candidate);
     }
+
     let response = VoteResponse {
         voter: state.id,
         term: state.term,
@@ -458,11 +461,13 @@ fn on_log_request(state: &mut State, request: &LogRequest, out: &mut Out<Server>
         state.leader = Some(request.leader);
         out.set_timer(Timer::Election, model_timeout());
     }
+
     let success =
         request.term == state.term && state.holds(request.prefix_length, request.prefix_term);
     if success {
         state.append(request);
     }
+
     let acked = if success {
         request.prefix_length + request.suffix.len()
     } else {
@@ -542,12 +547,15 @@ impl State {
     }
 
     fn append(&mut self, request: &LogRequest) {
-        let (prefix, suffix) = (request.prefix_length, &request.suffix);
+        let prefix = request.prefix_length;
+        let suffix = &request.suffix;
+
         // If the last common entry has the same term in both logs, all entries before it are equal (Log Matching).
         let shared = suffix.len().min(self.log.len() - prefix);
         if shared > 0 && self.log[prefix + shared - 1].term != suffix[shared - 1].term {
             self.log.truncate(prefix);
         }
+
         let held = self.log.len() - prefix;
         self.log.extend(suffix.iter().skip(held));
         self.deliver(request.commit_length);
@@ -590,8 +598,8 @@ impl PerServer {
 impl Rewrite<Id> for PerServer {
     fn rewrite<S>(&self, plan: &RewritePlan<Id, S>) -> Self {
         let mut renamed = PerServer(vec![0; self.0.len()]);
-        for (at, length) in self.0.iter().enumerate() {
-            *renamed.of(Id::from(at).rewrite(plan)) = *length;
+        for (index, length) in self.0.iter().enumerate() {
+            *renamed.of(Id::from(index).rewrite(plan)) = *length;
         }
         renamed
     }

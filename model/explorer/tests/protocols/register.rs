@@ -53,6 +53,7 @@ where
         put_count: 1,
         server_count,
     };
+
     ActorModel::new((), LinearizabilityTester::new(Register(Value::default())))
         .actors(servers)
         .actors(repeat_with(client).take(clients))

@@ -34,7 +34,7 @@ pub struct Complete<M>(pub M);
 pub struct CompleteState<A: Actor, H>(pub ActorModelState<A, H>);
 
 /// Function that evaluates one property. stateright requires a plain function pointer.
-type Judge<A, C, H> = fn(&Complete<ActorModel<A, C, H>>, &CompleteState<A, H>) -> bool;
+type Condition<A, C, H> = fn(&Complete<ActorModel<A, C, H>>, &CompleteState<A, H>) -> bool;
 
 impl<A, C, H> Complete<ActorModel<A, C, H>>
 where
@@ -43,15 +43,15 @@ where
     A::Timer: Ord,
     H: Clone + fmt::Debug + Hash + PartialEq,
 {
-    fn judge<const AT: usize>(&self, state: &CompleteState<A, H>) -> bool {
-        (self.0.properties[AT].condition)(&self.0, &state.0)
+    fn condition<const INDEX: usize>(&self, state: &CompleteState<A, H>) -> bool {
+        (self.0.properties[INDEX].condition)(&self.0, &state.0)
     }
 
-    fn judges() -> [Judge<A, C, H>; PROPERTIES_MAX] {
-        macro_rules! at {
-            ($($at:literal)*) => { [$(Self::judge::<$at>),*] };
+    fn conditions() -> [Condition<A, C, H>; PROPERTIES_MAX] {
+        macro_rules! with_indexes {
+            ($($index:literal)*) => { [$(Self::condition::<$index>),*] };
         }
-        at!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15)
+        with_indexes!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15)
     }
 }
 
@@ -103,12 +103,12 @@ where
             all.len() <= PROPERTIES_MAX,
             "`Complete` supports at most {PROPERTIES_MAX} properties"
         );
-        let judged = |(property, condition): (&Property<_>, _)| Property {
+        let wrap = |(property, condition): (&Property<_>, _)| Property {
             expectation: property.expectation.clone(),
             name: property.name,
             condition,
         };
-        all.iter().zip(Self::judges()).map(judged).collect()
+        all.iter().zip(Self::conditions()).map(wrap).collect()
     }
 
     fn within_boundary(&self, state: &Self::State) -> bool {
@@ -149,6 +149,7 @@ impl<A: Actor, H: Hash> Hash for CompleteState<A, H> {
             history,
             actor_storages,
         } = &self.0;
+
         actor_states.hash(hasher);
         history.hash(hasher);
         hasher.write_usize(timers_set.len());

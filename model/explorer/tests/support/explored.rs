@@ -124,31 +124,22 @@ fn steps(case: Case) -> Option<u32> {
 }
 
 fn assert_counts<S: System>(report: &Report<S>, case: Case, setting: Setting) {
-    let counts = (
-        report.progress.states,
-        report.progress.generated,
-        report.depth + 1,
-    );
-    let expected = (
-        case.count.0 as u64,
-        case.count.1 as u64,
-        u32::try_from(case.count.2).unwrap(),
-    );
-    assert_eq!(counts, expected, "{setting:?}");
+    let (states, generated, depth) = case.count;
+    assert_eq!(report.progress.states, states as u64, "{setting:?}");
+    assert_eq!(report.progress.generated, generated as u64, "{setting:?}");
+    assert_eq!(report.depth as usize + 1, depth, "{setting:?}");
+
     // All models with a limit here have more states beyond it.
     assert_eq!(
         report.limit,
         case.within.map(|_| Limit::Depth),
         "{setting:?}"
     );
-    let sums = report.levels.iter().fold((0, 0), |sums, level| {
-        (sums.0 + level.states, sums.1 + level.generated)
-    });
-    assert_eq!(
-        sums,
-        (expected.0, expected.1),
-        "{setting:?}: level by level"
-    );
+
+    let states_by_level: u64 = report.levels.iter().map(|level| level.states).sum();
+    let generated_by_level: u64 = report.levels.iter().map(|level| level.generated).sum();
+    assert_eq!(states_by_level, states as u64, "{setting:?}");
+    assert_eq!(generated_by_level, generated as u64, "{setting:?}");
 }
 
 /// Returns stateright's discoveries, with the lengths of their paths.
@@ -181,26 +172,24 @@ fn in_parts<S: System>(system: &S, case: Case, mode: Mode) -> Report<S> {
     );
     let directory: PathBuf = std::env::temp_dir().join(name);
     let part = (case.count.0 as u64 / 3).max(2);
+
     let mut report = None;
     for parts in 0..4 {
         let setting = Setting {
             mode,
             threads: 1 + parts % 3,
         };
-        let explorer =
-            configure(system, case, setting).checkpoint(&directory, Duration::from_secs(60));
-        let explorer = explorer.model_id(());
-        let explorer = if parts == 0 {
-            explorer
-        } else {
-            explorer.resume(&directory)
-        };
+        let mut explorer = configure(system, case, setting)
+            .checkpoint(&directory, Duration::from_secs(60))
+            .model_id(());
+        if parts > 0 {
+            explorer = explorer.resume(&directory);
+        }
         // The last part has no limit.
-        let explorer = if parts == 3 {
-            explorer
-        } else {
-            explorer.max_states(part * (parts as u64 + 1))
-        };
+        if parts < 3 {
+            explorer = explorer.max_states(part * (parts as u64 + 1));
+        }
+
         let run = explorer.run().expect("a part");
         let is_complete = run.limit != Some(Limit::States);
         report = Some(run);
@@ -208,6 +197,7 @@ fn in_parts<S: System>(system: &S, case: Case, mode: Mode) -> Report<S> {
             break;
         }
     }
+
     let _ = std::fs::remove_dir_all(&directory);
     report.expect("a part")
 }
@@ -231,6 +221,7 @@ where
             "{case:?}: {setting:?}"
         );
     };
+
     for setting in settings(case.count.0) {
         compare(
             &configure(&model, case, setting)
@@ -244,13 +235,15 @@ where
             compare(&in_parts(&model, case, mode), Setting { mode, threads: 0 });
         }
     }
+
     if let Some(mut naive) = naive {
         // stateright does not check the states at the limit.
         naive
             .found
-            .retain(|_, &mut setting| steps(case).is_none_or(|bound| setting < bound as usize));
+            .retain(|_, &mut length| steps(case).is_none_or(|bound| length < bound as usize));
         let found = found_by_stateright(Complete(model), case.within);
         assert!(found.keys().eq(naive.found.keys()), "{case:?}: {found:?}");
+
         // stateright reports the last path that it finds, which may be longer.
         let longer = found
             .values()
@@ -263,11 +256,13 @@ where
 /// Explores a model with two threads, and prints the time and memory. Only counts are compared, and the model must
 /// have no boundary.
 pub fn compare_counts<S: System>(case: Case, model: S, mode: Mode) {
-    let (model, setting) = (WithoutProperties(model), Setting { mode, threads: 2 });
+    let model = WithoutProperties(model);
+    let setting = Setting { mode, threads: 2 };
     let report = configure(&model, case, setting)
         .run()
         .expect("an exploration");
     assert_counts(&report, case, setting);
+
     let progress = &report.progress;
     println!(
         "{case:?}, {setting:?}: {:.1} s, {} states/s, {} MB in tables",

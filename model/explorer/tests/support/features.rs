@@ -6,7 +6,7 @@ use stateright::Model;
 use stateright::actor::{ActorModelAction as Action, Command, Envelope, Network};
 
 use super::random_system::{History, STATES_MAX, System, TableModel, TableModelState};
-use super::step::{Response, Step};
+use super::step::{Response, Transition};
 use super::walk::walk_by;
 
 /// Returns the names of all features.
@@ -30,10 +30,11 @@ pub fn occurring_features(system: &System) -> BTreeSet<&'static str> {
         .filter(|(_, occurs)| occurs(&model, &start))
         .map(|(name, _)| *name)
         .collect();
+
     let mut missing: Vec<_> = steps().collect();
     let walked = walk_by(&model, STATES_MAX, |from, action| {
         let next = model.next_state(from, action.clone());
-        let step = Step::of(&model, from, &action, next.as_ref());
+        let step = Transition::of(&model, from, &action, next.as_ref());
         found.extend(
             missing
                 .extract_if(.., |(_, occurs)| occurs(&step))
@@ -54,7 +55,7 @@ fn steps() -> impl Iterator<Item = Feature> {
 }
 
 /// A feature of a transition.
-type Feature = (&'static str, fn(&Step<'_>) -> bool);
+type Feature = (&'static str, fn(&Transition<'_>) -> bool);
 
 /// A feature of an initial state.
 type Start = (&'static str, fn(&TableModel, &TableModelState) -> bool);
@@ -84,9 +85,8 @@ const STARTS: [Start; 6] = [
         |_, start| matches!(start.network, Network::UnorderedDuplicating(_, Some(_))),
     ),
     ("two actors have the same initial state", |model, start| {
-        let same = |one: usize, other: usize| start.actor_states[one] == start.actor_states[other];
-        let count = model.actors.len();
-        (0..count).any(|one| (0..one).any(|other| same(one, other)))
+        let states = &start.actor_states;
+        (0..model.actors.len()).any(|actor| states[..actor].contains(&states[actor]))
     }),
 ];
 

@@ -52,8 +52,8 @@ pub fn lottery(
     network: Network<Message>,
 ) -> ActorModel<Player, (), History> {
     ActorModel::new((), History::new())
-        .actors((0..players).map(|at| Player {
-            peers: model_peers(at, players),
+        .actors((0..players).map(|index| Player {
+            peers: model_peers(index, players),
             favours_low,
         }))
         .init_network(network)

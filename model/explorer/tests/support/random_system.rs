@@ -1,8 +1,8 @@
 //! Small random systems of actors that use every feature of stateright's [`ActorModel`]. Explorers must agree with
 //! stateright on them.
 //!
-//! Each actor is a table of rules ([`Table`]). So a system can be printed as its own source code, shrinks rule by
-//! rule, and runs fast. [`systems`] generates random systems, [`for_each_system`] the same ones in every run.
+//! Each actor is a table of handlers ([`Table`]). So a system can be printed as its own source code, shrinks handler by
+//! handler, and runs fast. [`systems`] generates random systems, [`for_each_system`] the same ones in every run.
 //!
 //! Some cases are easy to get wrong: handlers that call `to_mut` but change nothing; timers that renew themselves
 //! once (stateright ignores that) or twice (it does not); a message sent twice; a choice offered twice; a history
@@ -24,7 +24,7 @@ pub use history::{History, Recorder, Recording};
 pub use properties::PROPERTIES;
 #[allow(unused_imports, reason = "the documentation links to `systems`")]
 pub use strategy::{for_each_system, systems};
-pub use table::{Effect, Next, Rule, Start, Table, TableActor, Trigger};
+pub use table::{Effect, Handler, Next, Start, Table, TableActor, Trigger};
 
 use super::walk::{Counts, TooLarge, walk};
 
@@ -59,7 +59,7 @@ pub const STATES_MIN: usize = 20;
 /// A system of one to three actors, from which a [`TableModel`] is built.
 #[derive(Clone, Debug)]
 pub struct System {
-    /// Rules of each actor.
+    /// Handlers of each actor.
     pub tables: Vec<Table>,
     /// Kind of network.
     pub network: NetworkKind,
@@ -133,7 +133,7 @@ impl System {
     /// Builds the model.
     pub fn model(&self) -> TableModel {
         let actors = self.tables.len();
-        let boundary = self.cfg.boundary.is_some();
+        let has_boundary = self.cfg.boundary.is_some();
         let mut model = ActorModel::new(self.cfg.clone(), History::default())
             .actors(self.tables.iter().map(|table| TableActor {
                 table: table.clone(),
@@ -146,7 +146,8 @@ impl System {
                 LossyNetwork::No
             })
             .max_crashes(self.max_crashes);
-        if boundary {
+
+        if has_boundary {
             model = model.within_boundary(properties::within_boundary);
         }
         if self.cfg.record_in.is_some() {
@@ -163,6 +164,7 @@ impl System {
                     .and_then(|recorder| recorder.record(history, envelope, 100))
             });
         }
+
         let chosen = |name| name == PROPERTIES[0].1 || self.properties.contains(&name);
         for (expectation, name, condition) in PROPERTIES {
             if chosen(name) {

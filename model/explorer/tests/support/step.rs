@@ -15,7 +15,7 @@ pub type TableAction = Action<u8, u8, u8>;
 pub type TableCommand = Command<u8, u8, u8, u8>;
 
 /// An attempted transition.
-pub struct Step<'a> {
+pub struct Transition<'a> {
     /// The model.
     pub model: &'a TableModel,
     /// State before the transition.
@@ -40,17 +40,17 @@ pub struct Response {
     pub commands: Vec<TableCommand>,
 }
 
-impl<'a> Step<'a> {
+impl<'a> Transition<'a> {
     /// Creates the transition from `from` to `next`.
     pub fn of(
         model: &'a TableModel,
         from: &'a TableModelState,
         action: &'a TableAction,
         next: Option<&'a TableModelState>,
-    ) -> Step<'a> {
+    ) -> Transition<'a> {
         let response = Response::of(model, from, action);
         let inside = next.is_some_and(|next| Model::within_boundary(model, next));
-        Step {
+        Transition {
             model,
             from,
             action,
@@ -174,9 +174,13 @@ impl<'a> Step<'a> {
     /// Returns whether the actor offers a choice for which `test` holds. Its arguments are the alternatives, and
     /// whether the key was pending.
     pub fn offers(&self, test: fn(&[u8], bool) -> bool) -> bool {
-        let Some((response, _)) = self.response.as_ref().zip(self.taken()) else {
+        let Some(response) = &self.response else {
             return false;
         };
+        if self.taken().is_none() {
+            return false;
+        }
+
         let pending = &self.from.random_choices[usize::from(response.id)].map;
         let chosen = |key: &String| matches!(self.action, Action::SelectRandom { key: taken, .. } if taken == key);
         response.commands.iter().any(|command| match command {
@@ -227,24 +231,28 @@ impl Response {
         else {
             return None;
         };
+
         let index = usize::from(id);
         let actor = &model.actors[index];
-        let mut now = Cow::Borrowed(&*state.actor_states[index]);
+        let mut after = Cow::Borrowed(&*state.actor_states[index]);
         let mut out: Out<TableActor> = Out::new();
         match action {
             Action::Deliver { src, msg, .. } if !state.crashed[index] => {
-                actor.on_msg(id, &mut now, *src, *msg, &mut out);
+                actor.on_msg(id, &mut after, *src, *msg, &mut out);
             }
-            Action::Timeout(_, timer) => actor.on_timeout(id, &mut now, timer, &mut out),
-            Action::SelectRandom { random, .. } => actor.on_random(id, &mut now, random, &mut out),
+            Action::Timeout(_, timer) => actor.on_timeout(id, &mut after, timer, &mut out),
+            Action::SelectRandom { random, .. } => {
+                actor.on_random(id, &mut after, random, &mut out);
+            }
             Action::Recover(_) => {
-                now = Cow::Owned(actor.on_start(id, &state.actor_storages[index], &mut out));
+                after = Cow::Owned(actor.on_start(id, &state.actor_storages[index], &mut out));
             }
             _ => return None,
         }
+
         Some(Response {
             id,
-            calls_to_mut: matches!(now, Cow::Owned(_)),
+            calls_to_mut: matches!(after, Cow::Owned(_)),
             commands: out.into_iter().collect(),
         })
     }

@@ -45,6 +45,7 @@ pub fn survey<S: System<History: PartialEq>>(system: &S, depth_max: Option<u32>)
         coverage: vec![(0, 0, None); system.kinds().len()],
         ..Survey::default()
     };
+
     let mut seen = HashSet::new();
     let first = model
         .init_states()
@@ -53,6 +54,7 @@ pub fn survey<S: System<History: PartialEq>>(system: &S, depth_max: Option<u32>)
     let mut level: Vec<_> = first.map(Rc::new).collect();
     seen.extend(level.iter().cloned().map(Whole));
     let mut generated = level.len() as u64;
+
     for depth in 0.. {
         if generated > 0 {
             survey.levels.push((level.len() as u64, generated));
@@ -63,13 +65,14 @@ pub fn survey<S: System<History: PartialEq>>(system: &S, depth_max: Option<u32>)
         if level.is_empty() || depth_max == Some(depth) {
             break;
         }
+
         generated = 0;
         let mut next_level = Vec::new();
         for state in std::mem::take(&mut level) {
             let mut actions = Vec::new();
             model.actions(&state, &mut actions);
             for action in actions {
-                let covered = &mut survey.coverage[system.kind(&action)];
+                let (enabled, taken, first_depth) = &mut survey.coverage[system.kind(&action)];
                 let next = model.next_state(&state, action);
                 if next
                     .as_ref()
@@ -77,12 +80,13 @@ pub fn survey<S: System<History: PartialEq>>(system: &S, depth_max: Option<u32>)
                 {
                     continue;
                 }
-                covered.0 += 1;
+
+                *enabled += 1;
                 let Some(next) = next.map(Rc::new) else {
                     continue;
                 };
-                covered.1 += 1;
-                covered.2.get_or_insert(depth + 1);
+                *taken += 1;
+                first_depth.get_or_insert(depth + 1);
                 generated += 1;
                 if seen.insert(Whole(Rc::clone(&next))) {
                     next_level.push(next);

@@ -57,6 +57,7 @@ where
     let mut counts = Counts::default();
     let mut seen = HashSet::new();
     let mut pending = VecDeque::new();
+
     let mut reach = |state: M::State, depth: usize, pending: &mut VecDeque<_>| {
         if !model.within_boundary(&state) {
             return Ok(());
@@ -74,6 +75,7 @@ where
             Ok(())
         }
     };
+
     for state in model.init_states() {
         reach(state, 1, &mut pending)?;
     }

@@ -1,9 +1,9 @@
-//! A compact notation for systems. With `{:#?}`, each rule is one line:
+//! A compact notation for systems. With `{:#?}`, each handler is one line:
 //! `m1 from me+1 at 2: become 0; m2 to missing, set t0`.
 
 use std::fmt::{self, Debug, Formatter};
 
-use super::{Effect, Next, Peer, Rule, Sent, Start, Trigger};
+use super::{Effect, Handler, Next, Peer, Sent, Start, Trigger};
 
 impl Debug for Peer {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
@@ -28,7 +28,7 @@ impl Debug for Start {
     }
 }
 
-impl Debug for Rule {
+impl Debug for Handler {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         write!(f, "{:?}", self.on)?;
         if let Some(value) = self.value {

@@ -9,9 +9,9 @@ use proptest::strategy::{NewTree, ValueTree};
 use proptest::test_runner::{RngAlgorithm, TestCaseResult, TestError, TestRng, TestRunner};
 
 use super::{
-    Boundary, CHOICES, Cfg, Effect, KEYS, MESSAGES, NetworkKind, Next, PROPERTIES, Peer, Recorder,
-    Recording, Rule, SAVED, STATES_MAX, STATES_MIN, Sent, Start, System, TIMERS, Table, Trigger,
-    VALUES,
+    Boundary, CHOICES, Cfg, Effect, Handler, KEYS, MESSAGES, NetworkKind, Next, PROPERTIES, Peer,
+    Recorder, Recording, SAVED, STATES_MAX, STATES_MIN, Sent, Start, System, TIMERS, Table,
+    Trigger, VALUES,
 };
 
 /// Checks the same `cases` systems in every run.
@@ -69,6 +69,7 @@ fn any_systems() -> impl Strategy<Value = System> {
         Just(NetworkKind::Ordered)
     ];
     let shape = (network, any::<bool>(), 0..=2_usize);
+
     (
         vec(table(), 1..=3),
         shape,
@@ -127,15 +128,15 @@ fn peer() -> impl Strategy<Value = Peer> {
 }
 
 fn table() -> impl Strategy<Value = Table> {
-    ([start(), start(), start()], vec(rule(), 0..=12))
-        .prop_map(|(starts, rules)| Table { starts, rules })
+    ([start(), start(), start()], vec(handler(), 0..=12))
+        .prop_map(|(starts, handlers)| Table { starts, handlers })
 }
 
 fn start() -> impl Strategy<Value = Start> {
     (0..VALUES, vec(effect(), 0..=3)).prop_map(|(value, effects)| Start { value, effects })
 }
 
-fn rule() -> impl Strategy<Value = Rule> {
+fn handler() -> impl Strategy<Value = Handler> {
     let message = (0..MESSAGES, option::weighted(0.2, peer()))
         .prop_map(|(msg, from)| Trigger::Message { msg, from });
     let on = prop_oneof![
@@ -144,7 +145,7 @@ fn rule() -> impl Strategy<Value = Rule> {
         1 => (0..TIMERS).prop_map(Trigger::Timeout),
     ];
     let reacting = (on, option::weighted(0.4, 0..VALUES), reaction()).prop_map(
-        |(on, value, (next, effects))| Rule {
+        |(on, value, (next, effects))| Handler {
             on,
             value,
             next,
@@ -178,7 +179,7 @@ fn reaction() -> impl Strategy<Value = (Next, Vec<Effect>)> {
 
 /// Generates a timer that is set again when it fires. stateright ignores the timeout if nothing else happens, and the
 /// timer is set only once.
-fn renewal() -> impl Strategy<Value = Rule> {
+fn renewal() -> impl Strategy<Value = Handler> {
     let next = prop_oneof![3 => Just(Next::Keep), 1 => Just(Next::Touch)];
     (
         0..TIMERS,
@@ -186,7 +187,7 @@ fn renewal() -> impl Strategy<Value = Rule> {
         next,
         1..=2_usize,
     )
-        .prop_map(|(timer, value, next, times)| Rule {
+        .prop_map(|(timer, value, next, times)| Handler {
             on: Trigger::Timeout(timer),
             value,
             next,

@@ -1,4 +1,4 @@
-//! Actors that follow a table of rules.
+//! Actors that follow a table of handlers.
 
 use std::borrow::Cow;
 
@@ -6,13 +6,13 @@ use stateright::actor::{Actor, Id, Out, model_timeout};
 
 use super::{NOTES_MAX, Peer, SAVED};
 
-/// The rules of an actor.
+/// The handlers of an actor.
 #[derive(Clone, Debug)]
 pub struct Table {
     /// Start with nothing saved, with 0 saved, and with 1 saved.
     pub starts: [Start; 1 + SAVED as usize],
-    /// Rules for events. The first one that matches is applied.
-    pub rules: Vec<Rule>,
+    /// Handlers for events. The first one that matches is applied.
+    pub handlers: Vec<Handler>,
 }
 
 /// The start of an actor.
@@ -24,12 +24,12 @@ pub struct Start {
     pub effects: Vec<Effect>,
 }
 
-/// A rule for an event.
+/// A handler for an event.
 #[derive(Clone)]
-pub struct Rule {
-    /// Event that the rule matches.
+pub struct Handler {
+    /// Event that the handler matches.
     pub on: Trigger,
-    /// Value of the actor that the rule matches, or `None` for any.
+    /// Value of the actor that the handler matches, or `None` for any.
     pub value: Option<u8>,
     /// Next state.
     pub next: Next,
@@ -53,7 +53,7 @@ pub enum Trigger {
     Random(u8),
 }
 
-/// Effect of a rule on the actor's state.
+/// Effect of a handler on the actor's state.
 #[derive(Clone, Copy)]
 pub enum Next {
     /// Leaves the state borrowed.
@@ -94,7 +94,7 @@ pub enum Effect {
 /// State of a [`TableActor`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct TableState {
-    /// Value that rules can match.
+    /// Value that handlers can match.
     pub value: u8,
     /// Codes of the last events, oldest first.
     pub notes: Vec<u8>,
@@ -110,7 +110,7 @@ pub struct TableActor {
 }
 
 impl TableActor {
-    /// Applies the first rule that matches `event`.
+    /// Applies the first handler that matches `event`.
     fn react(
         &self,
         id: Id,
@@ -118,14 +118,15 @@ impl TableActor {
         event: &Event,
         out: &mut Out<TableActor>,
     ) {
-        let matches = |rule: &&Rule| {
-            event.triggers(rule.on, id, self.actors)
-                && rule.value.is_none_or(|value| value == state.value)
+        let matches = |handler: &&Handler| {
+            event.triggers(handler.on, id, self.actors)
+                && handler.value.is_none_or(|value| value == state.value)
         };
-        let Some(rule) = self.table.rules.iter().find(matches) else {
+        let Some(handler) = self.table.handlers.iter().find(matches) else {
             return;
         };
-        match rule.next {
+
+        match handler.next {
             Next::Keep => {}
             Next::Touch => {
                 state.to_mut();
@@ -139,7 +140,7 @@ impl TableActor {
                 }
             }
         }
-        self.issue(id, &rule.effects, out);
+        self.issue(id, &handler.effects, out);
     }
 
     fn issue(&self, id: Id, effects: &[Effect], out: &mut Out<TableActor>) {
@@ -149,7 +150,7 @@ impl TableActor {
                 Effect::SetTimer(timer) => out.set_timer(*timer, model_timeout()),
                 Effect::CancelTimer(timer) => out.cancel_timer(*timer),
                 Effect::Choose { key, among } => {
-                    out.choose_random(format!("key {key}"), among.clone())
+                    out.choose_random(format!("key {key}"), among.clone());
                 }
                 Effect::Save(saved) => out.save(*saved),
             }
@@ -165,7 +166,8 @@ impl Actor for TableActor {
     type Storage = u8;
 
     fn on_start(&self, id: Id, storage: &Option<u8>, out: &mut Out<Self>) -> TableState {
-        let start = &self.table.starts[storage.map_or(0, |saved| 1 + usize::from(saved))];
+        let index = storage.map_or(0, |saved| 1 + usize::from(saved));
+        let start = &self.table.starts[index];
         self.issue(id, &start.effects, out);
         TableState {
             value: start.value,

@@ -39,7 +39,10 @@ use raftlab_node::event::{Event, EventKind};
 use raftlab_node::journal;
 use raftlab_node::operation::Outcome;
 use raftlab_node::role::Role;
-use raftlab_runner::backend::{Backend, JoinMode, LogRepair, Pending, Process, Request};
+use raftlab_runner::backend::{
+    Backend, FaultInjector, JoinMode, KnownDifferences, Lifecycle, LogRepair, Monitor, Pending,
+    Process, Request, Workload,
+};
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::play::procedures::only_simulated;
 use raftlab_runner::record::{Fact, Samples};
@@ -339,11 +342,7 @@ impl ManagedServer {
     }
 }
 
-impl<S: System> Backend for Processes<S> {
-    fn take_turn(&self) -> Pending<'_, Box<dyn Send + '_>> {
-        Box::pin(async { Box::new(self.turn.lock().await) as Box<dyn Send> })
-    }
-
+impl<S: System> KnownDifferences for Processes<S> {
     fn explain(&self, expected: &Expected) -> Option<String> {
         S::explain(self, expected)
     }
@@ -357,7 +356,9 @@ impl<S: System> Backend for Processes<S> {
             "{system} has random election timeouts, and votes can split (§5.2)"
         ))
     }
+}
 
+impl<S: System> Lifecycle for Processes<S> {
     fn adds_before_start(&self) -> bool {
         S::ADDS_BEFORE_START
     }
@@ -481,11 +482,19 @@ impl<S: System> Backend for Processes<S> {
             }
         })
     }
+}
+
+impl<S: System> FaultInjector for Processes<S> {
+    fn take_turn(&self) -> Pending<'_, Box<dyn Send + '_>> {
+        Box::pin(async { Box::new(self.turn.lock().await) as Box<dyn Send> })
+    }
 
     fn inject(&self, injection: Injection) -> Pending<'_, Result<Option<String>, Failure>> {
         Box::pin(inject::inject(self, injection))
     }
+}
 
+impl<S: System> Monitor for Processes<S> {
     fn status(&self, server: NodeId, timeout: Duration) -> Pending<'_, Option<StatusDocument>> {
         Box::pin(async move {
             let mut connection = self.connect(server).ok()?;
@@ -554,7 +563,9 @@ impl<S: System> Backend for Processes<S> {
     fn read<'a>(&'a self, server: NodeId, key: &'a str) -> Pending<'a, Option<Option<String>>> {
         Box::pin(S::read(self, server, key))
     }
+}
 
+impl<S: System> Workload for Processes<S> {
     fn submit(&self, name: &str, request: Request) -> Result<(), Failure> {
         clients::submit(self, name, request)
     }
@@ -588,7 +599,9 @@ impl<S: System> Backend for Processes<S> {
         (mode != "index")
             .then(|| format!("{system} has no --read-mode {mode}: its reads always ask a majority"))
     }
+}
 
+impl<S: System> Backend for Processes<S> {
     fn sleep(&self, time: Duration) -> Pending<'_, ()> {
         Box::pin(tokio::time::sleep(time))
     }

@@ -2,6 +2,16 @@
 //!
 //! [`simulated`](crate::simulated) runs them in virtual time, and `raftlab-live` runs real servers on this machine:
 //! raftlab's own, or those of another system. A run never asks which one it has.
+//!
+//! A [`Backend`] consists of one trait for each kind of caller:
+//!
+//! | trait | used to |
+//! |---|---|
+//! | [`Lifecycle`] | set up the cluster, and start and stop its servers |
+//! | [`FaultInjector`] | inject faults, and carry out an operator's procedures |
+//! | [`Monitor`] | decide expectations, and show the status |
+//! | [`Workload`] | send requests, change the membership, and run loads |
+//! | [`KnownDifferences`] | excuse an expectation that another system does not meet |
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -94,15 +104,8 @@ pub trait Operator: Sync {
     fn carry_out(&self, procedure: &Procedure) -> Result<(), Failure>;
 }
 
-/// A replicated system under test.
-///
-/// What it observes it writes to the [`Recording`](crate::recording::Recording) of the run.
-pub trait Backend: fmt::Debug + Send + Sync {
-    /// Waits until no other fault is being injected or repaired. The turn lasts until the result is dropped.
-    fn take_turn(&self) -> Pending<'_, Box<dyn Send + '_>> {
-        ready(Box::new(()) as Box<dyn Send>)
-    }
-
+/// The ways in which another system is known to differ from raftlab, so that an unmet expectation is not a failure.
+pub trait KnownDifferences {
     /// Returns why this system does not meet an expectation now, if it is known to behave differently from raftlab.
     fn explain(&self, _: &Expected) -> Option<String> {
         None
@@ -113,12 +116,10 @@ pub trait Backend: fmt::Debug + Send + Sync {
     fn explain_delay(&self, _: &Expected) -> Option<String> {
         None
     }
+}
 
-    /// Returns the operator of this system, if it has one.
-    fn operator(&self) -> Option<&dyn Operator> {
-        None
-    }
-
+/// Adds, configures, starts and stops servers.
+pub trait Lifecycle {
     /// Returns whether a server must be a member of the cluster before its first start.
     fn adds_before_start(&self) -> bool {
         false
@@ -166,6 +167,14 @@ pub trait Backend: fmt::Debug + Send + Sync {
 
     /// Stops a server. Returns whether it stopped in an orderly way; if not, it was killed.
     fn stop(&self, server: NodeId) -> Pending<'_, bool>;
+}
+
+/// Injects and repairs faults.
+pub trait FaultInjector {
+    /// Waits until no other fault is being injected or repaired. The turn lasts until the result is dropped.
+    fn take_turn(&self) -> Pending<'_, Box<dyn Send + '_>> {
+        ready(Box::new(()) as Box<dyn Send>)
+    }
 
     /// Injects a fault, or removes all faults. Returns details for people, if there are any, such as which byte was
     /// damaged.
@@ -175,6 +184,14 @@ pub trait Backend: fmt::Debug + Send + Sync {
     /// If the fault had no effect, or this system cannot have it.
     fn inject(&self, injection: Injection) -> Pending<'_, Result<Option<String>, Failure>>;
 
+    /// Returns the operator of this system, if it has one.
+    fn operator(&self) -> Option<&dyn Operator> {
+        None
+    }
+}
+
+/// Looks at servers without changing them.
+pub trait Monitor {
     /// Returns the status of a server, if it answers in time.
     fn status(&self, server: NodeId, timeout: Duration) -> Pending<'_, Option<StatusDocument>>;
 
@@ -206,6 +223,20 @@ pub trait Backend: fmt::Debug + Send + Sync {
     /// answer, the inner one that the key does not exist.
     fn read<'a>(&'a self, server: NodeId, key: &'a str) -> Pending<'a, Option<Option<String>>>;
 
+    /// Returns the work of a server so far. `None` for real servers: their counters also include the messages of reads that
+    /// are still in progress.
+    fn work(&self, _: NodeId) -> Option<Work> {
+        None
+    }
+
+    /// Returns how many requests the servers have handled, by their names in the API. Only the simulator counts them.
+    fn operations(&self) -> BTreeMap<&'static str, u64> {
+        BTreeMap::new()
+    }
+}
+
+/// Sends the requests of clients: single ones, and loads.
+pub trait Workload {
     /// Sends a request from a new client, without waiting for the response. The outcome is recorded under `name` when
     /// it is known.
     ///
@@ -236,18 +267,14 @@ pub trait Backend: fmt::Debug + Send + Sync {
     fn cannot_measure(&self) -> Option<String> {
         None
     }
+}
 
-    /// Returns the work of a server so far. `None` for real servers: their counters also include the messages of reads that
-    /// are still in progress.
-    fn work(&self, _: NodeId) -> Option<Work> {
-        None
-    }
-
-    /// Returns how many requests the servers have handled, by their names in the API. Only the simulator counts them.
-    fn operations(&self) -> BTreeMap<&'static str, u64> {
-        BTreeMap::new()
-    }
-
+/// A replicated system under test, with the clock that it runs on.
+///
+/// It writes what it observes to the [`Recording`](crate::recording::Recording) of the run.
+pub trait Backend:
+    Lifecycle + FaultInjector + Monitor + Workload + KnownDifferences + fmt::Debug + Send + Sync
+{
     /// Waits for this duration, in real or virtual time.
     fn sleep(&self, time: Duration) -> Pending<'_, ()>;
 

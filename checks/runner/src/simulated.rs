@@ -40,7 +40,10 @@ use self::advance::Inner;
 use self::clients::Crew;
 pub(crate) use self::workers::PATIENT_TIMEOUT;
 use self::workers::request;
-use crate::backend::{Backend, LogRepair, Operator, Pending, Request, Work, ready};
+use crate::backend::{
+    Backend, FaultInjector, KnownDifferences, Lifecycle, LogRepair, Monitor, Operator, Pending,
+    Request, Work, Workload, ready,
+};
 use crate::cluster::Cluster;
 use crate::play::play;
 use crate::record::{Fact, Journals, Run, ServerFailure, Setup};
@@ -335,11 +338,9 @@ impl Simulated {
     }
 }
 
-impl Backend for Simulated {
-    fn operator(&self) -> Option<&dyn Operator> {
-        Some(self)
-    }
+impl KnownDifferences for Simulated {}
 
+impl Lifecycle for Simulated {
     fn add(&self, server: NodeId, join: JoinMode) -> Result<Option<SocketAddr>, Failure> {
         self.inner().simulation.add(server, join);
         Ok(None)
@@ -391,7 +392,9 @@ impl Backend for Simulated {
     fn stop(&self, server: NodeId) -> Pending<'_, bool> {
         ready(self.inner().simulation.stop(server))
     }
+}
 
+impl FaultInjector for Simulated {
     fn inject(&self, injection: Injection) -> Pending<'_, Result<Option<String>, Failure>> {
         let details = {
             let mut inner = self.inner();
@@ -403,6 +406,12 @@ impl Backend for Simulated {
         ready(details.map(|details| (!details.is_empty()).then_some(details)))
     }
 
+    fn operator(&self) -> Option<&dyn Operator> {
+        Some(self)
+    }
+}
+
+impl Monitor for Simulated {
     fn status(&self, server: NodeId, _: Duration) -> Pending<'_, Option<StatusDocument>> {
         ready(self.status_of(server))
     }
@@ -413,10 +422,6 @@ impl Backend for Simulated {
             .server(server)
             .map(Server::pending_work)
             .unwrap_or_default()
-    }
-
-    fn operations(&self) -> BTreeMap<&'static str, u64> {
-        self.inner().simulation.operations().clone()
     }
 
     fn has_repaired(&self, server: NodeId, repair: LogRepair) -> Pending<'_, bool> {
@@ -444,6 +449,26 @@ impl Backend for Simulated {
         ready(node.map(value))
     }
 
+    fn work(&self, server: NodeId) -> Option<Work> {
+        let inner = self.inner();
+        let server = inner.simulation.server(server)?;
+        let sent = server.traffic.sent_by_kind();
+        let appends = sent
+            .filter(|(kind, _)| *kind == "append_entries")
+            .map(|(_, count)| count)
+            .sum();
+        Some(Work {
+            appends,
+            syncs: server.syncs.counts().buckets.iter().sum(),
+        })
+    }
+
+    fn operations(&self) -> BTreeMap<&'static str, u64> {
+        self.inner().simulation.operations().clone()
+    }
+}
+
+impl Workload for Simulated {
     fn submit(&self, name: &str, asked: Request) -> Result<(), Failure> {
         let mut inner = self.inner();
         let number = self.run.begin_request(name, &asked);
@@ -535,21 +560,9 @@ impl Backend for Simulated {
         inner.end_load(&self.run);
         ready(())
     }
+}
 
-    fn work(&self, server: NodeId) -> Option<Work> {
-        let inner = self.inner();
-        let server = inner.simulation.server(server)?;
-        let sent = server.traffic.sent_by_kind();
-        let appends = sent
-            .filter(|(kind, _)| *kind == "append_entries")
-            .map(|(_, count)| count)
-            .sum();
-        Some(Work {
-            appends,
-            syncs: server.syncs.counts().buckets.iter().sum(),
-        })
-    }
-
+impl Backend for Simulated {
     fn sleep(&self, time: Duration) -> Pending<'_, ()> {
         let mut inner = self.inner();
         let until = inner.simulation.now().0 + micros(time);

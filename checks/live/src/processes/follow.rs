@@ -11,7 +11,7 @@ use raftlab_node::event::Event;
 
 use futures_util::future::join_all;
 use raftlab_observe::EventLine;
-use raftlab_runner::backend::Backend;
+use raftlab_runner::backend::{Lifecycle, Monitor};
 use raftlab_runner::record::{ChangeKind, Fact, Samples, ServerFailure};
 use raftlab_runner::recording::SAMPLES_EVERY_US;
 

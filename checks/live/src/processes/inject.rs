@@ -9,7 +9,7 @@ use raftlab_units::Failure;
 use super::node::Node;
 use super::system::System;
 use super::{Processes, disks};
-use raftlab_runner::backend::{Backend, Request};
+use raftlab_runner::backend::{Lifecycle, Request, Workload};
 use raftlab_scenario::{DataFault, Injection, Proposal};
 
 /// Injects a fault, or removes all faults. Returns details for people, if there are any.

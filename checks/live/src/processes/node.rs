@@ -30,7 +30,7 @@ use crate::clock::Moment;
 use crate::directory::{JOURNALS, entries};
 use raftlab_observe::EventLine;
 use raftlab_runner::Journals;
-use raftlab_runner::backend::{Answer, Backend};
+use raftlab_runner::backend::{Answer, FaultInjector, Lifecycle};
 use raftlab_runner::record::Fact;
 use raftlab_scenario::{Injection, Proposal, Scenario};
 

@@ -6,6 +6,7 @@
 pub mod metrics;
 pub mod roles;
 mod sample;
+mod simulated;
 mod span;
 mod systems;
 

@@ -1,6 +1,6 @@
 //! Metrics in Prometheus' text format: a parser, and the pages of several servers combined into one.
 //!
-//! The parser is our own, because a simulated run parses a page per server every 200 ms. It borrows from the text and
+//! The parser is our own, because a run on real servers parses a page per server every 200 ms. It borrows from the text and
 //! allocates one list; `prometheus-parse`, the usual library, runs regular expressions and copies every label.
 
 use std::collections::BTreeMap;

@@ -2,6 +2,7 @@
 //! them.
 
 mod page;
+mod values;
 
 use std::sync::Arc;
 

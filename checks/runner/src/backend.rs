@@ -21,6 +21,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use raftlab_core::NodeId;
 use raftlab_node::api::{Consistency, StatusDocument};
+use raftlab_node::metrics::Metrics;
 use raftlab_node::node::PendingWork;
 use raftlab_node::operation::{Action, Outcome};
 use raftlab_observe::metrics;
@@ -62,6 +63,15 @@ impl LogRepair {
             LogRepair::Installed => "raftlab_snapshot_installed_total",
         };
         metrics::values(page, name).any(|(_, count)| count > 0.0)
+    }
+
+    /// Returns whether a simulated server has done this since its start.
+    pub(crate) fn is_counted_by(self, metrics: &Metrics) -> bool {
+        let counters = metrics.status.counters;
+        match self {
+            LogRepair::Truncated => counters.truncated > 0,
+            LogRepair::Installed => counters.snapshots_installed > 0,
+        }
     }
 }
 

@@ -178,6 +178,7 @@ pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Clust
         crew: None,
         requests: BTreeMap::new(),
         sample_at: 0,
+        last_metrics: BTreeMap::new(),
         stops: 0,
         limits,
         recorder,
@@ -425,13 +426,10 @@ impl Monitor for Simulated {
     }
 
     fn has_repaired(&self, server: NodeId, repair: LogRepair) -> Pending<'_, bool> {
-        self.inner().read_metrics(&self.run, server);
-        let pages = self.run.pages();
-        ready(
-            pages
-                .get(&server.to_string())
-                .is_some_and(|page| repair.is_counted_in(page)),
-        )
+        let mut inner = self.inner();
+        inner.read_metrics(&self.run, server);
+        let metrics = inner.last_metrics.get(&server);
+        ready(metrics.is_some_and(|metrics| repair.is_counted_by(metrics)))
     }
 
     fn read_metrics(&self, server: NodeId) -> Pending<'_, ()> {
@@ -582,6 +580,7 @@ impl Backend for Simulated {
         let (run, inner) = (&self.run, &mut *self.inner());
         inner.end_load(run);
         inner.record_violations(run);
+        inner.record_pages(run);
         for server in inner.simulation.servers() {
             run.fault_counts()
                 .update(server.id, 1, &server.fired.counts());

@@ -6,10 +6,10 @@ use std::sync::atomic::Ordering;
 use raftlab_core::{NodeId, Time};
 use raftlab_judge::journals::{Journals, Recorder};
 use raftlab_node::event::EventKind;
-use raftlab_node::metrics;
+use raftlab_node::metrics::{self, Metrics};
 use raftlab_node::operation::Outcome;
 use raftlab_node::peers::server_name;
-use raftlab_observe::EventLine;
+use raftlab_observe::{EventLine, Sample};
 use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, Simulation, Violation};
 
 use super::Limits;
@@ -32,6 +32,8 @@ pub struct Inner {
     pub operator: ClientId,
     /// Time of the next samples.
     pub sample_at: u64,
+    /// Metrics that were last read of each server. They remain when the server ends.
+    pub last_metrics: BTreeMap<NodeId, Metrics>,
     /// Number of times that the simulation was stopped to look at it. That takes time even if it has no events.
     pub stops: u64,
     /// Limits. Each stop counts as a step.
@@ -116,30 +118,37 @@ impl Inner {
         if samples == Samples::None || (samples == Samples::Status && !is_new_second) {
             return;
         }
-        for server in run.servers() {
-            let numbers = self
-                .simulation
-                .server(server)
-                .and_then(|server| server.metrics(now));
-            let answer = numbers.and_then(|numbers| {
-                let status = numbers.document();
-                let page = if samples == Samples::All {
-                    metrics::page(numbers).ok()?
-                } else {
-                    String::new()
-                };
-                Some((status, page))
-            });
-            run.add_sample(server, answer);
+
+        for name in run.servers() {
+            let server = self.simulation.server(name);
+            let sample = match server.and_then(|server| server.metrics(now)) {
+                None => Sample::silent(run.now(), name.to_string()),
+                Some(metrics) if samples == Samples::All => {
+                    let sample = Sample::of_metrics(run.now(), &metrics);
+                    self.last_metrics.insert(name, metrics);
+                    sample
+                }
+                Some(metrics) => Sample::of(run.now(), metrics.document(), ""),
+            };
+            run.add(Fact::Sample(Box::new(sample)));
         }
     }
 
     /// Records the current metrics of a server.
-    pub fn read_metrics(&self, run: &Recording, name: NodeId) {
-        if let Some(server) = self.simulation.server(name) {
-            run.fault_counts().update(name, 1, &server.fired.counts());
-            let numbers = server.metrics(self.simulation.now());
-            if let Some(page) = numbers.and_then(|numbers| metrics::page(numbers).ok()) {
+    pub fn read_metrics(&mut self, run: &Recording, name: NodeId) {
+        let Some(server) = self.simulation.server(name) else {
+            return;
+        };
+        run.fault_counts().update(name, 1, &server.fired.counts());
+        if let Some(metrics) = server.metrics(self.simulation.now()) {
+            self.last_metrics.insert(name, metrics);
+        }
+    }
+
+    /// Records the last metrics of each server as text, which is saved with the run.
+    pub fn record_pages(&mut self, run: &Recording) {
+        for (name, metrics) in std::mem::take(&mut self.last_metrics) {
+            if let Ok(page) = metrics::page(metrics) {
                 run.pages().insert(name.to_string(), page);
             }
         }

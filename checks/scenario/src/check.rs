@@ -43,45 +43,54 @@ const HARMLESS: &[&str] = &[
     "trailing-logs",
 ];
 
+/// Mistakes, each with the number of its line.
+type Mistakes = Vec<(usize, Mistake)>;
+
+/// Runs `check` on each command in order, and returns its errors as mistakes of their lines.
+fn check_each(steps: &[Step], mut check: impl FnMut(&Command) -> Result<(), String>) -> Mistakes {
+    let mut mistakes = Vec::new();
+    for step in steps {
+        if let Err(message) = check(&step.command) {
+            mistakes.push((step.line, Mistake::new(1, message)));
+        }
+    }
+    mistakes
+}
+
 /// Returns a mistake for each command that could name a program or a path. A scenario may come from anywhere.
-pub fn harmless(steps: &[Step]) -> impl Iterator<Item = (usize, Mistake)> + '_ {
-    steps.iter().filter_map(|step| {
-        let message = match &step.command {
-            Command::Up { flags, .. } | Command::Restart { flags } => {
-                harmless_flags(flags).err()?
-            }
-            other if matches!(other.fault(), Some(Fault::MoveLog { to: Some(_), .. })) => {
+pub fn harmless(steps: &[Step]) -> Mistakes {
+    check_each(steps, |command| {
+        if let Command::Up { flags, .. } | Command::Restart { flags } = command {
+            return harmless_flags(flags);
+        }
+        if let Some(Fault::MoveLog { to: Some(_), .. }) = command.fault() {
+            return Err(
                 "a scenario cannot name a directory: leave it out, or use `raftlab move-log`"
-                    .to_string()
-            }
-            _ => return None,
-        };
-        Some((step.line, Mistake::new(1, message)))
+                    .into(),
+            );
+        }
+        Ok(())
     })
 }
 
 /// Checks that the words are harmless flags, each with one value. Other systems would take a stray word for a flag.
 fn harmless_flags(words: &[String]) -> Result<(), String> {
-    let known: Vec<_> = FLAGS
-        .iter()
-        .map(|(name, ..)| *name)
-        .chain(HARMLESS.iter().copied())
-        .collect();
+    let mut known: Vec<_> = FLAGS.iter().map(|(name, ..)| *name).collect();
+    known.extend(HARMLESS);
+
     let mut words = words.iter().map(String::as_str);
     while let Some(word) = words.next() {
-        let (flag, value) = word
-            .split_once('=')
-            .unwrap_or_else(|| (word, words.next().unwrap_or_default()));
-        if !flag
-            .strip_prefix("--")
-            .is_some_and(|name| known.contains(&name))
-        {
-            let advice = similar(flag.trim_start_matches('-'), known)
-                .first()
-                .map_or_else(
-                    || "give it on the command line, after `--`".to_string(),
-                    |name| format!("did you mean `--{name}`?"),
-                );
+        let (flag, value) = match word.split_once('=') {
+            Some(flag_and_value) => flag_and_value,
+            None => (word, words.next().unwrap_or_default()),
+        };
+
+        let name = flag.strip_prefix("--");
+        if !name.is_some_and(|name| known.contains(&name)) {
+            let advice = match similar(flag.trim_start_matches('-'), known).first() {
+                Some(name) => format!("did you mean `--{name}`?"),
+                None => "give it on the command line, after `--`".to_string(),
+            };
             return Err(format!(
                 "`{flag}` is not a flag that a scenario may set; {advice}"
             ));
@@ -96,133 +105,159 @@ fn harmless_flags(words: &[String]) -> Result<(), String> {
 }
 
 /// Returns a mistake for each command in a wrong place: `up` comes first and only once, and nothing follows `down`.
-pub fn order(steps: &[Step]) -> impl Iterator<Item = (usize, Mistake)> + '_ {
-    let empty = steps.is_empty().then(|| {
-        (
-            1,
-            Mistake::new(1, "there are no commands: begin with `up 3`"),
-        )
-    });
-    empty
-        .into_iter()
-        .chain(steps.iter().enumerate().filter_map(|(at, step)| {
-            let message = match (at, matches!(step.command, Command::Up { .. })) {
-                (0, false) => {
-                    "there is no cluster yet: a scenario begins with `up`, such as `up 3`"
-                }
-                (1.., true) => "the cluster is already up: use `up` once, at the start",
-                (1.., _) if steps[at - 1].command == Command::Down => {
-                    "nothing can follow `down`, which ends the cluster"
-                }
-                _ => return None,
-            };
-            Some((step.line, Mistake::new(1, message)))
-        }))
+pub fn order(steps: &[Step]) -> Mistakes {
+    if steps.is_empty() {
+        let mistake = Mistake::new(1, "there are no commands: begin with `up 3`");
+        return vec![(1, mistake)];
+    }
+
+    let mut mistakes = Vec::new();
+    for (index, step) in steps.iter().enumerate() {
+        let is_up = matches!(step.command, Command::Up { .. });
+        let message = if index == 0 && !is_up {
+            "there is no cluster yet: a scenario begins with `up`, such as `up 3`"
+        } else if index > 0 && is_up {
+            "the cluster is already up: use `up` once, at the start"
+        } else if index > 0 && steps[index - 1].command == Command::Down {
+            "nothing can follow `down`, which ends the cluster"
+        } else {
+            continue;
+        };
+        mistakes.push((step.line, Mistake::new(1, message)));
+    }
+    mistakes
 }
 
 /// Returns a mistake for each command that names a server which does not exist at that time, or adds one whose name was
 /// used before.
-pub fn servers(steps: &[Step]) -> impl Iterator<Item = (usize, Mistake)> + '_ {
-    let mut ever: BTreeSet<NodeId> = BTreeSet::new();
-    let mut now: BTreeSet<NodeId> = BTreeSet::new();
-    steps.iter().filter_map(move |step| {
-        let mistake = match &step.command {
-            Command::Up { servers, .. } => {
-                now.extend((1..=*servers).map(NodeId));
-                ever.extend(&now);
-                None
-            }
-            // A proposal may name a removed server, to show that the leader refuses it.
-            Command::Member(Member::ProposeAdd { server, .. })
-                if ever.contains(server) && !now.contains(server) =>
-            {
-                None
-            }
-            Command::Member(Member::Add(server) | Member::ProposeAdd { server, .. })
-            | Command::Fault(Fault::Propose(Proposal::Add(server)))
-            | Command::Try(Fault::Propose(Proposal::Add(server))) => {
-                let is_new = ever.insert(*server);
-                now.insert(*server);
-                (!is_new).then(|| {
-                    let next = next(&ever);
-                    format!("{server} is or was in this cluster, and a name is never used again: take {next}")
-                })
-            }
-            Command::Member(Member::Grow(voters)) => {
-                while (now.len() as u64) < *voters {
-                    let server = next(&ever);
-                    now.insert(server);
-                    ever.insert(server);
-                }
-                None
-            }
-            Command::Fault(Fault::EditCluster { server, initial_voters }) => {
-                // `edit-cluster` may name unknown servers: adding them without a membership change is the fault.
-                now.extend(initial_voters.iter().chain([server]).copied());
-                ever.extend(initial_voters.iter().chain([server]).copied());
-                None
-            }
-            Command::Procedure(procedure) => follow(procedure, &mut now, &mut ever).err(),
-            other => {
-                let stranger = named(other).into_iter().find(|server| !now.contains(server));
-                if let Command::Member(Member::Remove(Target::Server(server))) = other {
-                    now.remove(server);
-                }
-                stranger.map(|stranger| {
-                    let names: Vec<_> = now.iter().map(ToString::to_string).collect();
-                    unknown("server of this cluster", &stranger.to_string(), names.iter().map(String::as_str))
-                })
-            }
-        };
-        mistake.map(|message| (step.line, Mistake::new(1, message)))
-    })
+pub fn servers(steps: &[Step]) -> Mistakes {
+    let mut roster = Roster::default();
+    check_each(steps, |command| roster.follow(command))
 }
 
-/// Changes the servers of the cluster (`now`) and all servers so far (`ever`) as a procedure does. Fails if it names a
-/// wrong server.
-fn follow(
-    procedure: &Procedure,
-    now: &mut BTreeSet<NodeId>,
-    ever: &mut BTreeSet<NodeId>,
-) -> Result<(), String> {
-    let require = |server: &NodeId, what: &str, servers: &BTreeSet<NodeId>| {
-        if servers.contains(server) {
+/// The servers at some line of a scenario.
+#[derive(Default)]
+struct Roster {
+    /// Servers of the cluster.
+    present: BTreeSet<NodeId>,
+    /// All servers so far.
+    ever: BTreeSet<NodeId>,
+}
+
+impl Roster {
+    /// Changes the servers as a command does. Fails if it names a wrong server.
+    fn follow(&mut self, command: &Command) -> Result<(), String> {
+        if let Some(Fault::Propose(Proposal::Add(server))) = command.fault() {
+            return self.add_new(*server);
+        }
+        // `edit-cluster` may name unknown servers: adding them without a membership change is the fault.
+        if let Command::Fault(Fault::EditCluster {
+            server,
+            initial_voters,
+        }) = command
+        {
+            self.add(*server);
+            for voter in initial_voters {
+                self.add(*voter);
+            }
             return Ok(());
         }
-        let names: Vec<_> = servers.iter().map(ToString::to_string).collect();
-        Err(unknown(
-            what,
-            &server.to_string(),
-            names.iter().map(String::as_str),
-        ))
-    };
-    match procedure {
-        Procedure::Boot(server) | Procedure::Halt(server) if now.contains(server) => {
-            return Err(format!(
-                "{server} is in the cluster, and no old machine: use `start` or `stop`"
-            ));
+
+        match command {
+            Command::Up { servers, .. } => {
+                for number in 1..=*servers {
+                    self.add(NodeId(number));
+                }
+            }
+            // A proposal may name a removed server, to show that the leader refuses it.
+            Command::Member(Member::ProposeAdd { server, .. }) if self.has_left(*server) => {}
+            Command::Member(Member::Add(server) | Member::ProposeAdd { server, .. }) => {
+                self.add_new(*server)?
+            }
+            Command::Member(Member::Grow(voters)) => {
+                while (self.present.len() as u64) < *voters {
+                    self.add(next(&self.ever));
+                }
+            }
+            Command::Member(Member::Remove(Target::Server(server))) => {
+                self.require_present(*server)?;
+                self.present.remove(server);
+            }
+            Command::Procedure(procedure) => self.follow_procedure(procedure)?,
+            _ => {
+                for server in named(command) {
+                    self.require_present(server)?;
+                }
+            }
         }
-        Procedure::SaveBackup(server) | Procedure::Boot(server) | Procedure::Halt(server) => {
-            require(server, "server", ever)?;
-        }
-        Procedure::Relocate(servers) => {
-            servers
-                .iter()
-                .try_for_each(|server| require(server, "server of this cluster", now))?;
-        }
-        Procedure::NewCluster { absent, .. } => {
-            absent
-                .iter()
-                .try_for_each(|server| require(server, "server", ever))?;
-        }
-        Procedure::Restore(_) => {}
+        Ok(())
     }
 
-    if let Some(founders) = procedure.founders() {
-        *now = founders.iter().copied().collect();
-        ever.extend(founders);
+    fn follow_procedure(&mut self, procedure: &Procedure) -> Result<(), String> {
+        match procedure {
+            Procedure::Boot(server) | Procedure::Halt(server) if self.present.contains(server) => {
+                return Err(format!(
+                    "{server} is in the cluster, and no old machine: use `start` or `stop`"
+                ));
+            }
+            Procedure::SaveBackup(server) | Procedure::Boot(server) | Procedure::Halt(server) => {
+                require(*server, "server", &self.ever)?;
+            }
+            Procedure::Relocate(servers) => {
+                for server in servers {
+                    self.require_present(*server)?;
+                }
+            }
+            Procedure::NewCluster { absent, .. } => {
+                for server in absent {
+                    require(*server, "server", &self.ever)?;
+                }
+            }
+            Procedure::Restore(_) => {}
+        }
+
+        if let Some(founders) = procedure.founders() {
+            self.present = founders.iter().copied().collect();
+            self.ever.extend(founders);
+        }
+        Ok(())
     }
-    Ok(())
+
+    fn add(&mut self, server: NodeId) {
+        self.present.insert(server);
+        self.ever.insert(server);
+    }
+
+    /// Adds a server, and fails if its name was used before.
+    fn add_new(&mut self, server: NodeId) -> Result<(), String> {
+        let was_used = self.ever.contains(&server);
+        self.add(server);
+        if was_used {
+            let next = next(&self.ever);
+            return Err(format!(
+                "{server} is or was in this cluster, and a name is never used again: take {next}"
+            ));
+        }
+        Ok(())
+    }
+
+    fn has_left(&self, server: NodeId) -> bool {
+        self.ever.contains(&server) && !self.present.contains(&server)
+    }
+
+    fn require_present(&self, server: NodeId) -> Result<(), String> {
+        require(server, "server of this cluster", &self.present)
+    }
+}
+
+/// Fails unless `server` is one of `servers`. The message calls those `what`, and suggests similar names.
+fn require(server: NodeId, what: &str, servers: &BTreeSet<NodeId>) -> Result<(), String> {
+    if servers.contains(&server) {
+        return Ok(());
+    }
+    let names: Vec<_> = servers.iter().map(ToString::to_string).collect();
+    let names = names.iter().map(String::as_str);
+    Err(unknown(what, &server.to_string(), names))
 }
 
 /// Returns the next unused name: one above the highest.

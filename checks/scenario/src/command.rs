@@ -152,7 +152,7 @@ pub enum Member {
 
 /// Forms of all commands except faults and procedures.
 pub const COMMANDS: &[Form<Command>] = &[
-    Form(
+    Form::new(
         "up 3 [SERVER FLAGS…]",
         "creates a cluster with this many servers; flags that name programs, paths or addresses belong on the command line",
         |words| {
@@ -163,19 +163,19 @@ pub const COMMANDS: &[Form<Command>] = &[
             })
         },
     ),
-    Form(
+    Form::new(
         "seed 17",
         "sets the seed of the whole run, unless the command line has one",
         |words| words.number("a seed", 0..=u64::MAX).map(Command::Seed),
     ),
-    Form(
+    Form::new(
         "load 8 clients [for 10s] [reads 1:1] [keys 16] [rate 500] [values 4KB]",
         "starts clients that send requests while the scenario continues; `rate` is the maximum per second, for all together",
         |words| load(words).map(Command::Load),
     ),
-    Form("stop-load", "stops the clients", |_| Ok(Command::StopLoad)),
-    Form("wait 3s", "waits", |words| words.time().map(Command::Wait)),
-    Form(
+    Form::new("stop-load", "stops the clients", |_| Ok(Command::StopLoad)),
+    Form::new("wait 3s", "waits", |words| words.time().map(Command::Wait)),
+    Form::new(
         "put KEY VALUE [to SERVER] [as NAME]",
         "writes a value, without waiting for the response; the request goes to SERVER only, or to the leader",
         |words| {
@@ -186,23 +186,23 @@ pub const COMMANDS: &[Form<Command>] = &[
             )
         },
     ),
-    Form(
+    Form::new(
         "get KEY [stale|lease] [to SERVER] [as NAME]",
         "reads a value, without waiting for the response; `stale` accepts an old one from any server, and `lease` \
          fails unless the servers read by lease",
         |words| operate(words.word("a key")?, Action::Get, words),
     ),
-    Form(
+    Form::new(
         "delete KEY [to SERVER] [as NAME]",
         "deletes a key, without waiting for the response",
         |words| operate(words.word("a key")?, Action::Delete, words),
     ),
-    Form(
+    Form::new(
         "cas KEY OLD NEW [to SERVER] [as NAME]",
         "writes NEW if the value is OLD, without waiting for the response; either can be `nothing`",
         compare_and_swap,
     ),
-    Form(
+    Form::new(
         "backup [as NAME]",
         "downloads the store and checks it, without waiting for the result",
         |words| {
@@ -211,36 +211,36 @@ pub const COMMANDS: &[Form<Command>] = &[
             })
         },
     ),
-    Form(
+    Form::new(
         "measure NAME: 8 clients for 1s [reads 1:1] [keys 16]",
         "runs a load to its end, and measures its throughput and latency. NAME is only a label: \
          measurements with the same name, ratio and number of clients are samples of one row",
         measure,
     ),
-    Form(
+    Form::new(
         "restart all [SERVER FLAGS…]",
         "stops all servers, starts them with these flags in place of those of the same names, and waits for a leader",
         restart,
     ),
-    Form(
+    Form::new(
         "add n4",
         "starts a server, adds it as a learner, and makes it a voter",
         |words| Ok(Command::Member(Member::Add(words.name()?))),
     ),
-    Form(
+    Form::new(
         "promote n4",
         "makes a learner a voter when it has caught up",
         |words| Ok(Command::Member(Member::Promote(words.name()?))),
     ),
-    Form("demote SERVER", "makes a voter a learner", |words| {
+    Form::new("demote SERVER", "makes a voter a learner", |words| {
         Ok(Command::Member(Member::Demote(words.target()?)))
     }),
-    Form(
+    Form::new(
         "remove SERVER",
         "removes a server, and stops its process",
         |words| Ok(Command::Member(Member::Remove(words.target()?))),
     ),
-    Form(
+    Form::new(
         "grow 5",
         "adds servers until the cluster has this many voters",
         |words| {
@@ -249,7 +249,7 @@ pub const COMMANDS: &[Form<Command>] = &[
             )))
         },
     ),
-    Form(
+    Form::new(
         "propose-add n4 [as NAME]",
         "proposes to add a server that is not running, without waiting",
         |words| {
@@ -260,22 +260,22 @@ pub const COMMANDS: &[Form<Command>] = &[
             }))
         },
     ),
-    Form(
+    Form::new(
         "move-leader SERVER",
         "transfers leadership to a server",
         |words| Ok(Command::Member(Member::MoveLeader(words.target()?))),
     ),
-    Form(
+    Form::new(
         "try FAULT",
         "injects a fault if that is possible now, and continues in any case",
         |words| words.form("fault", FAULTS).map(Command::Try),
     ),
-    Form(
+    Form::new(
         "expect CONDITION within 4s",
         "waits until the condition is true, or fails",
         |words| Expect::parse(words).map(Command::Expect),
     ),
-    Form(
+    Form::new(
         "violates linearizability|safety",
         "declares that this run violates a property on purpose; the run fails if it does not",
         |words| {
@@ -286,7 +286,7 @@ pub const COMMANDS: &[Form<Command>] = &[
                 .map(Command::Violates)
         },
     ),
-    Form("down", "stops the cluster", |_| Ok(Command::Down)),
+    Form::new("down", "stops the cluster", |_| Ok(Command::Down)),
 ];
 
 /// The table of forms that has a verb.
@@ -308,6 +308,8 @@ impl Command {
         if words.peek().is_none() {
             return Ok(None);
         }
+
+        // All verbs are looked up together, so that a typo gets suggestions from every table.
         let commands = COMMANDS.iter().map(|form| (form.verb(), Table::Commands));
         let faults = FAULTS.iter().map(|form| (form.verb(), Table::Faults));
         let procedures = PROCEDURES
@@ -319,9 +321,11 @@ impl Command {
             Table::Faults => Command::Fault(words.form("fault", FAULTS)?),
             Table::Procedures => Command::Procedure(words.form("procedure", PROCEDURES)?),
         };
-        words.peek().map_or(Ok(Some(command)), |word| {
-            Err(words.wrong(word, "expected here"))
-        })
+
+        match words.peek() {
+            Some(extra) => Err(words.wrong(extra, "expected here")),
+            None => Ok(Some(command)),
+        }
     }
 
     /// Returns the fault that the command injects, or tries to inject.
@@ -346,24 +350,14 @@ impl Violation {
 impl Load {
     /// Returns the plan for the load generator. The clients are numbered from `first`.
     pub fn plan(&self, first: u64, seed: u64) -> Plan {
-        let Load {
-            clients,
-            reads,
-            keys,
-            rate,
-            value_bytes,
-            ..
-        } = *self;
-        let (mix, value_bytes) = (Mix::All, value_bytes.unwrap_or(0));
-        let clients = first..first + u64::from(clients);
         Plan {
-            clients,
-            keys: keys.into(),
+            clients: first..first + u64::from(self.clients),
+            keys: self.keys.into(),
             key_prefix: KEY_PREFIX,
-            reads,
-            mix,
-            value_bytes,
-            rate,
+            reads: self.reads,
+            mix: Mix::All,
+            value_bytes: self.value_bytes.unwrap_or(0),
+            rate: self.rate,
             seed,
         }
     }
@@ -384,11 +378,11 @@ impl Default for Load {
 
 /// Parses the size of a value. Two must fit into a compare-and-swap.
 fn value_size(text: &str) -> Option<usize> {
-    raftlab_units::size(text)
-        .ok()
-        .filter(|bytes| *bytes <= 30_000)?
-        .try_into()
-        .ok()
+    let bytes = raftlab_units::size(text).ok()?;
+    if bytes > 30_000 {
+        return None;
+    }
+    bytes.try_into().ok()
 }
 
 fn load(words: &mut Words<'_>) -> Parsed<Load> {
@@ -397,26 +391,20 @@ fn load(words: &mut Words<'_>) -> Parsed<Load> {
         ..Load::default()
     };
     words.keyword(&["clients", "client"])?;
-    words.options(
-        &["for", "reads", "keys", "rate", "values"],
-        |name, words| {
-            match name {
-                "for" => load.duration = Some(words.time()?),
-                "reads" => {
-                    load.reads = words.value("a read:write ratio (such as 1:1 or 9:1)", ratio)?
-                }
-                "keys" => load.keys = words.number("a number of keys", 1..=10_000)?,
-                "values" => {
-                    load.value_bytes = Some(words.value("a size of up to 30KB", value_size)?)
-                }
-                _ => {
-                    load.rate =
-                        Some(words.number("a number of operations a second", 1..=1_000_000)?)
-                }
+
+    let names = ["for", "reads", "keys", "rate", "values"];
+    words.options(&names, |name, words| {
+        match name {
+            "for" => load.duration = Some(words.time()?),
+            "reads" => {
+                load.reads = words.value("a read:write ratio (such as 1:1 or 9:1)", ratio)?
             }
-            Ok(())
-        },
-    )?;
+            "keys" => load.keys = words.number("a number of keys", 1..=10_000)?,
+            "values" => load.value_bytes = Some(words.value("a size of up to 30KB", value_size)?),
+            _ => load.rate = Some(words.number("a number of operations a second", 1..=1_000_000)?),
+        }
+        Ok(())
+    })?;
     Ok(load)
 }
 
@@ -438,8 +426,10 @@ fn measure(words: &mut Words<'_>) -> Parsed<Command> {
 /// Parses `9:1`, a ratio of reads to writes that are not both 0.
 fn ratio(text: &str) -> Option<(u32, u32)> {
     let (reads, writes) = text.split_once(':')?;
-    let (reads, writes): (u32, u32) = (reads.parse().ok()?, writes.parse().ok()?);
-    Some((reads, writes)).filter(|(reads, writes)| (1..=1000).contains(reads.max(writes)))
+    let reads: u32 = reads.parse().ok()?;
+    let writes: u32 = writes.parse().ok()?;
+    let is_valid = (1..=1000).contains(&reads.max(writes));
+    is_valid.then_some((reads, writes))
 }
 
 fn restart(words: &mut Words<'_>) -> Parsed<Command> {
@@ -500,7 +490,8 @@ impl fmt::Display for Load {
             value_bytes,
         } = self;
         let values = option("values", value_bytes.map(|bytes| format!("{bytes}B")));
-        let (duration, rate) = (option("for", duration.map(Time)), option("rate", *rate));
+        let duration = option("for", duration.map(Time));
+        let rate = option("rate", *rate);
         write!(
             f,
             "{clients} clients{duration} reads {reads}:{writes} keys {keys}{rate}{values}"
@@ -517,6 +508,7 @@ impl fmt::Display for Operate {
             consistency,
             to,
         } = self;
+
         match (action, consistency) {
             (Action::Get, Consistency::Linearizable) => write!(f, "get {key}")?,
             (Action::Get, Consistency::Lease) => write!(f, "get {key} lease")?,
@@ -528,12 +520,10 @@ impl fmt::Display for Operate {
                 write!(f, "cas {key} {old} {new}")?;
             }
         }
-        write!(
-            f,
-            "{}{}",
-            option("to", *to),
-            option("as", (name != key).then_some(name))
-        )
+
+        let receiver = option("to", *to);
+        let own_name = option("as", (name != key).then_some(name));
+        write!(f, "{receiver}{own_name}")
     }
 }
 
@@ -546,6 +536,7 @@ impl fmt::Display for Command {
                 .collect::<String>()
         };
         let named = |name: &str, default: &str| option("as", (name != default).then_some(name));
+
         match self {
             Command::Up { servers, flags } => write!(f, "up {servers}{}", spaced(flags)),
             Command::Seed(seed) => write!(f, "seed {seed}"),

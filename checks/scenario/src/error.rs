@@ -39,9 +39,12 @@ impl Mistake {
 impl fmt::Display for ScenarioError {
     /// Formats each mistake as `demo.scenario:3:6: …` on its own line.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (at, (line, Mistake { column, message })) in self.mistakes.iter().enumerate() {
-            let end = if at > 0 { "\n" } else { "" };
-            write!(f, "{end}{}:{line}:{column}: {message}", self.file)?;
+        for (index, (line, mistake)) in self.mistakes.iter().enumerate() {
+            if index > 0 {
+                writeln!(f)?;
+            }
+            let Mistake { column, message } = mistake;
+            write!(f, "{}:{line}:{column}: {message}", self.file)?;
         }
         Ok(())
     }

@@ -11,7 +11,7 @@ use raftlab_units::suggest::unknown;
 use serde::{Deserialize, Serialize};
 
 use crate::command::optional_value;
-use crate::words::{Form, Parsed, Time, Word, Words};
+use crate::words::{Form, Parsed, Time, Words};
 use crate::{Mistake, SERVERS_MAX};
 
 /// An expectation.
@@ -99,77 +99,75 @@ pub enum ExpectedOutcome {
 /// Forms of conditions. A line has the first form whose keywords it has, each in its place. Words with a digit or a
 /// capital letter stand for values, and the parser of the form gets only those.
 pub const CONDITIONS: &[Form<Expected>] = &[
-    Form(
+    Form::new(
         "leader [n1]",
         "a majority follows a leader; if a server is named, that one",
         |words| {
             let is_named = words.peek().is_some_and(|word| word.text != "within");
-            is_named
-                .then(|| words.name())
-                .transpose()
-                .map(Expected::Leader)
+            let server = if is_named { Some(words.name()?) } else { None };
+            Ok(Expected::Leader(server))
         },
     ),
-    Form("no leader", "no leader has a majority behind it", |_| {
+    Form::new("no leader", "no leader has a majority behind it", |_| {
         Ok(Expected::NoLeader)
     }),
-    Form(
+    Form::new(
         "1 leader change",
         "another server becomes leader",
         leader_changes,
     ),
-    Form(
+    Form::new(
         "2 leader changes",
         "another server becomes leader, twice",
         leader_changes,
     ),
-    Form(
+    Form::new(
         "two leaders at once",
         "two leaders each hear from a majority of the voters that they know",
         |_| Ok(Expected::TwoLeaders),
     ),
-    Form(
+    Form::new(
         "same leader",
         "the leader and its term stay the same: `for 4s`",
         |_| Ok(Expected::SameLeader),
     ),
-    Form(
+    Form::new(
         "all caught up",
         "all running servers follow one leader, and have applied all its commits",
         |_| Ok(Expected::AllCaughtUp),
     ),
-    Form(
+    Form::new(
         "members caught up",
         "the same for the leader's configuration",
         |_| Ok(Expected::MembersCaughtUp),
     ),
-    Form(
+    Form::new(
         "members idle",
         "their queues and counts of pending work are at zero",
         |_| Ok(Expected::MembersIdle),
     ),
-    Form(
+    Form::new(
         "a request succeeds every 300ms",
         "no pause between successful requests is longer: `for 5s`",
         |words| words.time().map(Expected::RequestsSucceedEvery),
     ),
-    Form(
+    Form::new(
         "a request succeeds",
         "a request that was sent after the last fault succeeds",
         |_| Ok(Expected::RequestSucceeds),
     ),
-    Form(
+    Form::new(
         "NAME done",
         "the request with this name took effect",
         |words| outcome(words, ExpectedOutcome::Done),
     ),
-    Form("NAME failed", "it had no effect, and never will", |words| {
+    Form::new("NAME failed", "it had no effect, and never will", |words| {
         outcome(words, ExpectedOutcome::Failed)
     }),
-    Form("NAME unknown", "it may still take effect", |words| {
+    Form::new("NAME unknown", "it may still take effect", |words| {
         outcome(words, ExpectedOutcome::Unknown)
     }),
-    Form(
+    Form::new(
         "NAME reads VALUE",
         "the read with this name returns this value, or `nothing`",
         |words| {
@@ -179,11 +177,12 @@ pub const CONDITIONS: &[Form<Expected>] = &[
             })
         },
     ),
-    Form(
+    Form::new(
         "KEY = VALUE [on n1]",
         "all running servers, or this one, have applied this value",
         |words| {
-            let (key, value) = (words.word("a key")?, optional_value(words)?);
+            let key = words.word("a key")?;
+            let value = optional_value(words)?;
             let at = if words.take("on") && !words.take("all") {
                 Some(words.name()?)
             } else {
@@ -192,7 +191,7 @@ pub const CONDITIONS: &[Form<Expected>] = &[
             Ok(Expected::Value { key, value, at })
         },
     ),
-    Form(
+    Form::new(
         "5 voters",
         "the committed configuration has this many voters",
         |words| {
@@ -201,12 +200,12 @@ pub const CONDITIONS: &[Form<Expected>] = &[
                 .map(Expected::Voters)
         },
     ),
-    Form(
+    Form::new(
         "n1 stays leader",
         "as `same leader`, but other servers may be in higher terms",
         |words| words.name().map(Expected::StaysLeader),
     ),
-    Form(
+    Form::new(
         "n1 lags at most 50 entries",
         "the server keeps up with the leader's commits: `for 5s`",
         |words| {
@@ -216,12 +215,12 @@ pub const CONDITIONS: &[Form<Expected>] = &[
             ))
         },
     ),
-    Form(
+    Form::new(
         "n1 silent",
         "the server runs, but sends no message: `for 5s`",
         |words| words.name().map(Expected::Silent),
     ),
-    Form(
+    Form::new(
         "n1 takes at most 3 snapshots",
         "the server does not rewrite its store more often: `for 5s`",
         |words| {
@@ -231,15 +230,15 @@ pub const CONDITIONS: &[Form<Expected>] = &[
             ))
         },
     ),
-    Form("n1 down", "the process has ended", |words| {
+    Form::new("n1 down", "the process has ended", |words| {
         words.name().map(Expected::Down)
     }),
-    Form(
+    Form::new(
         "n1 truncated",
         "since its start, the server has removed entries in conflict with a leader's",
         |words| words.name().map(Expected::Truncated),
     ),
-    Form(
+    Form::new(
         "n1 installed a snapshot",
         "since its start, the server has installed a leader's snapshot",
         |words| words.name().map(Expected::Installed),
@@ -250,38 +249,43 @@ impl Expect {
     /// Parses what follows `expect`.
     pub(crate) fn parse(words: &mut Words<'_>) -> Parsed<Expect> {
         let first = words.peek().ok_or_else(|| words.missing("a condition"))?;
-        let required = |form: &Form<Expected>| form.0.split(" [").next().unwrap_or_default();
-        let keywords = |form: &Form<Expected>| -> Vec<(usize, &str)> {
-            let is_value =
-                |word: &str| word.contains(|c: char| c.is_ascii_digit() || c.is_ascii_uppercase());
-            required(form)
-                .split(' ')
-                .enumerate()
-                .filter(|(_, word)| !is_value(word))
-                .collect()
-        };
-        let is_there = |(at, keyword)| {
-            words
-                .rest
-                .get(at)
-                .is_some_and(|word: &Word| word.text == keyword)
-        };
-        let Some(form) = CONDITIONS
-            .iter()
-            .find(|form| keywords(form).into_iter().all(is_there))
-        else {
-            let message = unknown("condition", first.text, CONDITIONS.iter().map(required));
+        let Some(form) = CONDITIONS.iter().find(|form| form.matches(words)) else {
+            let patterns = CONDITIONS.iter().map(Form::required_part);
+            let message = unknown("condition", first.text, patterns);
             return Err(Mistake::new(first.column, message));
         };
-        for (at, _) in keywords(form).into_iter().rev() {
-            words.rest.remove(at);
+
+        // The parser of the form gets only the values.
+        for (position, _) in form.keywords().into_iter().rev() {
+            words.rest.remove(position);
         }
-        let what = form.2(words)?;
+        let what = (form.parse)(words)?;
+
         words.keyword(&[what.preposition()])?;
-        Ok(Expect {
-            what,
-            within: words.time()?,
-        })
+        let within = words.time()?;
+        Ok(Expect { what, within })
+    }
+}
+
+impl Form<Expected> {
+    /// Returns the usage without its optional parts.
+    fn required_part(&self) -> &'static str {
+        self.usage.split(" [").next().unwrap_or_default()
+    }
+
+    /// Returns the words that do not stand for values, each with its position.
+    fn keywords(&self) -> Vec<(usize, &'static str)> {
+        let is_value =
+            |word: &str| word.contains(|c: char| c.is_ascii_digit() || c.is_ascii_uppercase());
+        let words = self.required_part().split(' ').enumerate();
+        words.filter(|(_, word)| !is_value(word)).collect()
+    }
+
+    /// Returns whether the line has all keywords of this form, each in its place.
+    fn matches(&self, words: &Words<'_>) -> bool {
+        let word_at = |position: usize| words.rest.get(position).map(|word| word.text);
+        let mut keywords = self.keywords().into_iter();
+        keywords.all(|(position, keyword)| word_at(position) == Some(keyword))
     }
 }
 
@@ -379,12 +383,11 @@ impl fmt::Display for Expected {
                 }
             },
             Expected::Value { key, value, at } => {
-                let at = at.map_or("all".into(), |at| at.to_string());
-                write!(
-                    f,
-                    "{key} = {} on {at}",
-                    value.as_deref().unwrap_or("nothing")
-                )
+                let value = value.as_deref().unwrap_or("nothing");
+                match at {
+                    Some(server) => write!(f, "{key} = {value} on {server}"),
+                    None => write!(f, "{key} = {value} on all"),
+                }
             }
             Expected::Truncated(server) => write!(f, "{server} truncated"),
             Expected::Installed(server) => write!(f, "{server} installed a snapshot"),

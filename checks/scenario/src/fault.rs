@@ -205,60 +205,59 @@ pub enum Injection {
 
 /// Forms of faults.
 pub const FAULTS: &[Form<Fault>] = &[
-    Form("kill SERVER", "kills a process, as kill -9 does", |words| {
+    Form::new("kill SERVER", "kills a process, as kill -9 does", |words| {
         words.target().map(Fault::Kill)
     }),
-    Form(
+    Form::new(
         "stop SERVER",
         "stops a process in an orderly way",
         |words| words.target().map(Fault::Stop),
     ),
-    Form(
+    Form::new(
         "start n1|all",
         "starts a stopped server, or all of them",
         |words| {
-            Ok(Fault::Start(if words.take("all") {
-                None
-            } else {
-                Some(words.name()?)
-            }))
+            if words.take("all") {
+                return Ok(Fault::Start(None));
+            }
+            Ok(Fault::Start(Some(words.name()?)))
         },
     ),
-    Form(
+    Form::new(
         "cut-power SERVER|all",
         "cuts the power: may lose unsynced writes",
         |words| {
-            Ok(Fault::CutPower(if words.take("all") {
-                None
-            } else {
-                Some(words.target()?)
-            }))
+            if words.take("all") {
+                return Ok(Fault::CutPower(None));
+            }
+            Ok(Fault::CutPower(Some(words.target()?)))
         },
     ),
-    Form("pause SERVER 500ms", "pauses a server", |words| {
+    Form::new("pause SERVER 500ms", "pauses a server", |words| {
         Ok(Fault::Pause {
             server: words.target()?,
             duration: words.time()?,
         })
     }),
-    Form(
+    Form::new(
         "partition n1 | n2,n3 [one-way]",
         "cuts all links between two sides, or only those from the first to the second; in a shell, write `/` for `|`",
         partition,
     ),
-    Form("isolate SERVER", "cuts all links of a server", |words| {
+    Form::new("isolate SERVER", "cuts all links of a server", |words| {
         words.target().map(Fault::Isolate)
     }),
-    Form(
+    Form::new(
         "link n1 n2 [drop 10%] [delay 5ms] [jitter 2ms] [duplicate 1%] [one-way]",
         "makes a link lose, delay or duplicate messages, in both directions by default",
         link,
     ),
-    Form(
+    Form::new(
         "slow-disk SERVER 200ms [jitter 1s]",
         "delays every fsync, by up to the jitter more",
         |words| {
-            let (server, sync_delay_ms) = (words.target()?, words.ms()?);
+            let server = words.target()?;
+            let sync_delay_ms = words.ms()?;
             let sync_jitter_ms = words.after("jitter", Words::ms)?.unwrap_or_default();
             Ok(Fault::Disk {
                 server,
@@ -270,7 +269,7 @@ pub const FAULTS: &[Form<Fault>] = &[
             })
         },
     ),
-    Form("stall-disk SERVER", "blocks every fsync", |words| {
+    Form::new("stall-disk SERVER", "blocks every fsync", |words| {
         Ok(Fault::Disk {
             server: words.target()?,
             fault: DiskFault {
@@ -279,12 +278,12 @@ pub const FAULTS: &[Form<Fault>] = &[
             },
         })
     }),
-    Form(
+    Form::new(
         "fail-write SERVER",
         "makes the next disk write fail",
         |words| words.target().map(Fault::FailWrite),
     ),
-    Form(
+    Form::new(
         "skew SERVER 110%",
         "sets the speed of a clock; 100% is correct",
         |words| {
@@ -300,7 +299,7 @@ pub const FAULTS: &[Form<Fault>] = &[
             })
         },
     ),
-    Form(
+    Form::new(
         "jump SERVER +5s",
         "makes a clock jump; with a minus, it stops for that long",
         |words| {
@@ -311,51 +310,47 @@ pub const FAULTS: &[Form<Fault>] = &[
             })
         },
     ),
-    Form(
+    Form::new(
         "move-log SERVER [DIR]",
         "moves a log off a faulty disk; a file cannot name DIR",
         |words| {
-            let (server, to) = (
-                words.target()?,
-                words.optional(|words| words.word("a directory"))?,
-            );
+            let server = words.target()?;
+            let to = words.optional(|words| words.word("a directory"))?;
             Ok(Fault::MoveLog {
                 server,
                 to: to.map(PathBuf::from),
             })
         },
     ),
-    Form(
+    Form::new(
         "rot-disk SERVER [zeros|last-segment|snapshot]",
         "flips one bit in a stopped server's log, overwrites its end with zeros, or deletes its last file; \
          `snapshot` flips one bit in the newest snapshot, even while the server runs",
         |words| {
-            let (server, damage) = (
-                words.target()?,
-                words.optional(|words| words.choice("kind of damage", &DAMAGES))?,
-            );
+            let server = words.target()?;
+            let damage = words.optional(|words| words.choice("kind of damage", &DAMAGES))?;
             Ok(Fault::Data(
                 server,
                 DataFault::Rot(damage.unwrap_or(Damage::Bit)),
             ))
         },
     ),
-    Form(
+    Form::new(
         "wipe-disk SERVER",
         "empties a stopped server's data directory, as a missing mount does",
         |words| Ok(Fault::Data(words.target()?, DataFault::Wipe)),
     ),
-    Form(
+    Form::new(
         "copy-disk SERVER",
         "makes a copy of a server's log",
         |words| Ok(Fault::Data(words.target()?, DataFault::Copy)),
     ),
-    Form(
+    Form::new(
         "restore-disk SERVER",
         "replaces a stopped server's log with that copy",
         |words| Ok(Fault::Data(words.target()?, DataFault::Restore)),
     ),
-    Form(
+    Form::new(
         "edit-cluster n3 n1,n2,n3,n4",
         "gives a server wrong initial voters at its next start; on other systems, also an empty disk",
         |words| {
@@ -365,7 +360,7 @@ pub const FAULTS: &[Form<Fault>] = &[
             })
         },
     ),
-    Form(
+    Form::new(
         "propose add|promote|demote|remove|move-leader n4",
         "requests a change once, without waiting",
         |words| {
@@ -373,7 +368,7 @@ pub const FAULTS: &[Form<Fault>] = &[
             Ok(Fault::Propose(kind(words.name()?)))
         },
     ),
-    Form(
+    Form::new(
         "deliver n1 n2 [PLACE]",
         "lets the oldest message from n1 to n2 arrive now, or the one at PLACE; on real processes, the link needs a delay",
         |words| {
@@ -384,7 +379,7 @@ pub const FAULTS: &[Form<Fault>] = &[
             })
         },
     ),
-    Form(
+    Form::new(
         "drop n1 n2 [PLACE]",
         "loses the message that `deliver` would let arrive",
         |words| {
@@ -395,12 +390,12 @@ pub const FAULTS: &[Form<Fault>] = &[
             })
         },
     ),
-    Form(
+    Form::new(
         "timeout SERVER",
         "lets an election timer fire now",
         |words| words.target().map(Fault::Timeout),
     ),
-    Form(
+    Form::new(
         "heal",
         "removes all faults from links, disks and clocks",
         |_| Ok(Fault::Heal),
@@ -483,21 +478,21 @@ impl Fault {
 
     /// Returns the servers that the fault names.
     pub fn servers(&self) -> Vec<NodeId> {
-        match self {
-            Fault::Start(server) => server.iter().copied().collect(),
-            Fault::Propose(
-                Proposal::Promote(server)
-                | Proposal::Demote(server)
-                | Proposal::Remove(server)
-                | Proposal::MoveLeader(server),
-            ) => vec![*server],
-            _ => self
-                .clone()
-                .targets_mut()
-                .into_iter()
-                .filter_map(|target| target.server())
-                .collect(),
+        // These name a server, but not as a target. One that is only about to be added does not count.
+        if let Fault::Start(Some(server))
+        | Fault::Propose(
+            Proposal::Promote(server)
+            | Proposal::Demote(server)
+            | Proposal::Remove(server)
+            | Proposal::MoveLeader(server),
+        ) = self
+        {
+            return vec![*server];
         }
+
+        let mut fault = self.clone();
+        let targets = fault.targets_mut().into_iter();
+        targets.filter_map(|target| target.server()).collect()
     }
 
     /// Returns what to inject, in order. `all` are the servers of the cluster. Targets that are still roles are
@@ -505,23 +500,27 @@ impl Fault {
     ///
     /// Starting and stopping is up to the caller: `Stop`, `Start` and `EditCluster` have no injections.
     pub fn injections(&self, all: &[NodeId]) -> Vec<Injection> {
-        let one = |target: &Target, injection: &dyn Fn(NodeId) -> Injection| {
-            target.server().map(injection).into_iter().collect()
-        };
-        let message = |from: &Target, to: &Target, place, injection: fn(_, _, _) -> Injection| {
-            from.server()
-                .zip(to.server())
-                .map(|(from, to)| injection(from, to, place))
-                .into_iter()
-                .collect()
-        };
+        let at_server =
+            |target: &Target, injection: &dyn Fn(NodeId) -> Injection| match target.server() {
+                Some(server) => vec![injection(server)],
+                None => Vec::new(),
+            };
+        let message =
+            |from: &Target, to: &Target, place, injection: fn(_, _, _) -> Injection| match (
+                from.server(),
+                to.server(),
+            ) {
+                (Some(from), Some(to)) => vec![injection(from, to, place)],
+                _ => Vec::new(),
+            };
+
         match self {
             Fault::Stop(_) | Fault::Start(_) | Fault::EditCluster { .. } => Vec::new(),
-            Fault::Kill(server) => one(server, &Injection::Kill),
-            Fault::CutPower(Some(server)) => one(server, &Injection::CutPower),
+            Fault::Kill(server) => at_server(server, &Injection::Kill),
+            Fault::CutPower(Some(server)) => at_server(server, &Injection::CutPower),
             Fault::CutPower(None) => all.iter().copied().map(Injection::CutPower).collect(),
             Fault::Pause { server, duration } => {
-                one(server, &|server| Injection::Pause(server, *duration))
+                at_server(server, &|server| Injection::Pause(server, *duration))
             }
             Fault::Partition {
                 from,
@@ -529,12 +528,9 @@ impl Fault {
                 is_one_way,
             } => links(from, to, CUT, *is_one_way),
             Fault::Isolate(server) => {
-                let others = all
-                    .iter()
-                    .copied()
-                    .map(Target::Server)
-                    .filter(|other| other != server);
-                links(&[*server], &others.collect::<Vec<_>>(), CUT, false)
+                let mut others: Vec<_> = all.iter().copied().map(Target::Server).collect();
+                others.retain(|other| other != server);
+                links(&[*server], &others, CUT, false)
             }
             Fault::Link {
                 from,
@@ -542,19 +538,25 @@ impl Fault {
                 fault,
                 is_one_way,
             } => links(&[*from], &[*to], *fault, *is_one_way),
-            Fault::Disk { server, fault } => one(server, &|server| Injection::Disk(server, *fault)),
-            Fault::FailWrite(server) => one(server, &Injection::FailWrite),
+            Fault::Disk { server, fault } => {
+                at_server(server, &|server| Injection::Disk(server, *fault))
+            }
+            Fault::FailWrite(server) => at_server(server, &Injection::FailWrite),
             Fault::Skew { server, percent } => {
-                one(server, &|server| Injection::ClockRate(server, *percent))
+                at_server(server, &|server| Injection::ClockRate(server, *percent))
             }
-            Fault::Jump { server, ms } => one(server, &|server| Injection::ClockJump(server, *ms)),
+            Fault::Jump { server, ms } => {
+                at_server(server, &|server| Injection::ClockJump(server, *ms))
+            }
             Fault::MoveLog { server, to } => {
-                one(server, &|server| Injection::MoveLog(server, to.clone()))
+                at_server(server, &|server| Injection::MoveLog(server, to.clone()))
             }
-            Fault::Data(server, fault) => one(server, &|server| Injection::Data(server, *fault)),
+            Fault::Data(server, fault) => {
+                at_server(server, &|server| Injection::Data(server, *fault))
+            }
             Fault::Deliver { from, to, place } => message(from, to, *place, Injection::Deliver),
             Fault::Drop { from, to, place } => message(from, to, *place, Injection::Drop),
-            Fault::Timeout(server) => one(server, &Injection::Timeout),
+            Fault::Timeout(server) => at_server(server, &Injection::Timeout),
             Fault::Propose(proposal) => vec![Injection::Propose(*proposal)],
             Fault::Heal => vec![Injection::Heal],
         }
@@ -563,17 +565,16 @@ impl Fault {
 
 /// Returns the injections of a fault into all links between two sides.
 fn links(from: &[Target], to: &[Target], fault: LinkFault, is_one_way: bool) -> Vec<Injection> {
-    let pairs = from
-        .iter()
-        .flat_map(|from| to.iter().filter_map(|to| from.server().zip(to.server())));
-    let there = pairs.map(|(from, to)| Injection::Link(from, to, fault));
-    there
-        .chain(if is_one_way {
-            Vec::new()
-        } else {
-            links(to, from, fault, true)
-        })
-        .collect()
+    let mut injections = Vec::new();
+    for sender in from.iter().filter_map(|target| target.server()) {
+        for receiver in to.iter().filter_map(|target| target.server()) {
+            injections.push(Injection::Link(sender, receiver, fault));
+        }
+    }
+    if !is_one_way {
+        injections.extend(links(to, from, fault, true));
+    }
+    injections
 }
 
 fn partition(words: &mut Words<'_>) -> Parsed<Fault> {
@@ -595,24 +596,26 @@ fn partition(words: &mut Words<'_>) -> Parsed<Fault> {
 
 fn link(words: &mut Words<'_>) -> Parsed<Fault> {
     const SHARE: &str = "a share of all datagrams (such as 10% or 0.1)";
-    let (from, to) = (words.target()?, words.target()?);
+    let from = words.target()?;
+    let to = words.target()?;
     let first = words
         .peek()
         .ok_or_else(|| words.missing("a fault of the link"))?;
-    let (mut fault, mut is_one_way) = (LinkFault::default(), false);
-    words.options(
-        &["drop", "delay", "jitter", "duplicate", "one-way"],
-        |name, words| {
-            match name {
-                "drop" => fault.drop = words.value(SHARE, share)?,
-                "duplicate" => fault.duplicate = words.value(SHARE, share)?,
-                "delay" => fault.delay_ms = words.ms()?,
-                "jitter" => fault.jitter_ms = words.ms()?,
-                _ => is_one_way = true,
-            }
-            Ok(())
-        },
-    )?;
+
+    let mut fault = LinkFault::default();
+    let mut is_one_way = false;
+    let names = ["drop", "delay", "jitter", "duplicate", "one-way"];
+    words.options(&names, |name, words| {
+        match name {
+            "drop" => fault.drop = words.value(SHARE, share)?,
+            "duplicate" => fault.duplicate = words.value(SHARE, share)?,
+            "delay" => fault.delay_ms = words.ms()?,
+            "jitter" => fault.jitter_ms = words.ms()?,
+            _ => is_one_way = true,
+        }
+        Ok(())
+    })?;
+
     if fault == LinkFault::default() {
         let advice = "this link would have no fault: set drop, delay, jitter or duplicate above 0, or `heal`";
         return Err(Mistake::new(first.column, advice));
@@ -627,25 +630,24 @@ fn link(words: &mut Words<'_>) -> Parsed<Fault> {
 
 /// Parses a probability: `10%` or `0.1`.
 fn share(text: &str) -> Option<f64> {
-    let (number, whole) = text
-        .strip_suffix('%')
-        .map_or((text, 1.0), |percent| (percent, 100.0));
-    Some(number.parse::<f64>().ok()? / whole).filter(|share| (0.0..=1.0).contains(share))
+    let share = match text.strip_suffix('%') {
+        Some(percent) => percent.parse::<f64>().ok()? / 100.0,
+        None => text.parse().ok()?,
+    };
+    (0.0..=1.0).contains(&share).then_some(share)
 }
 
 /// Parses a duration with an optional sign, in milliseconds.
 fn signed_ms(text: &str) -> Option<i64> {
     let time = duration(text.strip_prefix(['+', '-']).unwrap_or(text)).ok()?;
-    i64::try_from(time.as_millis())
-        .ok()
-        .map(|ms| if text.starts_with('-') { -ms } else { ms })
+    let ms = i64::try_from(time.as_millis()).ok()?;
+    Some(if text.starts_with('-') { -ms } else { ms })
 }
 
 /// Parses the place of a message among those on its link. The default is 1, the oldest.
 fn place(words: &mut Words<'_>) -> Parsed<usize> {
-    Ok(words
-        .optional(|words| words.number("the place of a message", 1..=1000))?
-        .unwrap_or(1))
+    let place = words.optional(|words| words.number("the place of a message", 1..=1000))?;
+    Ok(place.unwrap_or(1))
 }
 
 impl fmt::Display for Target {
@@ -663,6 +665,7 @@ impl fmt::Display for Fault {
         let one_way = |is_one_way| if is_one_way { " one-way" } else { "" };
         let share = |name, share: f64| option(name, (share > 0.0).then_some(share));
         let time = |name, ms| option(name, (!millis(ms).is_zero()).then_some(Time(millis(ms))));
+
         match self {
             Fault::Kill(server) => write!(f, "kill {server}"),
             Fault::Stop(server) => write!(f, "stop {server}"),
@@ -700,21 +703,16 @@ impl fmt::Display for Fault {
                 fault: DiskFault { stall: true, .. },
             } => write!(f, "stall-disk {server}"),
             Fault::Disk { server, fault } => {
-                let (delay, jitter) = (
-                    Time(millis(fault.sync_delay_ms)),
-                    time("jitter", fault.sync_jitter_ms),
-                );
+                let delay = Time(millis(fault.sync_delay_ms));
+                let jitter = time("jitter", fault.sync_jitter_ms);
                 write!(f, "slow-disk {server} {delay}{jitter}")
             }
             Fault::FailWrite(server) => write!(f, "fail-write {server}"),
             Fault::Skew { server, percent } => write!(f, "skew {server} {percent}%"),
             Fault::Jump { server, ms } => {
                 let sign = if *ms < 0 { '-' } else { '+' };
-                write!(
-                    f,
-                    "jump {server} {sign}{}",
-                    Time(Duration::from_millis(ms.unsigned_abs()))
-                )
+                let distance = Time(Duration::from_millis(ms.unsigned_abs()));
+                write!(f, "jump {server} {sign}{distance}")
             }
             Fault::MoveLog { server, to: None } => write!(f, "move-log {server}"),
             Fault::MoveLog {

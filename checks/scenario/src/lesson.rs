@@ -81,10 +81,8 @@ pub const LINES: [(Line, &str, &str); 12] = [
 impl Line {
     /// Returns the kind of a line and the text after its first word, or `None` if it is not a lesson's line.
     pub fn parse(text: &str) -> Option<(Line, &str)> {
-        let (word, rest) = text
-            .trim()
-            .split_once(char::is_whitespace)
-            .unwrap_or((text.trim(), ""));
+        let text = text.trim();
+        let (word, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
         let (line, ..) = LINES
             .iter()
             .find(|(_, usage, _)| usage.split(' ').next() == Some(word))?;

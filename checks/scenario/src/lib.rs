@@ -66,7 +66,7 @@ pub type Syntax = (&'static str, &'static str);
 /// Returns all forms of the language, under their headings: commands, faults, procedures, and conditions.
 pub fn syntax() -> [(&'static str, Vec<Syntax>); 4] {
     fn help<T>(forms: &[words::Form<T>]) -> Vec<Syntax> {
-        forms.iter().map(|form| (form.0, form.1)).collect()
+        forms.iter().map(|form| (form.usage, form.help)).collect()
     }
     [
         ("Commands", help(command::COMMANDS)),
@@ -88,7 +88,7 @@ impl Scenario {
     /// exist, or that name a program or a path.
     pub fn parse(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
         let scenario = Scenario::parse_recorded(file, text)?;
-        let mistakes: Vec<_> = check::harmless(&scenario.steps).collect();
+        let mistakes = check::harmless(&scenario.steps);
         if mistakes.is_empty() {
             Ok(scenario)
         } else {
@@ -106,27 +106,11 @@ impl Scenario {
     ///
     /// As [`Scenario::parse`], except for programs and paths.
     pub fn parse_recorded(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        let (mut steps, mut mistakes, mut marked) = (Vec::new(), Vec::new(), None);
-        for (line, text) in (1..).zip(text.lines()) {
-            if let Some((kind, _)) = lesson::Line::parse(text) {
-                match (kind, marked) {
-                    (lesson::Line::Mark, _) => marked = Some(steps.len()),
-                    (lesson::Line::Rewind, Some(count)) => steps.truncate(count),
-                    (lesson::Line::Rewind, None) => {
-                        mistakes.push((line, Mistake::new(1, "`rewind` needs a `mark` above it")));
-                    }
-                    _ => {}
-                }
-                continue;
-            }
-            match Command::parse_line(text) {
-                Ok(Some(command)) => steps.push(Step { line, command }),
-                Ok(None) => {}
-                Err(mistake) => mistakes.push((line, mistake)),
-            }
-        }
+        // The lines are checked against each other only if all of them could be parsed.
+        let (steps, mut mistakes) = parse_lines(text);
         if mistakes.is_empty() {
-            mistakes = check::order(&steps).chain(check::servers(&steps)).collect();
+            mistakes.extend(check::order(&steps));
+            mistakes.extend(check::servers(&steps));
         }
         if !mistakes.is_empty() {
             return Err(ScenarioError {
@@ -134,19 +118,13 @@ impl Scenario {
                 mistakes,
             });
         }
-        let name = file
-            .rsplit('/')
-            .next()
-            .unwrap_or(file)
-            .trim_end_matches(".scenario")
-            .to_string();
-        let about = text
-            .lines()
-            .map_while(|line| line.strip_prefix('#'))
-            .map(str::trim);
+
+        let file_name = file.rsplit('/').next().unwrap_or(file);
+        let comment = text.lines().map_while(|line| line.strip_prefix('#'));
+        let about: Vec<_> = comment.map(str::trim).collect();
         Ok(Scenario {
-            name,
-            about: about.collect::<Vec<_>>().join("\n"),
+            name: file_name.trim_end_matches(".scenario").to_string(),
+            about: about.join("\n"),
             steps,
         })
     }
@@ -166,12 +144,9 @@ impl Scenario {
 
     /// Returns the seed that the scenario sets.
     pub fn seed(&self) -> Option<u64> {
-        self.steps.iter().find_map(|step| {
-            if let Command::Seed(seed) = step.command {
-                Some(seed)
-            } else {
-                None
-            }
+        self.steps.iter().find_map(|step| match step.command {
+            Command::Seed(seed) => Some(seed),
+            _ => None,
         })
     }
 
@@ -185,12 +160,37 @@ impl Scenario {
 
     /// Returns the properties that the run violates on purpose.
     pub fn violations(&self) -> Vec<Violation> {
-        let of = |step: &Step| match step.command {
+        let violation = |step: &Step| match step.command {
             Command::Violates(violation) => Some(violation),
             _ => None,
         };
-        self.steps.iter().filter_map(of).collect()
+        self.steps.iter().filter_map(violation).collect()
     }
+}
+
+/// Parses each line by itself. Returns the commands, and the mistakes with their line numbers.
+fn parse_lines(text: &str) -> (Vec<Step>, Vec<(usize, Mistake)>) {
+    let mut steps = Vec::new();
+    let mut mistakes = Vec::new();
+    let mut steps_at_mark = None;
+
+    for (line, text) in (1..).zip(text.lines()) {
+        match lesson::Line::parse(text) {
+            None => match Command::parse_line(text) {
+                Ok(Some(command)) => steps.push(Step { line, command }),
+                Ok(None) => {}
+                Err(mistake) => mistakes.push((line, mistake)),
+            },
+            // A run of a lesson plays only its last ending.
+            Some((lesson::Line::Mark, _)) => steps_at_mark = Some(steps.len()),
+            Some((lesson::Line::Rewind, _)) => match steps_at_mark {
+                Some(count) => steps.truncate(count),
+                None => mistakes.push((line, Mistake::new(1, "`rewind` needs a `mark` above it"))),
+            },
+            Some(_) => {}
+        }
+    }
+    (steps, mistakes)
 }
 
 impl fmt::Display for Scenario {
@@ -200,8 +200,9 @@ impl fmt::Display for Scenario {
             writeln!(f, "{}", format!("# {line}").trim_end())?;
         }
         writeln!(f)?;
-        self.steps
-            .iter()
-            .try_for_each(|step| writeln!(f, "{}", step.command))
+        for step in &self.steps {
+            writeln!(f, "{}", step.command)?;
+        }
+        Ok(())
     }
 }

@@ -8,17 +8,20 @@ mod faults;
 mod procedures;
 mod random;
 mod requests;
+mod settings;
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use raftlab_core::NodeId;
 use raftlab_node::wal::Damage;
 
 pub use self::ending::{Check, LIVENESS, LargeCheck};
-use self::ending::{LARGE_FLAGS, lost_by};
-use self::faults::Faults;
+use self::ending::{each, lost_by};
+use self::faults::{Faults, Repairs};
 pub use self::procedures::Task;
 use self::random::Random;
+use self::settings::Settings;
 use crate::{Command, DataFault, Fault, Load, Proposal, Scenario, Target, Time};
 
 /// Ways in which a server loses data that it has acknowledged.
@@ -70,8 +73,26 @@ pub struct Plan {
     pub is_simulated: bool,
 }
 
-/// A part of a scenario: the name of the property that its expectations check, and its lines.
-type Part = (&'static str, String);
+/// Consecutive lines of a scenario.
+struct Part {
+    /// Name of the property that the expectations in these lines check.
+    property: &'static str,
+    lines: String,
+}
+
+impl Part {
+    fn new(property: &'static str, lines: impl Into<String>) -> Part {
+        Part {
+            property,
+            lines: lines.into(),
+        }
+    }
+
+    /// Creates a part that only expects the cluster to work.
+    fn liveness(lines: impl Into<String>) -> Part {
+        Part::new(LIVENESS, lines)
+    }
+}
 
 impl Plan {
     /// Draws a plan for the simulator, with random settings and latencies.
@@ -79,106 +100,48 @@ impl Plan {
         let mut random = Random::new(seed);
         // In some runs the servers end up under a load that needs half of each link and each disk.
         let is_large = seed.is_multiple_of(LARGE_EVERY);
-        let servers: u32 = random.choose(if is_large {
-            &[3, 3, 5]
+        let settings = Settings::draw(&mut random, is_large, duration);
+        let servers = settings.servers.into();
+
+        // Draw what the cluster must withstand at the end. Few settings guarantee `OneLink`, so it is preferred where they do.
+        let checks = Check::guaranteed(&settings);
+        let prefers_one_link = checks.contains(&Check::OneLink) && random.one_in(2);
+        let check = if is_large {
+            let turn = seed / LARGE_EVERY % Check::LARGE.len() as u64;
+            Check::LARGE[usize::try_from(turn).unwrap_or_default()]
+        } else if prefers_one_link {
+            Check::OneLink
         } else {
-            &[1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5]
-        });
-        let (pre_vote, check_quorum, disregards) =
-            (!random.one_in(3), !random.one_in(4), random.one_in(3));
-        let reads = random.choose(&["log", "lease", "index", "index"]);
-        let (mut election_ms, mut heartbeats) = (random.between(300, 1200), random.between(4, 12));
-        let (mut link, mut sync) = (
-            (random.between(50, 500), random.between(500, 8000)),
-            random.between(500, 6000),
-        );
-        // In some runs the rate is so low that whole elections pass without a write.
-        let mut load = Load {
-            keys: 12,
-            rate: Some(random.choose(&[5, 100, 100, 100])),
-            ..Load::default()
+            random.choose(&checks)
         };
-        // A wrong lease seems valid only for a moment. In this time another leader must be elected and write, and the old
-        // one must receive a read. So elections are slow, everything else is fast, and each server has its own clients.
-        let stresses_leases = !is_large && servers >= 3 && reads == "lease" && random.one_in(2);
-        if stresses_leases {
-            (election_ms, heartbeats, link, sync) =
-                (random.between(1000, 2000), 10, (50, 500), 500);
-            load = Load {
-                clients: 4 * servers + 1,
-                keys: 2,
-                reads: (3, 1),
-                rate: Some(100 * servers),
-                ..load
-            };
-        }
-        let sizes = if is_large {
-            (link, sync) = ((link.0, 500), 500);
-            LARGE_FLAGS.to_string()
-        } else {
-            // A leader at its limit refuses reads, and a short lease ends early. Both would hide a wrong lease.
-            let limits = if stresses_leases {
-                String::new()
-            } else {
-                small_limits(&mut random)
-            };
-            small_sizes(&mut random, duration) + &limits
-        };
-        let drift_percent = random.choose(&[10, 15, 50, 50]);
-        let flags = [
-            format!(
-                "--election-timeout {election_ms}ms --heartbeat-interval {}ms",
-                election_ms / heartbeats
-            ),
-            format!(
-                "--pre-vote {pre_vote} --check-quorum {check_quorum} --disregard-votes {disregards}"
-            ),
-            format!("--read-mode {reads} --max-clock-drift {drift_percent}% {sizes}"),
-            format!("--segment-bytes {}", random.choose(&[4 << 10, 64 << 10])),
-            format!(
-                "--link-latency {}us..{}us --sync-latency 100us..{sync}us",
-                link.0, link.1
-            ),
-            format!("--pin-clients {stresses_leases} --max-inputs {INPUTS_MAX}"),
-        ];
-        let checks = Check::guaranteed(
-            (servers, election_ms / heartbeats),
-            pre_vote,
-            check_quorum,
-            disregards || reads == "lease",
-        );
-        let turn =
-            usize::try_from(seed / LARGE_EVERY % Check::LARGE.len() as u64).unwrap_or_default();
-        // Few settings guarantee `OneLink`, so it is preferred where they do.
-        let is_one_link = checks.contains(&Check::OneLink) && random.one_in(2);
-        let check = match (is_large, is_one_link) {
-            (true, _) => Check::LARGE[turn],
-            (false, true) => Check::OneLink,
-            (false, false) => random.choose(&checks),
-        };
-        let loss = (!is_large && random.one_in(3)).then(|| random.choose(&LOSSES));
+        let loses_data = !is_large && random.one_in(3);
+        let loss = loses_data.then(|| random.choose(&LOSSES));
+
         // Vary the pause between faults, so that some runs have few faults and others many.
-        let (pause_ms, servers) = (random.between(100, 3000), servers.into());
-        let requests = requests::draw(&mut random, duration, servers, &load);
-        let lease_drift = (reads == "lease").then_some(drift_percent);
-        let mut faults = Faults::new(random, servers, lease_drift).draw(duration, pause_ms, false);
+        let pause_ms = random.between(100, 3000);
+        let requests = requests::draw(&mut random, duration, servers, &settings.load);
+        let lease_drift = settings.reads_by_lease().then_some(settings.drift_percent);
+        let generator = Faults::new(random, servers, lease_drift);
+        let mut faults = generator.draw(duration, pause_ms, Repairs::Sometimes);
+        faults.retain(|(time, _)| *time < duration);
+
         // The rare checks must not be left out because too few servers remain.
-        let keeps_servers = is_large || check == Check::OneLink;
-        faults.retain(|(at, fault)| *at < duration && !(keeps_servers && lost_by(fault).is_some()));
-        let check = Some(check);
-        let (flags, election) = (flags.join(" "), Duration::from_millis(election_ms));
+        if is_large || check == Check::OneLink {
+            faults.retain(|(_, fault)| lost_by(fault).is_none());
+        }
+
         Plan {
             seed,
-            flags,
+            flags: settings.flags(),
             duration,
             faults,
             requests,
-            check,
+            check: Some(check),
             loss,
             tasks: Vec::new(),
             servers,
-            election,
-            load,
+            election: Duration::from_millis(settings.election_ms),
+            load: settings.load,
             is_simulated: true,
         }
     }
@@ -186,32 +149,30 @@ impl Plan {
     /// Draws a plan for real processes with their usual settings: a soak test. It may run for hours, so the cluster is
     /// repaired after each episode of faults, and must recover each time.
     pub fn real(seed: u64, duration: Duration, servers: u64) -> Plan {
-        let faults = Faults::new(Random::new(seed), servers, None).draw(duration, 1500, true);
-        let load = Load {
-            keys: 64,
-            rate: Some(200),
-            ..Load::default()
-        };
-        let (flags, election) = (String::new(), Duration::from_secs(1));
+        let generator = Faults::new(Random::new(seed), servers, None);
         Plan {
             seed,
-            flags,
+            flags: String::new(),
             duration,
-            faults,
+            faults: generator.draw(duration, 1500, Repairs::AfterEachEpisode),
             requests: Vec::new(),
             check: None,
             loss: None,
             tasks: Vec::new(),
             servers,
-            election,
-            load,
+            election: Duration::from_secs(1),
+            load: Load {
+                keys: 64,
+                rate: Some(200),
+                ..Load::default()
+            },
             is_simulated: false,
         }
     }
 
     /// Returns the scenario as the text of a file.
     pub fn text(&self) -> String {
-        self.parts().into_iter().map(|(_, lines)| lines).collect()
+        self.parts().into_iter().map(|part| part.lines).collect()
     }
 
     /// Returns the scenario. It is parsed from the [text](Plan::text), so that a file repeats the run exactly.
@@ -225,14 +186,13 @@ impl Plan {
 
     /// Returns, for each step of the scenario, the name of the property that is violated if it fails.
     pub fn properties(&self) -> Vec<&'static str> {
-        let parts = self.parts();
-        let lines = parts
-            .iter()
-            .flat_map(|(property, lines)| lines.lines().map(move |line| (*property, line)));
-        lines
-            .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
-            .map(|(property, _)| property)
-            .collect()
+        let mut properties = Vec::new();
+        for part in self.parts() {
+            let is_command = |line: &&str| !line.is_empty() && !line.starts_with('#');
+            let commands = part.lines.lines().filter(is_command);
+            properties.extend(commands.map(|_| part.property));
+        }
+        properties
     }
 
     fn parts(&self) -> Vec<Part> {
@@ -242,48 +202,50 @@ impl Plan {
             servers,
             ..
         } = self;
-        let (duration, load) = (Time(self.duration), Command::Load(self.load.clone()));
-        let mut text = format!(
-            "# Random faults for {duration}, from seed {seed}.\n\nup {servers} {flags}\nseed {seed}\n{load}\n"
-        );
-        let mut known: Vec<_> = (1..=*servers).map(NodeId).collect();
-        let (mut now, mut previous) = (Duration::ZERO, None);
-        let mut requests = self
-            .requests
-            .iter()
-            .filter(|(at, _)| *at < self.duration)
-            .peekable();
-        let mut requests_until = |until: Duration, now: &mut Duration| {
-            let mut lines = String::new();
-            while let Some((at, request)) = requests.next_if(|(at, _)| *at < until) {
-                lines += &wait(at.saturating_sub(std::mem::replace(now, *at)));
-                lines += &(request.to_string() + "\n");
-            }
-            lines
+        let duration = Time(self.duration);
+        let load = Command::Load(self.load.clone());
+        let mut script = Script {
+            text: format!(
+                "# Random faults for {duration}, from seed {seed}.\n\nup {servers} {flags}\nseed {seed}\n{load}\n"
+            ),
+            now: Duration::ZERO,
+            requests: self
+                .requests
+                .iter()
+                .filter(|(time, _)| *time < self.duration)
+                .collect(),
         };
-        for (at, fault) in &self.faults {
-            text += &requests_until(*at, &mut now);
-            text += &wait(at.saturating_sub(std::mem::replace(&mut now, *at)));
-            text += &if self.is_simulated {
-                attempt(fault.clone(), &mut known)
+
+        let mut known = self.initial_servers();
+        let mut previous = None;
+        for (time, fault) in &self.faults {
+            script.advance_to(*time);
+            if self.is_simulated {
+                script.text += &attempt(fault.clone(), &mut known);
             } else {
-                self.for_processes(fault)
-            };
-            if !self.is_simulated
-                && (previous.replace(fault), fault) == (Some(&Fault::Heal), &Fault::Start(None))
-            {
-                text += RECOVERS;
+                script.text += &self.for_processes(fault);
+                // A real cluster must recover after each repair.
+                if previous == Some(&Fault::Heal) && *fault == Fault::Start(None) {
+                    script.text += RECOVERS;
+                }
             }
+            previous = Some(fault);
         }
-        text += &requests_until(self.duration, &mut now);
-        text += &wait(self.duration.saturating_sub(now));
-        if !self.is_simulated {
-            return vec![(
-                LIVENESS,
-                text + "stop-load\nexpect all caught up within 20s\n",
-            )];
+        script.advance_to(self.duration);
+
+        let mut parts = vec![Part::liveness(script.text)];
+        if self.is_simulated {
+            parts.extend(self.ending(&known));
+        } else {
+            parts.push(Part::liveness(
+                "stop-load\nexpect all caught up within 20s\n",
+            ));
         }
-        [vec![(LIVENESS, text)], self.ending(&known)].concat()
+        parts
+    }
+
+    fn initial_servers(&self) -> Vec<NodeId> {
+        (1..=self.servers).map(NodeId).collect()
     }
 
     /// Returns the lines of a fault on real processes. If it needs the simulator or might have no effect, they have a
@@ -294,10 +256,7 @@ impl Plan {
             Fault::CutPower(Some(server)) | Fault::FailWrite(server) => {
                 self.for_processes(&Fault::Kill(server))
             }
-            Fault::CutPower(None) => (1..=self.servers)
-                .map(|server| format!("try kill n{server}\n"))
-                .collect::<Vec<_>>()
-                .concat(),
+            Fault::CutPower(None) => each("try kill", &self.initial_servers()),
             Fault::Propose(Proposal::Add(server)) => {
                 format!("add {server}\n{RECOVERS}remove {server}\n")
             }
@@ -309,91 +268,64 @@ impl Plan {
             }
             // Use a link of the leader: followers send each other nothing, so a fault between them would never fire.
             Fault::Link { fault, .. } => {
-                format!(
-                    "try {}\n",
-                    Fault::Link {
-                        from: Target::Leader,
-                        to: Target::Follower,
-                        fault,
-                        is_one_way: false
-                    }
-                )
+                let link = Fault::Link {
+                    from: Target::Leader,
+                    to: Target::Follower,
+                    fault,
+                    is_one_way: false,
+                };
+                format!("try {link}\n")
             }
-            _ => attempt(fault.clone(), &mut (1..=self.servers).map(NodeId).collect()),
+            Fault::Propose(Proposal::MoveLeader(_))
+            | Fault::Kill(_)
+            | Fault::Stop(_)
+            | Fault::Start(_)
+            | Fault::Pause { .. }
+            | Fault::Partition { .. }
+            | Fault::Isolate(_)
+            | Fault::Disk { .. }
+            | Fault::Skew { .. }
+            | Fault::Jump { .. }
+            | Fault::MoveLog { .. }
+            | Fault::EditCluster { .. }
+            | Fault::Deliver { .. }
+            | Fault::Drop { .. }
+            | Fault::Timeout(_)
+            | Fault::Heal => attempt(fault.clone(), &mut self.initial_servers()),
         }
     }
 }
 
-/// Draws the flags for messages, snapshots and rare events in a run with small values.
-fn small_sizes(random: &mut Random, duration: Duration) -> String {
-    let compaction = random.choose(&[
-        "count 0",
-        "count 20",
-        "count 20",
-        "count 100",
-        "count 500",
-        "bytes 4KB",
-    ]);
-    let message_entries = random.choose(&[1, 4, 1024]);
-
-    // If a thousand messages overtake each other, a window that cannot shrink is sent again and again.
-    let large_window = 64_000.min(2000 * message_entries);
-    let (window_min, window_max) = random.choose(&[
-        (1, 1),
-        (400, 400),
-        (large_window, large_window),
-        (200, large_window),
-    ]);
-
-    [
-        format!("--snapshot-{compaction}"),
-        format!(
-            "--disk-io {}",
-            if random.one_in(4) {
-                "inline"
-            } else {
-                "parallel"
-            }
-        ),
-        format!("--message-entries {message_entries}"),
-        format!("--mtu {}", random.choose(&[576, 1500, 1500, 9000])),
-        format!("--chunk-bytes {}", random.choose(&[64, 1000])),
-        format!("--window-bytes {window_min}..{window_max}"),
-        format!("--kept-bytes {}", random.choose(&[0, 1000, 64_000])),
-        format!("--reorder {}", !random.one_in(3)),
-        format!(
-            "--buggify {}",
-            Time(if random.one_in(4) {
-                Duration::ZERO
-            } else {
-                duration
-            })
-        ),
-    ]
-    .join(" ")
+/// The text of a scenario while it is being written.
+struct Script<'a> {
+    text: String,
+    /// Total time of the `wait` lines so far.
+    now: Duration,
+    /// Single requests that are still to come, each with its time.
+    requests: VecDeque<&'a (Duration, Command)>,
 }
 
-/// Draws the limits that a real server reaches only after a long time or under a heavy load, so that a short run
-/// reaches them. Returns their flags, each after a space.
-///
-/// Each limit keeps its real value in some runs, because a server that refuses requests can hide other bugs.
-fn small_limits(random: &mut Random) -> String {
-    let choices = [
-        ("max-uncommitted", ["3", "8"]),
-        ("max-wait", ["1s", "3s"]),
-        ("max-sessions", ["4", "6"]),
-        ("applied-at-once", ["1", "5"]),
-    ];
-
-    let mut flags = String::new();
-    for (name, values) in choices {
-        if random.one_in(3) {
-            flags.extend([" --", name, " ", random.choose(&values)]);
+impl Script<'_> {
+    /// Writes the requests before `until`, and waits for that time.
+    fn advance_to(&mut self, until: Duration) {
+        while let Some(&(time, request)) = self.requests.front()
+            && *time < until
+        {
+            self.requests.pop_front();
+            self.wait_until(*time);
+            self.text += &request.to_string();
+            self.text.push('\n');
         }
+        self.wait_until(until);
     }
-    flags
+
+    fn wait_until(&mut self, time: Duration) {
+        self.text += &wait(time.saturating_sub(self.now));
+        self.now = time;
+    }
 }
 
+/// Returns the line that waits for this long, or nothing for no time at all.
 fn wait(time: Duration) -> String {
     if time.is_zero() {
         String::new()
@@ -408,13 +340,16 @@ fn attempt(mut fault: Fault, known: &mut Vec<NodeId>) -> String {
     if let Fault::Propose(Proposal::Add(server)) = fault {
         known.push(server);
     }
-    let mut is_possible = fault.servers().iter().all(|server| known.contains(server));
-    if let Fault::Partition { from, to, .. } = &mut fault {
-        for side in [&mut *from, &mut *to] {
-            side.retain(|target| target.server().is_none_or(|server| known.contains(&server)));
-        }
-        is_possible = !from.is_empty() && !to.is_empty();
-    }
+
+    let is_possible = if let Fault::Partition { from, to, .. } = &mut fault {
+        let is_known =
+            |target: &Target| target.server().is_none_or(|server| known.contains(&server));
+        from.retain(is_known);
+        to.retain(is_known);
+        !from.is_empty() && !to.is_empty()
+    } else {
+        fault.servers().iter().all(|server| known.contains(server))
+    };
     if is_possible {
         format!("try {fault}\n")
     } else {

@@ -36,12 +36,12 @@ pub enum Procedure {
 
 /// Forms of procedures.
 pub const PROCEDURES: &[Form<Procedure>] = &[
-    Form(
+    Form::new(
         "save-backup n1",
         "saves a backup: of a running server's store, or of a stopped one's directory",
         |words| words.name().map(Procedure::SaveBackup),
     ),
-    Form(
+    Form::new(
         "restore n1,n2,n3",
         "stops the cluster, and restores the last backup as a new cluster of these servers; `start all` starts it",
         |words| {
@@ -50,22 +50,22 @@ pub const PROCEDURES: &[Form<Procedure>] = &[
             Ok(Procedure::Restore(servers))
         },
     ),
-    Form(
+    Form::new(
         "new-cluster n1,n2 [absent n3]",
         "stops the cluster, and sets up an empty one; an absent server is an initial voter too, but keeps its old disk",
         new_cluster,
     ),
-    Form(
+    Form::new(
         "relocate n1,n2,n3",
         "stops these servers, and gives them new addresses in all flags",
         |words| words.list(&[], Word::name).map(Procedure::Relocate),
     ),
-    Form(
+    Form::new(
         "boot n5",
         "starts an old machine: a server that was removed, or is of an earlier cluster",
         |words| words.name().map(Procedure::Boot),
     ),
-    Form("halt n5", "stops an old machine", |words| {
+    Form::new("halt n5", "stops an old machine", |words| {
         words.name().map(Procedure::Halt)
     }),
 ];

@@ -22,12 +22,15 @@ pub const NAME_MAX: u64 = 200;
 /// A value that was parsed, or the mistake in its place.
 pub type Parsed<T> = Result<T, Mistake>;
 
-/// A form of a command, a fault or a condition: its usage, its help text, and the parser of what follows its keywords.
-pub struct Form<T>(
-    pub &'static str,
-    pub &'static str,
-    pub fn(&mut Words<'_>) -> Parsed<T>,
-);
+/// One way to write a command, a fault or a condition.
+pub struct Form<T> {
+    /// Pattern of the line, such as `kill SERVER`.
+    pub usage: &'static str,
+    /// Description for the help text.
+    pub help: &'static str,
+    /// Parser of what follows the keywords.
+    pub parse: fn(&mut Words<'_>) -> Parsed<T>,
+}
 
 /// A word, and the column where it starts, in characters from 1.
 #[derive(Clone, Copy, Debug)]
@@ -47,39 +50,47 @@ pub struct Words<'a> {
 }
 
 impl<T> Form<T> {
+    pub const fn new(
+        usage: &'static str,
+        help: &'static str,
+        parse: fn(&mut Words<'_>) -> Parsed<T>,
+    ) -> Form<T> {
+        Form { usage, help, parse }
+    }
+
     /// Returns the first word of the usage.
     pub fn verb(&self) -> &'static str {
-        self.0.split(' ').next().unwrap_or_default()
+        self.usage.split(' ').next().unwrap_or_default()
     }
 }
 
 impl<'a> Words<'a> {
     /// Splits a line at spaces and around `|`. A `#` at the start of a word starts a comment.
     pub fn of(line: &'a str) -> Words<'a> {
-        let (mut rest, mut column, mut end) = (Vec::new(), 1, 1);
         let is_separator = |c: char| c.is_whitespace() || c == '|';
-        for part in line
-            .split_inclusive(is_separator)
-            .take_while(|part| !part.starts_with('#'))
-        {
+        let mut words = Words {
+            rest: Vec::new(),
+            end: 1,
+            usage: "",
+        };
+
+        let mut column = 1;
+        for part in line.split_inclusive(is_separator) {
+            if part.starts_with('#') {
+                break;
+            }
+            // A separator is a word, too, unless it is a space.
             let (word, separator) = part.split_at(part.find(is_separator).unwrap_or(part.len()));
             for text in [word, separator] {
-                let start = column;
-                column += text.chars().count();
+                let end = column + text.chars().count();
                 if !text.trim().is_empty() {
-                    rest.push(Word {
-                        text,
-                        column: start,
-                    });
-                    end = column;
+                    words.rest.push(Word { text, column });
+                    words.end = end;
                 }
+                column = end;
             }
         }
-        Words {
-            rest,
-            end,
-            usage: "",
-        }
+        words
     }
 
     /// Returns the next word without taking it.
@@ -98,9 +109,13 @@ impl<'a> Words<'a> {
 
     /// Takes the next word if it is `text`, with or without two leading dashes.
     pub fn take(&mut self, text: &str) -> bool {
-        self.peek()
-            .is_some_and(|word| word.text.trim_start_matches("--") == text)
-            && self.next(text).is_ok()
+        let is_next = self
+            .peek()
+            .is_some_and(|word| word.without_dashes() == text);
+        if is_next {
+            self.rest.remove(0);
+        }
+        is_next
     }
 
     /// Takes all remaining words.
@@ -148,24 +163,19 @@ impl<'a> Words<'a> {
     /// Takes the name of one of `choices`, and returns its value.
     pub fn choice<T: Copy>(&mut self, what: &str, choices: &[(&str, T)]) -> Parsed<T> {
         let Word { text, column } = self.next(&format!("a {what}"))?;
-        let chosen = choices
-            .iter()
-            .find(|(name, _)| *name == text)
-            .map(|(_, value)| *value);
-        chosen.ok_or_else(|| {
-            Mistake::new(
-                column,
-                unknown(what, text, choices.iter().map(|(name, _)| *name)),
-            )
-        })
+        if let Some((_, value)) = choices.iter().find(|(name, _)| *name == text) {
+            return Ok(*value);
+        }
+        let names = choices.iter().map(|(name, _)| *name);
+        Err(Mistake::new(column, unknown(what, text, names)))
     }
 
     /// Parses a line, or its rest, by the one of `forms` whose verb comes next.
     pub fn form<T>(&mut self, what: &str, forms: &[Form<T>]) -> Parsed<T> {
         let commands: Vec<_> = forms.iter().map(|form| (form.verb(), form)).collect();
-        let Form(usage, _, parse) = self.choice(what, &commands)?;
-        self.usage = usage;
-        parse(self)
+        let form = self.choice(what, &commands)?;
+        self.usage = form.usage;
+        (form.parse)(self)
     }
 
     /// Parses a value if the next word is `keyword`.
@@ -174,12 +184,18 @@ impl<'a> Words<'a> {
         keyword: &str,
         parse: fn(&mut Self) -> Parsed<T>,
     ) -> Parsed<Option<T>> {
-        self.take(keyword).then(|| parse(self)).transpose()
+        if !self.take(keyword) {
+            return Ok(None);
+        }
+        parse(self).map(Some)
     }
 
     /// Parses a value unless the line has ended.
     pub fn optional<T>(&mut self, parse: fn(&mut Self) -> Parsed<T>) -> Parsed<Option<T>> {
-        self.peek().map(|_| parse(self)).transpose()
+        if self.rest.is_empty() {
+            return Ok(None);
+        }
+        parse(self).map(Some)
     }
 
     /// Parses options until the line ends, in any order and each at most once: `drop 10% delay 5ms`. `parse` is called
@@ -189,15 +205,16 @@ impl<'a> Words<'a> {
         names: &[&str],
         mut parse: impl FnMut(&str, &mut Self) -> Parsed<()>,
     ) -> Parsed<()> {
-        let (names, mut seen): (Vec<_>, _) = (
-            names.iter().map(|name| (*name, *name)).collect(),
-            Vec::new(),
-        );
-        while let Some(Word { text, column }) = self.peek() {
-            self.rest[0].text = text.trim_start_matches("--");
-            let name = self.choice("valid option of this verb", &names)?;
+        let choices: Vec<_> = names.iter().map(|name| (*name, *name)).collect();
+        let mut seen = Vec::new();
+        while let Some(word) = self.peek() {
+            self.rest[0].text = word.without_dashes();
+            let name = self.choice("valid option of this verb", &choices)?;
             if seen.contains(&name) {
-                return Err(Mistake::new(column, format!("`{name}` is given twice")));
+                return Err(Mistake::new(
+                    word.column,
+                    format!("`{name}` is given twice"),
+                ));
             }
             seen.push(name);
             parse(name, self)?;
@@ -241,20 +258,19 @@ impl<'a> Words<'a> {
     /// Parses at least one server up to a word in `ends`, separated by spaces or commas.
     pub fn list<T>(&mut self, ends: &[&str], parse: fn(Word<'a>) -> Parsed<T>) -> Parsed<Vec<T>> {
         let mut servers = Vec::new();
-        while self
-            .peek()
-            .is_some_and(|word| !ends.contains(&word.text.trim_start_matches("--")))
+        while let Some(word) = self.peek()
+            && !ends.contains(&word.without_dashes())
         {
-            let Word { text, mut column } = self.rest.remove(0);
-            for text in text.split(',') {
-                servers.extend(
-                    (!text.is_empty())
-                        .then(|| parse(Word { text, column }))
-                        .transpose()?,
-                );
+            self.rest.remove(0);
+            let mut column = word.column;
+            for text in word.text.split(',') {
+                if !text.is_empty() {
+                    servers.push(parse(Word { text, column })?);
+                }
                 column += text.chars().count() + 1;
             }
         }
+
         if servers.is_empty() {
             return Err(Mistake::new(
                 self.end,
@@ -265,7 +281,12 @@ impl<'a> Words<'a> {
     }
 }
 
-impl Word<'_> {
+impl<'a> Word<'a> {
+    /// Returns the text without leading dashes: on the command line, a keyword may be written like a flag.
+    fn without_dashes(self) -> &'a str {
+        self.text.trim_start_matches("--")
+    }
+
     /// Parses the name of a server.
     pub fn name(self) -> Parsed<NodeId> {
         let message = match peers::server_name(self.text) {

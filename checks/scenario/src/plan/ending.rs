@@ -6,6 +6,7 @@
 
 use raftlab_core::NodeId;
 
+use super::settings::Settings;
 use super::{Part, Plan, RECOVERS};
 use crate::words::list;
 use crate::{Command, DataFault, Fault, Proposal, Target, Time};
@@ -80,12 +81,14 @@ impl Check {
     ];
 
     /// Returns the checks that servers with these settings are guaranteed to pass.
-    pub(super) fn guaranteed(
-        (servers, heartbeat_ms): (u32, u64),
-        pre_vote: bool,
-        check_quorum: bool,
-        disregards: bool,
-    ) -> Vec<Check> {
+    pub(super) fn guaranteed(settings: &Settings) -> Vec<Check> {
+        let Settings {
+            servers,
+            pre_vote,
+            check_quorum,
+            ..
+        } = *settings;
+        let disregards = settings.disregard_votes || settings.reads_by_lease();
         let all = [
             (Check::RejoiningFollower, pre_vote),
             (Check::CutLink, pre_vote),
@@ -95,7 +98,7 @@ impl Check {
             (Check::LostTimeoutNow, true),
             (Check::SecondTransfer, true),
             (Check::RemovedServer, true),
-            (Check::SingleWrite, heartbeat_ms >= 100),
+            (Check::SingleWrite, settings.heartbeat_ms() >= 100),
         ];
         all.into_iter()
             .filter_map(|(check, is_guaranteed)| is_guaranteed.then_some(check))
@@ -106,9 +109,11 @@ impl Check {
 impl LargeCheck {
     /// Returns the lines of the check. The first of `members` leads, and no server has the name `unused` yet.
     fn part(self, members: &[NodeId], unused: NodeId) -> Part {
-        let (leader, follower) = (members[0], members[1]);
+        let leader = members[0];
+        let follower = members[1];
         let keeps_up = |server| format!("expect {server} lags at most 100 entries for 3s\n");
-        match self {
+
+        let (property, lines) = match self {
             LargeCheck::DistantFollower => (
                 "a distant follower keeps up",
                 format!(
@@ -151,70 +156,69 @@ impl LargeCheck {
                     keeps_up(unused)
                 ),
             ),
-        }
+        };
+        Part::new(property, lines)
     }
 }
 
 impl Plan {
     /// Returns the parts after the random faults. `known` are the initial servers, and those that may have joined.
     pub(super) fn ending(&self, known: &[NodeId]) -> Vec<Part> {
-        let may_be_gone = |server: &NodeId| {
-            self.faults
-                .iter()
-                .any(|(_, fault)| lost_by(fault) == Some(*server))
-        };
+        let faults = || self.faults.iter().map(|(_, fault)| fault);
+        let may_be_gone = |server: &NodeId| faults().any(|fault| lost_by(fault) == Some(*server));
         let (initial, joined): (Vec<_>, Vec<_>) =
             known.iter().partition(|server| server.0 <= self.servers);
         let (gone, members): (Vec<_>, Vec<_>) = initial.into_iter().partition(may_be_gone);
-        let repair = format!(
-            "\n# The repair.\nheal\ntry start all\n{}{RECOVERS}",
-            each("remove", &gone)
-        );
+
+        let removals = each("remove", &gone);
+        let repair = format!("\n# The repair.\nheal\ntry start all\n{removals}{RECOVERS}");
         // Earlier requests may still change the leader or the membership.
         let settle = format!("wait {}\nwait 1s\n{RECOVERS}", self.timeouts(4));
-        let mut parts = vec![(LIVENESS, repair + &settle)];
+        let mut parts = vec![Part::liveness(repair + &settle)];
         // This comes before the next change of leader, which would reset the leader's counts.
         parts.extend(become_idle());
-        parts.push((LIVENESS, write("recovered")));
-
-        if members.len() >= 3 {
-            let mut demoted = members.clone();
-            demoted.retain(|server| {
-                self.faults
-                    .iter()
-                    .any(|(_, fault)| *fault == Fault::Propose(Proposal::Demote(*server)))
-            });
-            let load = Command::Load(self.load.clone());
-            parts.push((
-                LIVENESS,
-                format!(
-                    "{}{}{load}\n",
-                    each("promote", &demoted),
-                    each("remove", &joined)
-                ),
-            ));
-
-            let unused =
-                |place| NodeId(known.iter().map(|server| server.0).max().unwrap_or(0) + place);
-            parts.extend(
-                self.check
-                    .into_iter()
-                    .flat_map(|check| self.withstand(check, &members, unused(1))),
-            );
-            parts.extend(
-                self.loss
-                    .into_iter()
-                    .flat_map(|loss| self.lose_data(loss, &members, unused(2))),
-            );
-            parts.extend(self.operate(&members, known));
-            parts.extend(become_idle());
+        parts.push(Part::liveness(write("recovered")));
+        if members.len() < 3 {
+            return parts;
         }
+
+        // Make `members` the voters again, so that the checks can name them.
+        let mut demoted = members.clone();
+        demoted.retain(|server| {
+            faults().any(|fault| *fault == Fault::Propose(Proposal::Demote(*server)))
+        });
+        let changes = each("promote", &demoted) + &each("remove", &joined);
+        let load = Command::Load(self.load.clone());
+        parts.push(Part::liveness(format!("{changes}{load}\n")));
+
+        let highest = known.iter().map(|server| server.0).max().unwrap_or(0);
+        if let Some(check) = self.check {
+            parts.extend(self.withstand(check, &members, NodeId(highest + 1)));
+        }
+        if let Some(loss) = self.loss {
+            parts.extend(self.lose_data(loss, &members, NodeId(highest + 2)));
+        }
+        parts.extend(self.operate(&members, known));
+        parts.extend(become_idle());
         parts
     }
 
     /// Returns the lines of a check, for at least three `members`. No server has the name `unused` yet.
     fn withstand(&self, check: Check, members: &[NodeId], unused: NodeId) -> Vec<Part> {
-        let (leader, follower, other) = (members[0], members[1], members[2]);
+        if check == Check::OneLink && members.len() < 5 {
+            return Vec::new();
+        }
+        let Part { property, lines } = self.check_part(check, members, unused);
+        let lines = format!("\n# Check: {property}.\n{lines}heal\ntry start all\n");
+        vec![Part::liveness(lead(members[0])), Part::new(property, lines)]
+    }
+
+    /// Returns the fault and the expectations of a check. The first of `members` leads.
+    fn check_part(&self, check: Check, members: &[NodeId], unused: NodeId) -> Part {
+        let leader = members[0];
+        let follower = members[1];
+        let other = members[2];
+
         let quiet = "stop-load\nwait 1s\nexpect all caught up within 20s\n";
         let stays = |timeouts| {
             format!(
@@ -223,21 +227,22 @@ impl Plan {
             )
         };
         let is_replaced = "expect 1 leader change within 20s\nexpect a request succeeds within 20s\n\
-                           put next yes to leader\nexpect next done within 20s\n";
-        let (property, lines) = match check {
-            Check::RejoiningFollower => (
+                       put next yes to leader\nexpect next done within 20s\n";
+
+        match check {
+            Check::RejoiningFollower => Part::new(
                 "a rejoining server does not disrupt the leader",
                 format!("isolate {follower}\n{0}heal\n{0}", stays(5)),
             ),
             // Stop the writes: otherwise the follower's log falls behind, and it could not win an election anyway.
-            Check::CutLink => (
+            Check::CutLink => Part::new(
                 "one cut link cannot depose the leader",
                 format!(
                     "stop-load\nwait 1s\npartition {leader} | {follower}\n{}",
                     stays(8)
                 ),
             ),
-            Check::DeafFollower => (
+            Check::DeafFollower => Part::new(
                 "a server that receives nothing cannot depose the leader",
                 format!(
                     "partition {leader},{} | {follower} one-way\n{}",
@@ -246,19 +251,18 @@ impl Plan {
                 ),
             ),
             // A leader without anything to write cannot notice the stall.
-            Check::StalledDisk => (
+            Check::StalledDisk => Part::new(
                 "a leader with a stalled disk is replaced",
                 format!("stall-disk {leader}\nput stalled yes\n{is_replaced}"),
             ),
-            Check::OneLink if members.len() < 5 => return Vec::new(),
-            Check::OneLink => (
+            Check::OneLink => Part::new(
                 "a leader with one working link is replaced",
                 format!(
                     "kill {follower}\npartition {leader} | {}\n{is_replaced}",
                     list(&members[3..])
                 ),
             ),
-            Check::LostTimeoutNow => (
+            Check::LostTimeoutNow => Part::new(
                 "a transfer survives a lost message",
                 format!(
                     "{quiet}partition {leader} | {follower} one-way\npropose move-leader {follower}\nwait 30ms\nheal\n\
@@ -266,7 +270,7 @@ impl Plan {
                     self.timeouts(4)
                 ),
             ),
-            Check::SecondTransfer => (
+            Check::SecondTransfer => Part::new(
                 "a second transfer replaces the first",
                 format!(
                     "{quiet}kill {follower}\npropose move-leader {follower}\nwait 30ms\npropose move-leader {other}\n\
@@ -274,7 +278,7 @@ impl Plan {
                 ),
             ),
             // With a window of one entry, the load can be more than a new server ever catches up with.
-            Check::RemovedServer => (
+            Check::RemovedServer => Part::new(
                 "a removed server falls silent",
                 format!(
                     "{quiet}add {unused}\nexpect all caught up within 20s\nisolate {unused}\npropose remove {unused}\nwait {0}\n\
@@ -283,20 +287,17 @@ impl Plan {
                 ),
             ),
             // A heartbeat may come just in time for one of the writes, but hardly for all.
-            Check::SingleWrite => (
-                "followers learn of a commit at once",
-                ["first", "second", "third"]
-                    .iter()
-                    .fold(quiet.to_string(), |lines, key| {
-                        lines
-                            + &write(key)
-                            + &format!("expect {key} = yes within 60ms\nwait 70ms\n")
-                    }),
-            ),
+            Check::SingleWrite => {
+                let write_and_see =
+                    |key| format!("{}expect {key} = yes within 60ms\nwait 70ms\n", write(key));
+                let writes = ["first", "second", "third"].map(write_and_see).concat();
+                Part::new(
+                    "followers learn of a commit at once",
+                    format!("{quiet}{writes}"),
+                )
+            }
             Check::Large(check) => check.part(members, unused),
-        };
-        let lines = format!("\n# Check: {property}.\n{lines}heal\ntry start all\n");
-        vec![(LIVENESS, lead(leader)), (property, lines)]
+        }
     }
 
     /// Returns the lines in which a follower loses data that a commit depends on, and is replaced by `unused`.
@@ -307,51 +308,53 @@ impl Plan {
     /// A peer can prove a loss only if it has heard of the lost data ([`amnesia`](raftlab_node::amnesia)). So this check
     /// begins with a healthy cluster, and is not one of the random faults.
     fn lose_data(&self, loss: DataFault, members: &[NodeId], unused: NodeId) -> Vec<Part> {
-        let (leader, victim) = (members[0], members[1]);
+        let leader = members[0];
+        let victim = members[1];
         let (informed, behind) = members[2..].split_at(members.len() / 2 - 1);
+
+        // Copy the victim's disk, let a bare majority commit a write, and then lose the victim's data.
         let prepare = format!(
             "\n# {victim} loses data that a commit depends on, and is replaced.\nstop-load\nwait {0}\n\
              expect all caught up within 20s\ncopy-disk {victim}\n{1}wait {0}\n",
             self.timeouts(4),
             write("copied"),
         );
+        let commit = lead(leader) + &each("kill", behind) + &write("kept");
         let outage = format!(
             "cut-power all\n{}\n",
             Fault::Data(Target::Server(victim), loss)
         );
+
+        // The victim returns with those who lack the write, and must refuse to run.
         let refuses = format!(
             "try start {victim}\nwait {}\nexpect {victim} down within 0s\n",
             self.timeouts(6)
         );
+
+        let others_return = format!(
+            "start {leader}\n{}expect all caught up within 20s\n",
+            each("start", informed)
+        );
         let read = "get kept as read\nexpect read reads yes within 20s\n";
-        let again = format!("propose-add {victim} as again\nexpect again failed within 20s\n");
+        let add_again = format!("propose-add {victim} as again\nexpect again failed within 20s\n");
+        // With one entry per message, a long log takes longer than a recovery may.
+        let replace = format!("propose add {unused}\nexpect all caught up within 5m\n");
+
         vec![
-            (
-                LIVENESS,
-                prepare + &lead(leader) + &each("kill", behind) + &write("kept") + &outage,
-            ),
-            (
+            Part::liveness(prepare + &commit + &outage),
+            Part::new(
                 "a server that has lost data does not run",
                 each("start", behind) + &refuses,
             ),
-            (
-                LIVENESS,
-                format!(
-                    "start {leader}\n{}expect all caught up within 20s\n",
-                    each("start", informed)
-                ),
-            ),
-            ("an acknowledged write survives", read.to_string()),
-            (LIVENESS, format!("remove {victim}\n")),
-            ("a removed server is not added again", again),
-            // With one entry per message, a long log takes longer than a recovery may.
-            (
-                LIVENESS,
-                format!("propose add {unused}\nexpect all caught up within 5m\n"),
-            ),
+            Part::liveness(others_return),
+            Part::new("an acknowledged write survives", read),
+            Part::liveness(format!("remove {victim}\n")),
+            Part::new("a removed server is not added again", add_again),
+            Part::liveness(replace),
         ]
     }
 
+    /// Returns the length of this many election timeouts.
     pub(super) fn timeouts(&self, count: u32) -> Time {
         Time(count * self.election)
     }
@@ -360,21 +363,35 @@ impl Plan {
 /// Returns the server that a fault may remove from the cluster, or leave without its log.
 pub(super) fn lost_by(fault: &Fault) -> Option<NodeId> {
     match *fault {
-        Fault::Propose(Proposal::Remove(server)) | Fault::Data(Target::Server(server), _) => {
-            Some(server)
-        }
-        _ => None,
+        Fault::Propose(Proposal::Remove(server)) => Some(server),
+        Fault::Data(target, _) => target.server(),
+        Fault::Kill(_)
+        | Fault::Stop(_)
+        | Fault::Start(_)
+        | Fault::CutPower(_)
+        | Fault::Pause { .. }
+        | Fault::Partition { .. }
+        | Fault::Isolate(_)
+        | Fault::Link { .. }
+        | Fault::Disk { .. }
+        | Fault::FailWrite(_)
+        | Fault::Skew { .. }
+        | Fault::Jump { .. }
+        | Fault::MoveLog { .. }
+        | Fault::EditCluster { .. }
+        | Fault::Deliver { .. }
+        | Fault::Drop { .. }
+        | Fault::Timeout(_)
+        | Fault::Propose(_)
+        | Fault::Heal => None,
     }
 }
 
 /// Returns the parts in which the clients stop, and the servers must finish all their work.
 fn become_idle() -> [Part; 2] {
     [
-        (
-            LIVENESS,
-            "stop-load\nexpect members caught up within 1m\n".into(),
-        ),
-        (NO_LEAK, "expect members idle within 20s\n".into()),
+        Part::liveness("stop-load\nexpect members caught up within 1m\n"),
+        Part::new(NO_LEAK, "expect members idle within 20s\n"),
     ]
 }
 

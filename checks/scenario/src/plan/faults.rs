@@ -25,8 +25,27 @@ pub struct Faults {
     intact: BTreeSet<NodeId>,
     /// Whether a log was damaged. That happens once at most, because a server with a damaged log never returns.
     has_rotted: bool,
-    at: Duration,
+    /// Time of the next fault.
+    now: Duration,
     timeline: Vec<(Duration, Fault)>,
+}
+
+/// How often the cluster is repaired.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Repairs {
+    /// Faults may outlast their episode, and overlap with those of the next.
+    Sometimes,
+    /// No fault outlasts its episode.
+    AfterEachEpisode,
+}
+
+/// The way in which a cluster loses one of its voters for good.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Loss {
+    /// The server is removed or demoted.
+    Membership,
+    /// Its log is damaged.
+    Damage,
 }
 
 impl Faults {
@@ -36,31 +55,28 @@ impl Faults {
         // Clocks with the rates 1 - x and 1 + x differ by the share d if x = d / (2 - d). Stay 7 % below that.
         let lease_drift_ppm =
             lease_drift_percent.map(|percent| 930_000 * percent / (200 - percent));
-        let (joined, intact) = (initial_voters, (1..=initial_voters).map(NodeId).collect());
-        let (at, timeline) = (Duration::ZERO, Vec::new());
         Faults {
             random,
             initial_voters,
-            joined,
+            joined: initial_voters,
             lease_drift_ppm,
-            intact,
+            intact: (1..=initial_voters).map(NodeId).collect(),
             has_rotted: false,
-            at,
-            timeline,
+            now: Duration::ZERO,
+            timeline: Vec::new(),
         }
     }
 
-    /// Returns the faults of episodes that start within `duration`, each with its time. If `repairs_each`, no fault
-    /// outlasts its episode.
+    /// Returns the faults of episodes that start within `duration`, each with its time.
     pub fn draw(
         mut self,
         duration: Duration,
         pause_ms: u64,
-        repairs_each: bool,
+        repairs: Repairs,
     ) -> Vec<(Duration, Fault)> {
-        while self.at < duration {
+        while self.now < duration {
             self.episode(pause_ms);
-            if repairs_each {
+            if repairs == Repairs::AfterEachEpisode {
                 self.wait(1000, 4000);
                 self.repair();
             }
@@ -78,15 +94,10 @@ impl Faults {
         {
             return self.attack_lease(drift_ppm);
         }
+
         match self.random.below(18) {
             0 | 1 => self.crash(),
-            2 => {
-                let (server, ms) = (self.target(), self.random.between(50, 3000));
-                self.add(Fault::Pause {
-                    server,
-                    duration: Duration::from_millis(ms),
-                });
-            }
+            2 => self.pause(),
             3 => {
                 let server = self.target();
                 self.add(Fault::Isolate(server));
@@ -97,24 +108,7 @@ impl Faults {
                     self.bad_link();
                 }
             }
-            7 | 8 => {
-                let server = self.target();
-                let stall = self.random.one_in(4);
-                let sync_delay_ms = float(self.random.between(1, 800));
-                let sync_jitter_ms = if self.random.one_in(2) {
-                    sync_delay_ms
-                } else {
-                    0.0
-                };
-                self.add(Fault::Disk {
-                    server,
-                    fault: DiskFault {
-                        sync_delay_ms,
-                        sync_jitter_ms,
-                        stall,
-                    },
-                });
-            }
+            7 | 8 => self.bad_disk(),
             9 => self.wrong_clock(),
             10 => {
                 let server = self.target();
@@ -126,6 +120,7 @@ impl Faults {
             14 => self.damage_snapshot(),
             _ => self.change_membership(),
         }
+
         if self.random.one_in(2) {
             self.wait(100, 2500);
             self.repair();
@@ -133,7 +128,7 @@ impl Faults {
     }
 
     fn add(&mut self, fault: Fault) {
-        self.timeline.push((self.at, fault));
+        self.timeline.push((self.now, fault));
     }
 
     fn repair(&mut self) {
@@ -143,13 +138,14 @@ impl Faults {
 
     /// Adds a random pause before the next fault.
     fn wait(&mut self, min_ms: u64, max_ms: u64) {
-        self.at += Duration::from_millis(self.random.between(min_ms, max_ms));
+        self.now += Duration::from_millis(self.random.between(min_ms, max_ms));
     }
 
     fn servers(&self) -> impl Iterator<Item = NodeId> + use<> {
         (1..=self.initial_voters).map(NodeId)
     }
 
+    /// Returns one of the initial servers.
     fn server(&mut self) -> NodeId {
         NodeId(self.random.between(1, self.initial_voters))
     }
@@ -159,8 +155,10 @@ impl Faults {
         NodeId(self.random.between(1, self.joined))
     }
 
+    /// Returns an initial server other than this one.
     fn other(&mut self, than: NodeId) -> NodeId {
-        NodeId((than.0 + self.random.below(self.initial_voters - 1)) % self.initial_voters + 1)
+        let skipped = self.random.below(self.initial_voters - 1);
+        NodeId((than.0 + skipped) % self.initial_voters + 1)
     }
 
     /// Returns the leader in half of the cases, and a random server in the others.
@@ -187,6 +185,8 @@ impl Faults {
         }
         self.add(Fault::Propose(Proposal::MoveLeader(slow)));
         self.wait(300, 1500);
+
+        // In most cases, something else goes wrong first.
         match self.random.below(6) {
             0 => self.forget_promises(slow),
             // The leader transfers leadership, and is cut off before it learns the result.
@@ -206,20 +206,18 @@ impl Faults {
             // The leader receives old messages.
             3 => {
                 let delay_ms = float(self.random.between(50, 500));
+                let delay = LinkFault {
+                    delay_ms,
+                    ..LinkFault::default()
+                };
                 for server in self.servers().filter(|server| *server != slow) {
-                    self.link(
-                        server,
-                        slow,
-                        LinkFault {
-                            delay_ms,
-                            ..LinkFault::default()
-                        },
-                    );
+                    self.link(server, slow, delay);
                 }
                 self.wait(300, 1500);
             }
             _ => {}
         }
+
         self.add(Fault::Isolate(Target::Server(slow)));
         self.wait(1000, 3000);
         self.repair();
@@ -229,18 +227,17 @@ impl Faults {
     /// restart at once.
     fn forget_promises(&mut self, leader: NodeId) {
         let deaf = self.other(leader);
-        let (from, to) = (vec![Target::Server(leader)], vec![Target::Server(deaf)]);
         self.add(Fault::Partition {
-            from,
-            to,
+            from: vec![Target::Server(leader)],
+            to: vec![Target::Server(deaf)],
             is_one_way: true,
         });
         self.wait(300, 3000);
-        for server in self
-            .servers()
-            .filter(|server| ![leader, deaf].contains(server))
-        {
-            self.add(Fault::Kill(Target::Server(server)));
+
+        for server in self.servers() {
+            if server != leader && server != deaf {
+                self.add(Fault::Kill(Target::Server(server)));
+            }
         }
         self.add(Fault::Start(None));
         self.wait(0, 50);
@@ -265,35 +262,42 @@ impl Faults {
                 self.wait(0, 300);
             }
         }
+
         if is_outage {
             self.add(Fault::Start(None));
             self.wait(0, 300);
             self.add(Fault::CutPower(None));
         }
-        let server = self.server();
-        if !self.has_rotted && self.random.one_in(8) && self.give_up(server, true) {
-            let server = Target::Server(server);
-            self.add(Fault::Kill(server));
+
+        // Now and then, a log is damaged before its server returns.
+        let victim = self.server();
+        if !self.has_rotted && self.random.one_in(8) && self.give_up(victim, Loss::Damage) {
+            let victim = Target::Server(victim);
             let damage = self
                 .random
                 .choose(&[Damage::Bit, Damage::Zeros, Damage::LastSegment]);
-            self.add(Fault::Data(server, DataFault::Rot(damage)));
+            self.add(Fault::Kill(victim));
+            self.add(Fault::Data(victim, DataFault::Rot(damage)));
         }
+
         self.wait(50, 1500);
         self.add(Fault::Start(None));
     }
 
     /// Gives up a server by a removal, a demotion, or damage to its log, unless the cluster might lose its majority for good.
     /// Returns whether it did.
-    fn give_up(&mut self, server: NodeId, rots: bool) -> bool {
-        let left = self.intact.iter().filter(|other| **other != server).count();
-        // A server with a damaged log remains a voter. Two others outvote it.
-        let is_safe = left >= if rots || self.has_rotted { 2 } else { 1 };
-        if is_safe {
-            self.intact.remove(&server);
-            self.has_rotted |= rots;
+    fn give_up(&mut self, server: NodeId, loss: Loss) -> bool {
+        // A server with a damaged log remains a voter, so it takes two others to outvote it.
+        let has_rotted = self.has_rotted || loss == Loss::Damage;
+        let needed = if has_rotted { 2 } else { 1 };
+        let remaining = self.intact.iter().filter(|other| **other != server).count();
+        if remaining < needed {
+            return false;
         }
-        is_safe
+
+        self.intact.remove(&server);
+        self.has_rotted = has_rotted;
+        true
     }
 
     /// Isolates a leader with its uncommitted entries. When it is back, the next leader fails.
@@ -333,13 +337,15 @@ impl Faults {
 
     /// Partitions the servers, and the next one that may join, in one direction or both.
     fn partition(&mut self) {
-        let (mut from, mut to) = (Vec::new(), Vec::new());
-        for server in (1..=self.joined + 1).map(|server| Target::Server(NodeId(server))) {
-            if self.random.one_in(2) {
-                from.push(server)
+        let mut from = Vec::new();
+        let mut to = Vec::new();
+        for number in 1..=self.joined + 1 {
+            let side = if self.random.one_in(2) {
+                &mut from
             } else {
-                to.push(server)
-            }
+                &mut to
+            };
+            side.push(Target::Server(NodeId(number)));
         }
         let is_one_way = !self.random.one_in(2);
         self.add(Fault::Partition {
@@ -349,36 +355,44 @@ impl Faults {
         });
     }
 
+    fn pause(&mut self) {
+        let server = self.target();
+        let duration = Duration::from_millis(self.random.between(50, 3000));
+        self.add(Fault::Pause { server, duration });
+    }
+
+    fn bad_disk(&mut self) {
+        let server = self.target();
+        let stall = self.random.one_in(4);
+        let sync_delay_ms = float(self.random.between(1, 800));
+        let has_jitter = self.random.one_in(2);
+        let fault = DiskFault {
+            sync_delay_ms,
+            sync_jitter_ms: if has_jitter { sync_delay_ms } else { 0.0 },
+            stall,
+        };
+        self.add(Fault::Disk { server, fault });
+    }
+
     fn bad_link(&mut self) {
-        let (from, to) = (self.any_server(), self.any_server());
+        let from = self.any_server();
+        let to = self.any_server();
         // Some links are so slow that a message arrives in a later term.
         let max_jitter = if self.random.one_in(3) { 2000 } else { 100 };
-        let (delay_ms, jitter_ms) = (
-            float(self.random.below(30)),
-            float(self.random.below(max_jitter)),
-        );
-        let (drop, duplicate) = (
-            float(self.random.between(1, 60)) / 100.0,
-            float(self.random.between(1, 40)) / 100.0,
-        );
-        self.link(
-            from,
-            to,
-            LinkFault {
-                cut: false,
-                drop,
-                duplicate,
-                delay_ms,
-                jitter_ms,
-            },
-        );
+        let fault = LinkFault {
+            cut: false,
+            delay_ms: float(self.random.below(30)),
+            jitter_ms: float(self.random.below(max_jitter)),
+            drop: float(self.random.between(1, 60)) / 100.0,
+            duplicate: float(self.random.between(1, 40)) / 100.0,
+        };
+        self.link(from, to, fault);
     }
 
     fn link(&mut self, from: NodeId, to: NodeId, fault: LinkFault) {
-        let (from, to) = (Target::Server(from), Target::Server(to));
         self.add(Fault::Link {
-            from,
-            to,
+            from: Target::Server(from),
+            to: Target::Server(to),
             fault,
             is_one_way: true,
         });
@@ -386,10 +400,12 @@ impl Faults {
 
     fn wrong_clock(&mut self) {
         let server = self.server();
+        // Leases are safe only while clocks stay within their allowed drift.
         if let Some(drift_ppm) = self.lease_drift_ppm {
             let ppm = 1_000_000 - drift_ppm + self.random.below(2 * drift_ppm);
             return self.skew(server, ppm);
         }
+
         if self.random.one_in(2) {
             let ms = i64::try_from(self.random.between(0, 3000)).unwrap_or(0);
             let is_back = self.random.one_in(2);
@@ -414,8 +430,12 @@ impl Faults {
     fn change_membership(&mut self) {
         let server = self.server();
         match self.random.below(7) {
-            0 if self.give_up(server, false) => self.add(Fault::Propose(Proposal::Remove(server))),
-            1 if self.give_up(server, false) => self.add(Fault::Propose(Proposal::Demote(server))),
+            0 if self.give_up(server, Loss::Membership) => {
+                self.add(Fault::Propose(Proposal::Remove(server)))
+            }
+            1 if self.give_up(server, Loss::Membership) => {
+                self.add(Fault::Propose(Proposal::Demote(server)))
+            }
             2 | 3 if self.has_names_for(1) => {
                 let learner = self.add_learner();
                 self.wait(50, 1000);
@@ -466,7 +486,7 @@ impl Faults {
         let voter = self.server();
         let change = match self.random.below(5) {
             0 => Proposal::Remove(present),
-            1 if self.give_up(voter, false) => Proposal::Demote(voter),
+            1 if self.give_up(voter, Loss::Membership) => Proposal::Demote(voter),
             _ => Proposal::Promote(present),
         };
         // Under load, a learner often lacks the latest entry, and the leader refuses to promote it.
@@ -484,7 +504,7 @@ impl Faults {
     /// Damages the snapshot of a running leader, just before or while a follower that was away needs it.
     fn damage_snapshot(&mut self) {
         let leader = self.server();
-        if self.has_rotted || !self.give_up(leader, true) {
+        if self.has_rotted || !self.give_up(leader, Loss::Damage) {
             return self.crash();
         }
         self.add(Fault::Propose(Proposal::MoveLeader(leader)));

@@ -15,7 +15,7 @@ use std::time::Duration;
 use raftlab_core::NodeId;
 
 use super::ending::{LIVENESS, each, lead, lost_by, write};
-use super::faults::Faults;
+use super::faults::{Faults, Repairs};
 use super::random::Random;
 use super::{INPUTS_MAX, Part, Plan, RECOVERS, attempt, wait};
 use crate::words::list;
@@ -106,34 +106,7 @@ impl Plan {
         let election_ms = random.between(300, 800);
         let reads = random.choose(&["log", "lease", "index"]);
         let lease_drift = (reads == "lease").then_some(10);
-        let flags = [
-            format!(
-                "--election-timeout {election_ms}ms --heartbeat-interval {}ms",
-                election_ms / 4
-            ),
-            format!(
-                "--pre-vote {} --check-quorum {}",
-                !random.one_in(3),
-                !random.one_in(4)
-            ),
-            format!("--read-mode {reads} --max-clock-drift 10%"),
-            format!("--snapshot-count {}", random.choose(&[0, 20, 100])),
-            format!("--segment-bytes {}", random.choose(&[4 << 10, 64 << 10])),
-            format!(
-                "--link-latency 100us..{}us --reorder {}",
-                random.between(500, 8000),
-                random.one_in(2)
-            ),
-            format!(
-                "--buggify {}",
-                Time(if random.one_in(2) {
-                    Duration::ZERO
-                } else {
-                    2 * duration
-                })
-            ),
-            format!("--max-inputs {INPUTS_MAX}"),
-        ];
+        let flags = draw_flags(&mut random, election_ms, reads, duration);
         let load = Load {
             keys: 12,
             rate: Some(random.choose(&[5, 20, 50])),
@@ -144,11 +117,12 @@ impl Plan {
             .collect();
 
         let duration = duration / 5;
-        let mut faults = Faults::new(random, servers, lease_drift).draw(duration, 1500, false);
-        faults.retain(|(at, fault)| *at < duration && lost_by(fault).is_none());
+        let generator = Faults::new(random, servers, lease_drift);
+        let mut faults = generator.draw(duration, 1500, Repairs::Sometimes);
+        faults.retain(|(time, fault)| *time < duration && lost_by(fault).is_none());
         Plan {
             seed,
-            flags: flags.join(" "),
+            flags,
             duration,
             faults,
             requests: Vec::new(),
@@ -180,6 +154,7 @@ impl Plan {
             markers: Vec::new(),
             parts: Vec::new(),
         };
+
         operator.write_marker();
         for task in &self.tasks {
             operator.carry_out(task);
@@ -189,18 +164,50 @@ impl Plan {
     }
 }
 
+/// Draws the remaining settings of the servers, and returns all flags for `up`.
+fn draw_flags(
+    random: &mut Random,
+    election_ms: u64,
+    read_mode: &str,
+    duration: Duration,
+) -> String {
+    let pre_vote = !random.one_in(3);
+    let check_quorum = !random.one_in(4);
+    let snapshot_count = random.choose(&[0, 20, 100]);
+    let segment_bytes = random.choose(&[4 << 10, 64 << 10]);
+    let link_max_us = random.between(500, 8000);
+    let reorders = random.one_in(2);
+    let buggify = if random.one_in(2) {
+        Duration::ZERO
+    } else {
+        2 * duration
+    };
+
+    [
+        format!("--election-timeout {election_ms}ms"),
+        format!("--heartbeat-interval {}ms", election_ms / 4),
+        format!("--pre-vote {pre_vote} --check-quorum {check_quorum}"),
+        format!("--read-mode {read_mode} --max-clock-drift 10%"),
+        format!("--snapshot-count {snapshot_count}"),
+        format!("--segment-bytes {segment_bytes}"),
+        format!("--link-latency 100us..{link_max_us}us --reorder {reorders}"),
+        format!("--buggify {}", Time(buggify)),
+        format!("--max-inputs {INPUTS_MAX}"),
+    ]
+    .join(" ")
+}
+
 impl Task {
     fn draw(random: &mut Random, lease_drift: Option<u64>) -> Task {
         let duration = Duration::from_millis(random.choose(&[0, 1000, 3000]));
-        let generator = Faults::new(
-            Random::new(random.below(u64::MAX)),
-            random.choose(&[3, 5]),
-            lease_drift,
-        );
-        let mut faults = generator.draw(duration, 600, false);
+        let fault_seed = random.below(u64::MAX);
+        let servers = random.choose(&[3, 5]);
+        let generator = Faults::new(Random::new(fault_seed), servers, lease_drift);
+        let mut faults = generator.draw(duration, 600, Repairs::Sometimes);
+
         // The operator must know the members, and which disks are intact.
-        faults.retain(|(at, fault)| {
-            *at < duration && !matches!(fault, Fault::Propose(_) | Fault::Data(..))
+        faults.retain(|(time, fault)| {
+            *time < duration && !matches!(fault, Fault::Propose(_) | Fault::Data(..))
         });
         Task {
             faults,
@@ -286,7 +293,7 @@ impl Operator<'_> {
     fn start_new_cluster(&mut self) {
         let servers = self.draw_founders();
         self.add("# A new cluster on the same machines.\n");
-        self.found(&Procedure::NewCluster {
+        self.begin_cluster(&Procedure::NewCluster {
             servers,
             absent: Vec::new(),
         });
@@ -309,9 +316,16 @@ impl Operator<'_> {
     }
 
     fn boot_old_machines(&mut self) {
-        let mut old: Vec<_> = self.machines.iter().copied().collect();
-        old.retain(|machine| !self.members.contains(machine) && !self.random.one_in(4));
-        self.add(each("boot", &old));
+        let mut booted = self.old_machines();
+        booted.retain(|_| !self.random.one_in(4));
+        self.add(each("boot", &booted));
+    }
+
+    fn old_machines(&self) -> Vec<NodeId> {
+        let machines = self.machines.iter().copied();
+        machines
+            .filter(|machine| !self.members.contains(machine))
+            .collect()
     }
 
     /// Loses a server of a healthy cluster, and then tries to remove it among `faults`.
@@ -359,8 +373,8 @@ impl Operator<'_> {
             "kill {victim}\nrestore-disk {victim}\nstart {victim}\n"
         ));
         let refusal = format!("expect {victim} down within 20s\n");
-        self.parts
-            .push(("a server that has lost data does not run", refusal));
+        let property = "a server that has lost data does not run";
+        self.parts.push(Part::new(property, refusal));
 
         self.add(format!("kill {leader}\n") + &each("kill", informed) + &each("start", behind));
         self.add(format!("try start {victim}\n"));
@@ -398,7 +412,7 @@ impl Operator<'_> {
         let (survivors, lost) = members.split_at((members.len() - 1) / 2);
 
         self.add("# A majority loses its disks, and returns before the survivors.\n");
-        self.found(&Procedure::NewCluster {
+        self.begin_cluster(&Procedure::NewCluster {
             servers: lost.to_vec(),
             absent: survivors.to_vec(),
         });
@@ -426,7 +440,7 @@ impl Operator<'_> {
     fn restore(&mut self) {
         let servers = self.draw_founders();
         self.add("# The last backup is restored.\n");
-        self.found(&Procedure::Restore(servers));
+        self.begin_cluster(&Procedure::Restore(servers));
     }
 
     /// Returns the servers of a new cluster: the present members, or the first few machines.
@@ -434,16 +448,16 @@ impl Operator<'_> {
         if self.random.one_in(4) {
             return self.members.clone();
         }
-        (1..=self.random.choose(&[1, 2, 3, 3, 3, 3, 5, 5]))
-            .map(NodeId)
-            .collect()
+        let count = self.random.choose(&[1, 2, 3, 3, 3, 3, 5, 5]);
+        (1..=count).map(NodeId).collect()
     }
 
-    fn found(&mut self, procedure: &Procedure) {
+    /// Begins a new cluster by this procedure.
+    fn begin_cluster(&mut self, procedure: &Procedure) {
         self.add(format!("{procedure}\n"));
         self.members = procedure.founders().unwrap_or_default().to_vec();
-        self.earlier_founders
-            .push(std::mem::replace(&mut self.founders, self.members.clone()));
+        let previous = std::mem::replace(&mut self.founders, self.members.clone());
+        self.earlier_founders.push(previous);
         self.machines.extend(&self.members);
         self.is_restored = matches!(procedure, Procedure::Restore(_));
         self.may_be_empty = !self.is_restored;
@@ -454,13 +468,7 @@ impl Operator<'_> {
         // Beside an old cluster with the same initial members, a first start cannot be told from the loss of all disks.
         // So the operator stops the old machines until the new cluster has been founded, as the guide says.
         if self.earlier_founders.contains(&self.founders) {
-            let old: Vec<_> = self
-                .machines
-                .iter()
-                .copied()
-                .filter(|machine| !self.members.contains(machine))
-                .collect();
-            self.add(each("halt", &old) + "try start all\n");
+            self.add(each("halt", &self.old_machines()) + "try start all\n");
             self.settle();
             return self.boot_old_machines();
         }
@@ -486,8 +494,8 @@ impl Operator<'_> {
 
     /// Ends all faults. The cluster must then work, or `property` is violated.
     fn repair(&mut self, property: &'static str) {
-        self.parts
-            .push((property, format!("heal\ntry start all\n{RECOVERS}")));
+        let lines = format!("heal\ntry start all\n{RECOVERS}");
+        self.parts.push(Part::new(property, lines));
         self.may_be_empty = false;
         self.read_markers();
         self.write_marker();
@@ -517,23 +525,27 @@ impl Operator<'_> {
         self.add(reads.concat() + "wait 3s\n");
     }
 
+    /// Writes the lines of a task's faults, with the members in place of the positions that they name.
     fn inject(&mut self, faults: &[(Duration, Fault)]) {
         let mut now = Duration::ZERO;
-        for (at, fault) in faults {
-            // A position beyond the last member becomes a name that no server has, so `attempt` leaves it out.
+        for (time, fault) in faults {
             let mut fault = fault.clone();
             for target in fault.targets_mut() {
-                let Target::Server(server) = target else {
-                    continue;
-                };
-                let member = (1..)
-                    .zip(&self.members)
-                    .find(|(position, _)| *position == server.0);
-                *server = member.map_or(NodeId(0), |(_, member)| *member);
+                if let Target::Server(server) = target {
+                    *server = self.member_at(server.0);
+                }
             }
-            self.add(wait(at.saturating_sub(now)) + &attempt(fault, &mut self.members.clone()));
-            now = *at;
+            self.add(wait(time.saturating_sub(now)) + &attempt(fault, &mut self.members.clone()));
+            now = *time;
         }
+    }
+
+    /// Returns the member at a position, from 1. Beyond the last one it returns a name that no server has, so that
+    /// [`attempt`] leaves it out.
+    fn member_at(&self, position: u64) -> NodeId {
+        let mut numbered = (1..).zip(&self.members);
+        let found = numbered.find(|(number, _)| *number == position);
+        found.map_or(NodeId(0), |(_, member)| *member)
     }
 
     fn shuffled_members(&mut self) -> Vec<NodeId> {
@@ -548,6 +560,6 @@ impl Operator<'_> {
     }
 
     fn add(&mut self, lines: impl Into<String>) {
-        self.parts.push((LIVENESS, lines.into()));
+        self.parts.push(Part::liveness(lines));
     }
 }

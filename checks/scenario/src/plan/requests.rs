@@ -21,10 +21,10 @@ pub fn draw(
     load: &Load,
 ) -> Vec<(Duration, Command)> {
     let mut requests = Vec::new();
-    let mut at = Duration::ZERO;
+    let mut time = Duration::ZERO;
     loop {
-        at += Duration::from_millis(random.between(1, PAUSE_MAX_MS));
-        if at >= duration {
+        time += Duration::from_millis(random.between(1, PAUSE_MAX_MS));
+        if time >= duration {
             return requests;
         }
 
@@ -46,6 +46,6 @@ pub fn draw(
                 name: "backup".into(),
             },
         };
-        requests.push((at, request));
+        requests.push((time, request));
     }
 }

@@ -1,0 +1,206 @@
+//! Random settings of simulated servers, links and clients.
+
+use std::time::Duration;
+
+use super::INPUTS_MAX;
+use super::ending::LARGE_FLAGS;
+use super::random::Random;
+use crate::{Load, Time};
+
+/// The settings of one run.
+#[expect(clippy::struct_excessive_bools, reason = "each stands for a flag")]
+pub struct Settings {
+    pub servers: u32,
+    pub pre_vote: bool,
+    pub check_quorum: bool,
+    pub disregard_votes: bool,
+    /// Value of `--read-mode`.
+    read_mode: &'static str,
+    /// Value of `--max-clock-drift`.
+    pub drift_percent: u64,
+    pub election_ms: u64,
+    heartbeats_per_election: u64,
+    link_min_us: u64,
+    link_max_us: u64,
+    sync_max_us: u64,
+    /// Flags for the sizes and limits of messages, snapshots and queues.
+    size_flags: String,
+    segment_bytes: u64,
+    pub load: Load,
+    pins_clients: bool,
+}
+
+impl Settings {
+    /// Draws the settings of a run whose faults last for `duration`. A run that `is_large` ends under a heavy load.
+    pub fn draw(random: &mut Random, is_large: bool, duration: Duration) -> Settings {
+        let sizes: &[u32] = if is_large {
+            &[3, 3, 5]
+        } else {
+            &[1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5]
+        };
+        // The fields are drawn in this order. The last four are set below.
+        let mut settings = Settings {
+            servers: random.choose(sizes),
+            pre_vote: !random.one_in(3),
+            check_quorum: !random.one_in(4),
+            disregard_votes: random.one_in(3),
+            read_mode: random.choose(&["log", "lease", "index", "index"]),
+            election_ms: random.between(300, 1200),
+            heartbeats_per_election: random.between(4, 12),
+            link_min_us: random.between(50, 500),
+            link_max_us: random.between(500, 8000),
+            sync_max_us: random.between(500, 6000),
+            load: Load {
+                keys: 12,
+                // In some runs the rate is so low that whole elections pass without a write.
+                rate: Some(random.choose(&[5, 100, 100, 100])),
+                ..Load::default()
+            },
+            pins_clients: false,
+            size_flags: String::new(),
+            drift_percent: 0,
+            segment_bytes: 0,
+        };
+
+        if is_large {
+            settings.link_max_us = 500;
+            settings.sync_max_us = 500;
+            settings.size_flags = LARGE_FLAGS.to_string();
+        } else if settings.servers >= 3 && settings.reads_by_lease() && random.one_in(2) {
+            settings.stress_leases(random);
+            // No small limits: a leader at its limit refuses reads, and a short lease ends early. Both would hide a wrong
+            // lease.
+            settings.size_flags = small_sizes(random, duration);
+        } else {
+            let limits = small_limits(random);
+            settings.size_flags = small_sizes(random, duration) + &limits;
+        }
+
+        settings.drift_percent = random.choose(&[10, 15, 50, 50]);
+        settings.segment_bytes = random.choose(&[4 << 10, 64 << 10]);
+        settings
+    }
+
+    /// Makes it likely that a wrong lease shows.
+    ///
+    /// A wrong lease seems valid only for a moment. In this time another leader must be elected and write, and the old one
+    /// must receive a read. So elections are slow, everything else is fast, and each server has its own clients.
+    fn stress_leases(&mut self, random: &mut Random) {
+        self.election_ms = random.between(1000, 2000);
+        self.heartbeats_per_election = 10;
+        self.link_min_us = 50;
+        self.link_max_us = 500;
+        self.sync_max_us = 500;
+
+        self.pins_clients = true;
+        self.load = Load {
+            clients: 4 * self.servers + 1,
+            keys: 2,
+            reads: (3, 1),
+            rate: Some(100 * self.servers),
+            ..Load::default()
+        };
+    }
+
+    pub fn reads_by_lease(&self) -> bool {
+        self.read_mode == "lease"
+    }
+
+    pub fn heartbeat_ms(&self) -> u64 {
+        self.election_ms / self.heartbeats_per_election
+    }
+
+    /// Returns the flags for `up`.
+    pub fn flags(&self) -> String {
+        [
+            format!("--election-timeout {}ms", self.election_ms),
+            format!("--heartbeat-interval {}ms", self.heartbeat_ms()),
+            format!("--pre-vote {}", self.pre_vote),
+            format!("--check-quorum {}", self.check_quorum),
+            format!("--disregard-votes {}", self.disregard_votes),
+            format!("--read-mode {}", self.read_mode),
+            format!("--max-clock-drift {}%", self.drift_percent),
+            self.size_flags.clone(),
+            format!("--segment-bytes {}", self.segment_bytes),
+            format!(
+                "--link-latency {}us..{}us",
+                self.link_min_us, self.link_max_us
+            ),
+            format!("--sync-latency 100us..{}us", self.sync_max_us),
+            format!("--pin-clients {}", self.pins_clients),
+            format!("--max-inputs {INPUTS_MAX}"),
+        ]
+        .join(" ")
+    }
+}
+
+/// Draws the flags for messages, snapshots and rare events in a run with small values.
+fn small_sizes(random: &mut Random, duration: Duration) -> String {
+    let compaction = random.choose(&[
+        "count 0",
+        "count 20",
+        "count 20",
+        "count 100",
+        "count 500",
+        "bytes 4KB",
+    ]);
+    let message_entries = random.choose(&[1, 4, 1024]);
+
+    // If a thousand messages overtake each other, a window that cannot shrink is sent again and again.
+    let large_window = 64_000.min(2000 * message_entries);
+    let (window_min, window_max) = random.choose(&[
+        (1, 1),
+        (400, 400),
+        (large_window, large_window),
+        (200, large_window),
+    ]);
+
+    let disk_io = if random.one_in(4) {
+        "inline"
+    } else {
+        "parallel"
+    };
+    let mtu = random.choose(&[576, 1500, 1500, 9000]);
+    let chunk_bytes = random.choose(&[64, 1000]);
+    let kept_bytes = random.choose(&[0, 1000, 64_000]);
+    let reorders = !random.one_in(3);
+    let buggify = if random.one_in(4) {
+        Duration::ZERO
+    } else {
+        duration
+    };
+
+    [
+        format!("--snapshot-{compaction}"),
+        format!("--disk-io {disk_io}"),
+        format!("--message-entries {message_entries}"),
+        format!("--mtu {mtu}"),
+        format!("--chunk-bytes {chunk_bytes}"),
+        format!("--window-bytes {window_min}..{window_max}"),
+        format!("--kept-bytes {kept_bytes}"),
+        format!("--reorder {reorders}"),
+        format!("--buggify {}", Time(buggify)),
+    ]
+    .join(" ")
+}
+
+/// Draws the limits that a real server reaches only after a long time or under a heavy load, so that a short run
+/// reaches them. Returns their flags, each after a space.
+///
+/// Each limit keeps its real value in some runs, because a server that refuses requests can hide other bugs.
+fn small_limits(random: &mut Random) -> String {
+    let choices = [
+        ("max-uncommitted", ["3", "8"]),
+        ("max-wait", ["1s", "3s"]),
+        ("max-sessions", ["4", "6"]),
+        ("applied-at-once", ["1", "5"]),
+    ];
+
+    let mut flags = String::new();
+    for (name, values) in choices {
+        if random.one_in(3) {
+            flags.extend([" --", name, " ", random.choose(&values)]);
+        }
+    }
+    flags
+}

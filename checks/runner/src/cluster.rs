@@ -62,8 +62,8 @@ impl Cluster {
     }
 
     fn register(&self, server: NodeId, join: JoinMode) -> Result<(), Failure> {
-        self.run
-            .add(Fact::Server(server, self.backend.add(server, join)?));
+        let address = self.backend.add(server, join)?;
+        self.run.add(Fact::Server(server, address));
         Ok(())
     }
 
@@ -133,12 +133,8 @@ impl Cluster {
     /// Returns the status of all running servers. Those that have not answered in time count as silent.
     pub async fn look_within(&self, timeout: Duration) -> View {
         let running = self.running();
-        let statuses = join_all(
-            running
-                .iter()
-                .map(|server| self.backend.status(*server, timeout)),
-        )
-        .await;
+        let ask = |server: &NodeId| self.backend.status(*server, timeout);
+        let statuses = join_all(running.iter().map(ask)).await;
         View(running.into_iter().zip(statuses).collect())
     }
 
@@ -228,14 +224,13 @@ impl Cluster {
     ///
     /// If the server is not running.
     pub async fn stop(&self, name: NodeId) -> Result<(), Failure> {
-        self.is_running(name)?;
+        self.require_running(name)?;
         let at_us = self.run.now();
-        if self.end(name).await {
-            self.run.add_change(
-                at_us,
-                name,
-                ChangeKind::Injected(Fault::Stop(Target::Server(name)), None),
-            );
+        let is_orderly = self.end(name).await;
+        if is_orderly {
+            let stop = Fault::Stop(Target::Server(name));
+            self.run
+                .add_change(at_us, name, ChangeKind::Injected(stop, None));
         }
         Ok(())
     }
@@ -244,6 +239,7 @@ impl Cluster {
     async fn end(&self, name: NodeId) -> bool {
         // Read the metrics a last time: they are lost when the process ends.
         self.backend.read_metrics(name).await;
+
         let at_us = self.run.now();
         let is_orderly = self.backend.stop(name).await;
         if !is_orderly {
@@ -294,13 +290,13 @@ impl Cluster {
     }
 
     /// Returns an error if a server is not running.
-    fn is_running(&self, name: NodeId) -> Result<(), Failure> {
+    fn require_running(&self, name: NodeId) -> Result<(), Failure> {
         self.run.server(name)?;
-        let not_running = || Failure::data(format!("{name} is not running: `start {name}` first"));
-        self.backend
-            .is_up(name)
-            .then_some(())
-            .ok_or_else(not_running)
+        if !self.backend.is_up(name) {
+            let message = format!("{name} is not running: `start {name}` first");
+            return Err(Failure::data(message));
+        }
+        Ok(())
     }
 
     /// Changes the flags of servers that start from now on. Each flag in `new` replaces the old one with the same name,
@@ -320,19 +316,26 @@ impl Cluster {
 
 /// Returns the flags in `old` and `new` together. If both contain a flag, only its values in `new` are kept.
 pub fn replace_flags(old: &[String], new: &[String]) -> Vec<String> {
-    fn name(flag: &str) -> &str {
-        flag.split('=').next().unwrap_or(flag)
-    }
-    let is_named = |flag: &str| {
-        new.iter()
-            .any(|new| new.starts_with("--") && name(new) == name(flag))
-    };
+    let new_flags = new.iter().filter(|word| word.starts_with("--"));
+    let new_names: Vec<_> = new_flags.map(|flag| flag_name(flag)).collect();
+
+    // The words after a flag are its values, and are kept or dropped with it.
+    let mut flags = Vec::new();
     let mut is_replaced = false;
-    let kept = old.iter().filter(|word| {
+    for word in old {
         if word.starts_with("--") {
-            is_replaced = is_named(word);
+            is_replaced = new_names.contains(&flag_name(word));
         }
-        !is_replaced
-    });
-    kept.chain(new).cloned().collect()
+        if !is_replaced {
+            flags.push(word.clone());
+        }
+    }
+
+    flags.extend_from_slice(new);
+    flags
+}
+
+/// Returns a flag without its `=value`.
+fn flag_name(flag: &str) -> &str {
+    flag.split('=').next().unwrap_or(flag)
 }

@@ -18,6 +18,8 @@ pub async fn play(cluster: &Cluster) {
     let Some(scenario) = &run.setup.scenario else {
         return;
     };
+
+    // The first step is `up`, which has been done before.
     run.add(Fact::StepDone);
     for (index, step) in scenario.steps.iter().enumerate().skip(1) {
         run.add(Fact::Step(index));
@@ -25,12 +27,14 @@ pub async fn play(cluster: &Cluster) {
             Command::Down => return,
             Command::Expect(expected) => {
                 let checked = expect::check(cluster, expected).await;
+                // Another system may be known not to meet an expectation. That does not end the run.
                 let continues = checked.holds || checked.differs.is_some();
                 run.add(Fact::Checked(checked));
                 if !continues {
                     return run.add(Fact::StepDone);
                 }
             }
+            // These describe the whole run, and are not carried out.
             Command::Violates(_) | Command::Seed(_) => {}
             command => {
                 if let Err(Failure { exit, message }) = act::carry_out(cluster, command).await {

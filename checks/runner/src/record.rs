@@ -252,15 +252,10 @@ impl Setup {
 
     /// Returns the single requests of the scenario that belong to the history, in order.
     pub fn requests(&self) -> impl Iterator<Item = &Operate> {
-        self.commands()
-            .filter_map(|command| {
-                if let Command::Operate(request) = command {
-                    Some(request)
-                } else {
-                    None
-                }
-            })
-            .filter(|request| request.consistency != Consistency::Stale)
+        self.commands().filter_map(|command| match command {
+            Command::Operate(request) if request.consistency != Consistency::Stale => Some(request),
+            _ => None,
+        })
     }
 
     /// Returns the command that repeats the run, with its seed.
@@ -317,7 +312,8 @@ impl Record {
     }
 
     /// Adds an entry.
-    pub fn add(&mut self, Entry { at_us, fact }: Entry) {
+    pub fn add(&mut self, entry: Entry) {
+        let Entry { at_us, fact } = entry;
         if !self.is_ended() {
             self.end_us = self.end_us.max(at_us);
         }
@@ -332,6 +328,7 @@ impl Record {
         }
     }
 
+    /// Files a fact of the log under its kind.
     fn index(&mut self, at_us: u64, fact: Fact) {
         match fact {
             Fact::Server(server, http) => _ = self.servers.insert(server, http),
@@ -355,20 +352,20 @@ impl Record {
 
     /// Returns entries from which [`add`](Record::add) builds this record again. The start is first, and the end last.
     pub fn entries(&self) -> impl Iterator<Item = Entry> {
-        let entry = |at_us, fact| Entry { at_us, fact };
-        let start = entry(self.start_us, Fact::Start(Box::new(self.setup.clone())));
-        let samples = self.monitoring.samples.iter();
-        let samples =
-            samples.map(move |sample| entry(sample.at_us, Fact::Sample(Box::new(sample.clone()))));
-        let history = self
-            .history
-            .iter()
-            .map(move |done| entry(done.start_us, Fact::Operation(done.clone())));
-        [start]
-            .into_iter()
-            .chain(samples)
-            .chain(history)
-            .chain(self.log.iter().cloned())
+        let start = Entry {
+            at_us: self.start_us,
+            fact: Fact::Start(Box::new(self.setup.clone())),
+        };
+        let samples = self.monitoring.samples.iter().map(|sample| Entry {
+            at_us: sample.at_us,
+            fact: Fact::Sample(Box::new(sample.clone())),
+        });
+        let history = self.history.iter().map(|operation| Entry {
+            at_us: operation.start_us,
+            fact: Fact::Operation(operation.clone()),
+        });
+        let log = self.log.iter().cloned();
+        [start].into_iter().chain(samples).chain(history).chain(log)
     }
 
     /// Sorts all lists by time: on real processes, several tasks record at once.
@@ -378,15 +375,18 @@ impl Record {
             events,
             load,
         } = &mut self.monitoring;
-        // Keep the events of each server in their order. Their times come from the wall clock, and are not exact.
-        let mut last: BTreeMap<String, (u64, u64)> = BTreeMap::new();
+
+        // The times of events come from the wall clock, and are not exact. Sorting must not reorder those of one server.
+        let mut previous: BTreeMap<String, (u64, u64)> = BTreeMap::new();
         for line in events.iter_mut() {
-            let (unix_us, at_us) = last.entry(line.event.server.clone()).or_default();
+            let (unix_us, at_us) = previous.entry(line.event.server.clone()).or_default();
             if line.event.unix_us >= *unix_us {
                 line.at_us = line.at_us.max(*at_us);
             }
-            (*unix_us, *at_us) = (line.event.unix_us, line.at_us);
+            *unix_us = line.event.unix_us;
+            *at_us = line.at_us;
         }
+
         events.sort_by_key(|event| event.at_us);
         samples.sort_by_key(|sample| sample.at_us);
         load.sort_by_key(|second| second.at_us);
@@ -411,15 +411,26 @@ impl Record {
         self.servers.keys().map(ToString::to_string).collect()
     }
 
+    /// Returns the samples of one server.
+    pub(crate) fn samples_of<'a>(&'a self, server: &'a str) -> impl Iterator<Item = &'a Sample> {
+        let samples = self.monitoring.samples.iter();
+        samples.filter(move |sample| sample.server == server)
+    }
+
+    /// Returns the events of one server.
+    pub(crate) fn events_of<'a>(&'a self, server: &'a str) -> impl Iterator<Item = &'a EventLine> {
+        let events = self.monitoring.events.iter();
+        events.filter(move |line| line.event.server == server)
+    }
+
     /// Returns the single requests that have ended, in the order in which they were sent, each with its name.
     pub fn requests(&self) -> Vec<(String, Operation)> {
-        let named = |operation: &Operation| {
-            Some((
-                self.request_names.get(&operation.client)?.clone(),
-                operation.clone(),
-            ))
-        };
-        let mut requests: Vec<_> = self.history.iter().filter_map(named).collect();
+        let mut requests = Vec::new();
+        for operation in &self.history {
+            if let Some(name) = self.request_names.get(&operation.client) {
+                requests.push((name.clone(), operation.clone()));
+            }
+        }
         requests.sort_by_key(|(_, operation)| operation.client);
         requests
     }

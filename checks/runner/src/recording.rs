@@ -132,13 +132,8 @@ impl Recording {
 
     /// Returns the next unused name.
     pub fn next_name(&self) -> NodeId {
-        NodeId(
-            self.record()
-                .servers
-                .keys()
-                .last()
-                .map_or(1, |last| last.0 + 1),
-        )
+        let highest = self.record().servers.keys().last().copied();
+        NodeId(highest.map_or(1, |highest| highest.0 + 1))
     }
 
     /// Returns the server if it belongs to the cluster.
@@ -188,7 +183,8 @@ impl Recording {
     /// Records the status and the metrics of a server, or that it did not answer. The metrics are empty if only the
     /// status was read.
     pub fn add_sample(&self, server: NodeId, answer: Option<(StatusDocument, String)>) {
-        let (name, at_us) = (server.to_string(), self.now());
+        let name = server.to_string();
+        let at_us = self.now();
         let sample = match answer {
             None => Sample::silent(at_us, name),
             Some((status, page)) => {
@@ -217,6 +213,7 @@ impl Recording {
         let fired = self.fault_counts().declared();
         let operations = self.record().history.len();
         self.add(Fact::End { fired, operations });
+
         let mut state = self.state.lock();
         state.listener = Box::new(|_| {});
         let mut record = std::mem::replace(&mut state.record, Record::new(self.setup.clone(), 0));

@@ -82,15 +82,14 @@ impl Report {
 
     /// Returns the report for programs: the text of `report.json`. Times are microseconds on the clock of the run.
     pub fn json(&self) -> String {
-        let (
-            Report {
-                record,
-                analysis,
-                verdict,
-                ..
-            },
-            setup,
-        ) = (self, &self.record.setup);
+        let Report {
+            record,
+            analysis,
+            verdict,
+            ..
+        } = self;
+        let setup = &record.setup;
+
         let document = json!({
             "schema": SCHEMA,
             "version": env!("CARGO_PKG_VERSION"),

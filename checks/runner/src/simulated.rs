@@ -6,6 +6,7 @@
 mod advance;
 mod clients;
 pub mod host_bugs;
+mod inject;
 mod operator;
 pub mod procedure_bugs;
 pub mod spec;
@@ -23,23 +24,23 @@ use raftlab_core::{Change, NodeId, Span};
 use raftlab_judge::journals::Recorder;
 use raftlab_model::{catch_panic, panic_message};
 use raftlab_node::api::{Consistency, StatusDocument};
-use raftlab_node::chaos::{Direction, DiskFault, LinkFault};
+
 use raftlab_node::load::STOP_TIMEOUT;
 use raftlab_node::node::{Observer, PendingWork};
 use raftlab_node::operation::Outcome;
-use raftlab_node::wal::Damage;
-use raftlab_scenario::{DataFault, Injection, Load, Proposal};
+
+use raftlab_scenario::{Injection, Load, Proposal, Scenario};
 pub use raftlab_sim::server::CLUSTER;
-use raftlab_sim::server::Server;
+use raftlab_sim::server::SimulatedServer;
 use raftlab_sim::{
     ClientId, ClientRequest, ClientResponse, JoinMode, Simulation, SimulationObserver,
 };
 use raftlab_units::{Failure, micros};
 
 use self::advance::Inner;
-use self::clients::Crew;
+use self::clients::RunningLoad;
 pub(crate) use self::workers::PATIENT_TIMEOUT;
-use self::workers::request;
+
 use crate::backend::{
     Backend, FaultInjector, KnownDifferences, Lifecycle, LogRepair, Monitor, Operator, Pending,
     Request, Work, Workload, ready,
@@ -54,9 +55,6 @@ pub const NAME: &str = "sim";
 
 /// Timeout of a membership change whose outcome is recorded or awaited.
 const CHANGE_TIMEOUT: Span = Span(2_000_000);
-
-/// Timeout of a membership change whose outcome is ignored.
-const PROPOSAL_TIMEOUT: Span = Span(1_000_000);
 
 /// A simulation, and the clients in it.
 #[derive(Debug)]
@@ -107,14 +105,12 @@ pub fn simulate(setup: Setup) -> Result<Run, Failure> {
 ///
 /// Those of [`simulate`].
 pub fn simulate_with(setup: Setup, listener: Listener) -> Result<Run, Failure> {
-    let cluster = cluster(
-        setup,
-        listener,
-        Limits {
-            steps_max: u64::MAX,
-            cancel: Arc::default(),
-        },
-    )?;
+    let no_limits = Limits {
+        steps_max: u64::MAX,
+        cancel: Arc::default(),
+    };
+    let cluster = cluster(setup, listener, no_limits)?;
+
     let run = async {
         cluster.bootstrap().await?;
         play(&cluster).await;
@@ -134,8 +130,10 @@ pub fn complete(
     cluster: &Cluster,
     run: impl Future<Output = Result<Run, Failure>>,
 ) -> Option<Result<Run, Failure>> {
-    catch_panic(|| run.now_or_never())
-        .unwrap_or_else(|panic| Some(abort(cluster, Fact::Panic(panic_message(&*panic)))))
+    match catch_panic(|| run.now_or_never()) {
+        Ok(ended) => ended,
+        Err(panic) => Some(abort(cluster, Fact::Panic(panic_message(&*panic)))),
+    }
 }
 
 /// Ends a run at once, for this reason.
@@ -146,36 +144,34 @@ fn abort(cluster: &Cluster, reason: Fact) -> Result<Run, Failure> {
 }
 
 /// Creates a simulated cluster whose servers are not running yet. Its futures are ready at once, so they need no runtime.
-/// Only at one of the `limits` time stands still, and a [sleep](Backend::sleep) never ends.
+/// But once one of the `limits` is reached, time stands still, and a [sleep](Backend::sleep) never ends.
 ///
 /// # Errors
 ///
 /// If the flags of the servers are invalid.
 pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Cluster, Failure> {
+    let (defect, flags) = spec::without(&setup.flags)?;
+    let settings = spec::settings(&flags)?;
     let recorder = Recorder::default();
     let inputs = Box::new(Inputs(setup.is_recorded.then(|| recorder.clone())));
-    let (without, flags) = spec::without(&setup.flags)?;
-    let settings = spec::settings(&flags)?;
+
     let simulation = Simulation::new(setup.seed, settings.spec, settings.durations, inputs);
-    let mut simulation = host_bugs::weaken(simulation, without);
-    if setup
-        .scenario
-        .as_ref()
-        .is_some_and(|scenario| scenario.first_procedure().is_some())
-    {
+    let mut simulation = host_bugs::weaken(simulation, defect);
+    let procedure = setup.scenario.as_ref().and_then(Scenario::first_procedure);
+    if procedure.is_some() {
         simulation = simulation.with_operator();
     }
     simulation.limit_work(limits.steps_max);
-    let clock = Arc::clone(simulation.clock());
-    let run = Arc::new(Recording::new(
-        setup,
-        Box::new(move || clock.load(Ordering::Relaxed)),
-        listener,
-    ));
+
+    // The run is recorded in virtual time.
+    let virtual_us = Arc::clone(simulation.clock());
+    let clock = Box::new(move || virtual_us.load(Ordering::Relaxed));
+    let run = Arc::new(Recording::new(setup, clock, listener));
+
     let inner = Inner {
         operator: simulation.client(None),
         simulation,
-        crew: None,
+        load: None,
         requests: BTreeMap::new(),
         sample_at: 0,
         last_metrics: BTreeMap::new(),
@@ -185,115 +181,46 @@ pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Clust
         earlier_journals: Vec::new(),
         settings,
     };
-    Cluster::new(
-        Arc::clone(&run),
-        Box::new(Simulated {
-            run,
-            inner: Mutex::new(inner),
-        }),
-    )
-}
-
-/// Injects a fault into a simulation. Returns details for people, which may be empty, or `None` if the fault had no effect.
-/// The client `operator` requests membership changes and leadership transfers.
-fn inject(
-    simulation: &mut Simulation,
-    operator: ClientId,
-    injection: &Injection,
-) -> Option<String> {
-    let had_effect = match injection {
-        Injection::Kill(server) => simulation.kill(*server),
-        Injection::CutPower(server) => {
-            simulation.cut_power(*server);
-            true
-        }
-        Injection::Pause(server, duration) => simulation.pause(*server, Span(micros(*duration))),
-        Injection::Link(from, to, fault) => {
-            simulation.set_link(*from, *to, *fault);
-            true
-        }
-        Injection::Disk(server, fault) => {
-            simulation.set_disk(*server, *fault);
-            true
-        }
-        Injection::FailWrite(server) => {
-            simulation.fail_write(*server);
-            true
-        }
-        Injection::ClockRate(server, percent) => {
-            #[expect(
-                clippy::cast_possible_truncation,
-                clippy::cast_sign_loss,
-                reason = "at most 10,000 percent"
-            )]
-            let rate_ppm = (percent.max(0.0) * 10_000.0).round() as u64;
-            simulation.set_clock(*server, rate_ppm);
-            true
-        }
-        Injection::ClockJump(server, ms) => {
-            simulation.jump_clock(*server, ms.saturating_mul(1000));
-            true
-        }
-        // The new disk has no faults. That the files move makes no difference here.
-        Injection::MoveLog(server, _) => {
-            simulation.set_disk(*server, DiskFault::default());
-            true
-        }
-        Injection::Data(server, DataFault::Rot(damage)) => {
-            return simulation
-                .damage_log(*server, *damage)
-                .map(|(file, at)| format!("{file}, byte {at}"));
-        }
-        Injection::Data(server, DataFault::Wipe) => simulation.wipe_disk(*server),
-        Injection::Data(server, DataFault::Copy) => {
-            simulation.copy_disk(*server);
-            true
-        }
-        Injection::Data(server, DataFault::Restore) => simulation.restore_disk(*server),
-        Injection::Deliver(from, to, place) => simulation.deliver_early(*from, *to, place - 1),
-        Injection::Drop(from, to, place) => simulation.lose(*from, *to, place - 1),
-        Injection::Timeout(server) => simulation.fire_election_timer(*server),
-        Injection::Propose(proposal) => {
-            if let Proposal::Add(server) = proposal {
-                if simulation.server(*server).is_none() {
-                    simulation.add(*server, JoinMode::Joining);
-                }
-                // Adding the server is proposed even if it fails to start.
-                let _ = simulation.start(*server);
-            }
-            simulation.request_with_timeout(operator, change_request(*proposal), PROPOSAL_TIMEOUT);
-            true
-        }
-        Injection::Heal => {
-            simulation.heal();
-            true
-        }
+    let backend = Simulated {
+        run: Arc::clone(&run),
+        inner: Mutex::new(inner),
     };
-    had_effect.then(String::new)
+    Cluster::new(run, Box::new(backend))
 }
 
-/// Explains why a fault had no effect.
-fn no_effect(injection: &Injection) -> String {
-    match injection {
-        Injection::Deliver(from, to, place) | Injection::Drop(from, to, place) => {
-            let messages = if *place == 1 {
-                "no message".into()
-            } else {
-                format!("fewer than {place} messages")
+/// Sends a single request from a client of its own, and returns that client.
+fn send_from_new_client(simulation: &mut Simulation, request: &Request) -> ClientId {
+    match request {
+        Request::Operation {
+            key,
+            action,
+            consistency,
+            to,
+        } => {
+            let request = match workers::request(key, action) {
+                ClientRequest::Get(key) if *consistency == Consistency::Stale => {
+                    ClientRequest::GetStale(key)
+                }
+                // A request to one server is not repeated: it may have been executed.
+                ClientRequest::Execute(operation) if to.is_some() => {
+                    ClientRequest::ExecuteOnce(operation)
+                }
+                other => other,
             };
-            format!(
-                "{messages} from {from} to {to} on the way: change the `wait` before this line, or keep messages on the \
-                 way for longer with `link {from} {to} delay 300ms`"
-            )
+            let client = simulation.client(*to);
+            simulation.request(client, request);
+            client
         }
-        Injection::Data(server, DataFault::Restore) => {
-            format!("there is no copy: `copy-disk {server}` first")
+        Request::Backup => {
+            let client = simulation.client(None);
+            simulation.request(client, ClientRequest::Export);
+            client
         }
-        Injection::Data(server, DataFault::Rot(Damage::Snapshot)) => {
-            format!("{server} has no snapshot yet: write more, or lower `--snapshot-count`")
+        Request::Change(proposal) => {
+            let client = simulation.client(None);
+            simulation.request_with_timeout(client, change_request(*proposal), CHANGE_TIMEOUT);
+            client
         }
-        Injection::Timeout(server) => format!("the election timer of {server} is not running"),
-        _ => "this fault had no effect: the server is not running, or has no log yet".to_string(),
     }
 }
 
@@ -320,23 +247,6 @@ impl Simulated {
             .metrics(inner.simulation.now())?;
         Some(metrics.document())
     }
-
-    /// Cuts a link at the receiver too, or repairs it there. So when a link is cut, messages already on their way are
-    /// lost, as between real processes. Does nothing for other faults.
-    fn cut_at_receiver(&self, injection: &Injection) {
-        if let Injection::Link(from, to, fault) = injection
-            && let Some(receiver) = self.inner().simulation.server(*to)
-        {
-            receiver.links.set(
-                *from,
-                Direction::In,
-                LinkFault {
-                    cut: fault.cut,
-                    ..LinkFault::default()
-                },
-            );
-        }
-    }
 }
 
 impl KnownDifferences for Simulated {}
@@ -354,7 +264,8 @@ impl Lifecycle for Simulated {
     }
 
     fn set_flags(&self, flags: &[String]) -> Result<(), Failure> {
-        let spec = spec::settings(&spec::without(flags)?.1)?.spec;
+        let (_, flags) = spec::without(flags)?;
+        let spec = spec::settings(&flags)?.spec;
         let simulation = &mut self.inner().simulation;
         if spec.sessions_max != simulation.spec().sessions_max {
             return Err(Failure::usage(
@@ -369,7 +280,7 @@ impl Lifecycle for Simulated {
         self.inner()
             .simulation
             .server(server)
-            .is_some_and(Server::is_up)
+            .is_some_and(SimulatedServer::is_up)
     }
 
     fn incarnation(&self, server: NodeId) -> Option<u64> {
@@ -397,14 +308,12 @@ impl Lifecycle for Simulated {
 
 impl FaultInjector for Simulated {
     fn inject(&self, injection: Injection) -> Pending<'_, Result<Option<String>, Failure>> {
-        let details = {
-            let mut inner = self.inner();
-            let operator = inner.operator;
-            inject(&mut inner.simulation, operator, &injection)
-        };
-        self.cut_at_receiver(&injection);
-        let details = details.ok_or_else(|| Failure::data(no_effect(&injection)));
-        ready(details.map(|details| (!details.is_empty()).then_some(details)))
+        let inner = &mut *self.inner();
+        ready(inject::inject(
+            &mut inner.simulation,
+            inner.operator,
+            &injection,
+        ))
     }
 
     fn operator(&self) -> Option<&dyn Operator> {
@@ -421,7 +330,7 @@ impl Monitor for Simulated {
         self.inner()
             .simulation
             .server(server)
-            .map(Server::pending_work)
+            .map(SimulatedServer::pending_work)
             .unwrap_or_default()
     }
 
@@ -439,7 +348,10 @@ impl Monitor for Simulated {
 
     fn read<'a>(&'a self, server: NodeId, key: &'a str) -> Pending<'a, Option<Option<String>>> {
         let inner = self.inner();
-        let node = inner.simulation.server(server).and_then(Server::node);
+        let node = inner
+            .simulation
+            .server(server)
+            .and_then(SimulatedServer::node);
         let value = |node: &raftlab_node::node::Node| {
             let pair = node.store().get(key.as_bytes());
             pair.map(|pair| String::from_utf8_lossy(&pair.value.0).into_owned())
@@ -467,59 +379,28 @@ impl Monitor for Simulated {
 }
 
 impl Workload for Simulated {
-    fn submit(&self, name: &str, asked: Request) -> Result<(), Failure> {
-        let mut inner = self.inner();
-        let number = self.run.begin_request(name, &asked);
-        let client = match &asked {
+    fn submit(&self, name: &str, request: Request) -> Result<(), Failure> {
+        let inner = &mut *self.inner();
+        let simulation = &mut inner.simulation;
+        let number = self.run.begin_request(name, &request);
+
+        // A real server refuses this before its node sees it.
+        let is_lease_read = matches!(
+            request,
             Request::Operation {
                 consistency: Consistency::Lease,
                 ..
-            } if inner.simulation.spec().features.lease().is_none() => {
-                // A real server refuses this before its node sees it.
-                let reason = "lease reads are disabled: start the servers with --read-mode lease";
-                self.run.end_request(
-                    number,
-                    self.run.now(),
-                    (Outcome::Failed, Some(reason.into())),
-                );
-                return Ok(());
             }
-            Request::Backup => {
-                let client = inner.simulation.client(None);
-                inner.simulation.request(client, ClientRequest::Export);
-                client
-            }
-            Request::Operation {
-                key,
-                action,
-                consistency,
-                to,
-            } => {
-                let client = inner.simulation.client(*to);
-                let request = match request(key, action) {
-                    ClientRequest::Get(key) if *consistency == Consistency::Stale => {
-                        ClientRequest::GetStale(key)
-                    }
-                    // A request to one server is not repeated: it may have been executed.
-                    ClientRequest::Execute(operation) if to.is_some() => {
-                        ClientRequest::ExecuteOnce(operation)
-                    }
-                    other => other,
-                };
-                inner.simulation.request(client, request);
-                client
-            }
-            Request::Change(proposal) => {
-                let client = inner.simulation.client(None);
-                inner.simulation.request_with_timeout(
-                    client,
-                    change_request(*proposal),
-                    CHANGE_TIMEOUT,
-                );
-                client
-            }
-        };
-        inner.requests.insert(client, (number, asked));
+        );
+        if is_lease_read && simulation.spec().features.lease().is_none() {
+            let reason = "lease reads are disabled: start the servers with --read-mode lease";
+            let answer = (Outcome::Failed, Some(reason.into()));
+            self.run.end_request(number, self.run.now(), answer);
+            return Ok(());
+        }
+
+        let client = send_from_new_client(simulation, &request);
+        inner.requests.insert(client, (number, request));
         Ok(())
     }
 
@@ -537,22 +418,22 @@ impl Workload for Simulated {
 
     fn start_load(&self, load: &Load) -> Result<(), Failure> {
         let mut inner = self.inner();
-        let only: Vec<_> = self
-            .run
-            .servers()
-            .into_iter()
-            .filter(|_| inner.settings.pins_clients)
-            .collect();
-        let crew = Crew::begin(&mut inner.simulation, &self.run, load, &only);
-        inner.crew = Some(crew);
+        let mut pinned_to = Vec::new();
+        if inner.settings.pins_clients {
+            pinned_to.extend(self.run.servers());
+        }
+        let running = RunningLoad::begin(&mut inner.simulation, &self.run, load, &pinned_to);
+        inner.load = Some(running);
         Ok(())
     }
 
     fn stop_load(&self) -> Pending<'_, ()> {
         let mut inner = self.inner();
-        if let Some(crew) = &mut inner.crew {
-            crew.is_ending = true;
+        if let Some(load) = &mut inner.load {
+            load.is_ending = true;
         }
+
+        // Give the requests in progress some time to end.
         let until = inner.simulation.now().0 + micros(STOP_TIMEOUT);
         inner.advance(&self.run, until, None);
         inner.end_load(&self.run);
@@ -569,6 +450,8 @@ impl Backend for Simulated {
             drop(inner);
             panic!("{}", panic_message(&*panic));
         }
+
+        // At a limit the sleep never ends, which is how `complete` learns of it.
         if inner.is_exhausted() {
             Box::pin(std::future::pending())
         } else {
@@ -577,10 +460,13 @@ impl Backend for Simulated {
     }
 
     fn finish(&self) -> Result<Journals, Failure> {
-        let (run, inner) = (&self.run, &mut *self.inner());
+        let run = &self.run;
+        let inner = &mut *self.inner();
         inner.end_load(run);
         inner.record_violations(run);
         inner.record_pages(run);
+
+        // The counters of a simulated server outlast its restarts, so they all count as those of its first incarnation.
         for server in inner.simulation.servers() {
             run.fault_counts()
                 .update(server.id, 1, &server.fired.counts());

@@ -39,12 +39,13 @@ pub struct Narrator {
 
 /// Returns the transcript of a run.
 pub fn transcript(record: &Record) -> Vec<Line> {
-    let (mut narrator, start) = (Narrator::default(), record.entries().next());
-    start
-        .iter()
-        .chain(&record.log)
-        .flat_map(|entry| narrator.tell(entry))
-        .collect()
+    let start = record.entries().next();
+    let mut narrator = Narrator::default();
+    let mut lines = Vec::new();
+    for entry in start.iter().chain(&record.log) {
+        lines.extend(narrator.tell(entry));
+    }
+    lines
 }
 
 impl Narrator {
@@ -52,42 +53,39 @@ impl Narrator {
     pub fn tell(&mut self, entry: &Entry) -> Vec<Line> {
         let told = self.words(entry);
         let seconds = raftlab_observe::seconds(entry.at_us.saturating_sub(self.start_us));
-        let line = |(subject, text): (String, String)| Line {
-            seconds,
-            subject,
-            text,
-        };
-        let state = match &entry.fact {
-            Fact::Checked(Checked {
-                holds: false,
-                differs: None,
-                details,
-                ..
-            }) => &details[..],
-            _ => &[],
-        };
-        told.into_iter()
-            .chain(
-                state
-                    .iter()
-                    .map(|text| (String::new(), format!("  {text}"))),
-            )
-            .map(line)
-            .collect()
+        let mut lines = Vec::new();
+        if let Some((subject, text)) = told {
+            lines.push(Line {
+                seconds,
+                subject,
+                text,
+            });
+        }
+
+        // After an expectation that has failed, show the state of the cluster.
+        if let Fact::Checked(checked) = &entry.fact
+            && !checked.holds
+            && checked.differs.is_none()
+        {
+            for detail in &checked.details {
+                lines.push(Line {
+                    seconds,
+                    subject: String::new(),
+                    text: format!("  {detail}"),
+                });
+            }
+        }
+        lines
     }
 
     /// Returns the subject and the text for an entry.
     fn words(&mut self, entry: &Entry) -> Option<(String, String)> {
         let (subject, text) = match &entry.fact {
             Fact::Start(setup) => {
-                (self.start_us, self.commands) = (entry.at_us, setup.commands().cloned().collect());
-                (
-                    "all",
-                    self.configuration(
-                        "all",
-                        Members::initial((1..=setup.initial_voters).map(NodeId)),
-                    )?,
-                )
+                self.start_us = entry.at_us;
+                self.commands = setup.commands().cloned().collect();
+                let members = Members::initial((1..=setup.initial_voters).map(NodeId));
+                ("all", self.configuration("all", members)?)
             }
             Fact::Step(step) if *step > 0 => ("", format!("» {}", self.commands.get(*step)?)),
             Fact::Checked(checked) => ("", checked.to_string()),
@@ -108,11 +106,12 @@ impl Narrator {
                 return None;
             }
             Fact::Second(second) => {
+                // Every fifth second of a load is enough, beginning with the first.
                 self.seconds += 1;
-                (
-                    "clients",
-                    (self.seconds % 5 == 1).then(|| second.to_string())?,
-                )
+                if self.seconds % 5 != 1 {
+                    return None;
+                }
+                ("clients", second.to_string())
             }
             Fact::Measured(_, sample) => ("clients", sample.to_string()),
             Fact::Note(note) => ("", note.clone()),
@@ -125,35 +124,39 @@ impl Narrator {
         Some((subject.to_string(), text))
     }
 
-    /// Describes an event. The run itself tells faults and ends, and news of who leads is left out.
+    /// Describes an event. Faults and ends are left out, because the run records them itself. So is news of who leads.
     fn event(&mut self, event: &Event) -> Option<String> {
-        match (&event.kind, Members::of(event)) {
-            (_, Some(members)) => self.configuration(&event.server, members),
-            (EventKind::Fault { .. } | EventKind::Leader { .. } | EventKind::Ended { .. }, _) => {
-                None
-            }
-            _ => Some(event.to_string()),
+        if let Some(members) = Members::of(event) {
+            return self.configuration(&event.server, members);
         }
+        let is_left_out = matches!(
+            event.kind,
+            EventKind::Fault { .. } | EventKind::Leader { .. } | EventKind::Ended { .. }
+        );
+        (!is_left_out).then(|| event.to_string())
     }
 
     /// Describes a configuration: only for the first server that adopts it, and again for the first that returns to it.
     fn configuration(&mut self, server: &str, members: Members) -> Option<String> {
+        // A server that only catches up with a configuration that was told before is no news.
         let known = self
             .configurations
             .iter()
             .rposition(|known| *known == members);
-        let before = self.reported.get(server).copied();
-        if let Some(at) = known.filter(|at| before.is_none_or(|before| *at > before)) {
-            self.reported.insert(server.to_string(), at);
+        let last_reported = self.reported.get(server).copied();
+        if let Some(position) = known
+            && last_reported.is_none_or(|last| position > last)
+        {
+            self.reported.insert(server.to_string(), position);
             return None;
         }
+
         let since = members
             .since
             .map_or(String::new(), |index| format!(" since {index}"));
-        let text = format!(
-            "{members}{since}: {}",
-            members.quorums(self.configurations.last())
-        );
+        let quorums = members.quorums(self.configurations.last());
+        let text = format!("{members}{since}: {quorums}");
+
         self.reported
             .insert(server.to_string(), self.configurations.len());
         self.configurations.push(members);
@@ -173,22 +176,20 @@ impl fmt::Display for Line {
 
 impl fmt::Display for Checked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Checked {
-            expect,
-            holds,
-            after_ms,
-            differs,
-            details,
-        } = self;
-        match differs {
-            _ if *holds => write!(f, "✔ after {after_ms} ms")?,
-            Some(why) => return write!(f, "≠ not within {after_ms} ms: {why}"),
-            None => return write!(f, "✗ NOT within {after_ms} ms"),
+        let after_ms = self.after_ms;
+        if !self.holds {
+            return match &self.differs {
+                Some(why) => write!(f, "≠ not within {after_ms} ms: {why}"),
+                None => write!(f, "✗ NOT within {after_ms} ms"),
+            };
         }
-        let Expected::Outcome { outcome, .. } = &expect.what else {
+        write!(f, "✔ after {after_ms} ms")?;
+
+        // For the outcome of a request, add what it means to the client.
+        let Expected::Outcome { outcome, .. } = &self.expect.what else {
             return Ok(());
         };
-        match (outcome, details.first()) {
+        match (outcome, self.details.first()) {
             (ExpectedOutcome::Done, _) => f.write_str(": the client was told that it succeeded"),
             (ExpectedOutcome::Unknown, _) => {
                 f.write_str(": the client got no answer, and cannot know the outcome")

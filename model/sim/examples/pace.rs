@@ -14,31 +14,36 @@ fn main() {
     let mut simulation = support::start_cluster(1, 3, support::spec(), Arc::new(NoBugs));
     support::elect_leader(&mut simulation);
     let seconds = 200;
-    let (began, start) = (Instant::now(), simulation.now());
+    let began = Instant::now();
+    let start = simulation.now();
     let clients: Vec<_> = (0..8).map(|_| simulation.client(None)).collect();
+
+    // Every 10 ms, the next client in turn sends a request.
     let mut done = 0;
     for tick in 0..seconds * 100 {
         let client = clients[usize::try_from(tick % 8).unwrap()];
         if !simulation.is_busy(client) {
-            let wish = if tick % 2 == 0 {
-                ClientRequest::Get(format!("{}", tick % 16).as_str().into())
-            } else {
-                let (key, value) = (format!("{}", tick % 16), format!("{tick}"));
-                ClientRequest::Execute(Operation::Put {
-                    key: key.as_str().into(),
-                    value: value.as_str().into(),
-                })
-            };
-            simulation.request(client, wish);
+            simulation.request(client, request(tick));
         }
         while simulation.run(Time(start.0 + tick * 10_000)).is_some() {
             done += 1;
         }
     }
+
     let took = began.elapsed().as_secs_f64();
     println!(
         "simulated {seconds} s in {took:.3} s: {} events, {done} responses, {:.0} times real time",
         simulation.events(),
         f64::from(u32::try_from(seconds).unwrap()) / took
     );
+}
+
+/// Returns reads and writes in turn, on 16 keys.
+fn request(tick: u64) -> ClientRequest {
+    let key = (tick % 16).to_string().as_str().into();
+    if tick.is_multiple_of(2) {
+        return ClientRequest::Get(key);
+    }
+    let value = tick.to_string().as_str().into();
+    ClientRequest::Execute(Operation::Put { key, value })
 }

@@ -17,37 +17,67 @@ pub struct Buggify {
     pub until: Time,
 }
 
-/// A rare event: it happens on one of this many occasions, and lasts for up to this many milliseconds.
+/// A rare event.
 #[derive(Clone, Copy, Debug)]
-pub struct Rare(u32, u64);
+pub struct Rare {
+    /// It happens on one of this many occasions.
+    one_in: u32,
+    /// Its longest duration, in milliseconds.
+    ms_max: u64,
+}
+
+impl Rare {
+    const fn one_in(one_in: u32) -> Rare {
+        Rare { one_in, ms_max: 0 }
+    }
+
+    const fn up_to_ms(self, ms_max: u64) -> Rare {
+        Rare { ms_max, ..self }
+    }
+}
 
 /// The core's thread waits for a processor, and then finds several inputs at once.
-pub const LATE_TURN: Rare = Rare(100, 10);
+pub const LATE_TURN: Rare = Rare::one_in(100).up_to_ms(10);
 /// The state machine lags behind commitIndex.
-pub const SLOW_APPLY: Rare = Rare(500, 500);
+pub const SLOW_APPLY: Rare = Rare::one_in(500).up_to_ms(500);
 /// A step of taking a snapshot is slow.
-pub const SLOW_SNAPSHOT: Rare = Rare(4, 5000);
+pub const SLOW_SNAPSHOT: Rare = Rare::one_in(4).up_to_ms(5000);
 /// Storing a chunk is slow.
-pub const SLOW_CHUNK: Rare = Rare(20, 1000);
+pub const SLOW_CHUNK: Rare = Rare::one_in(20).up_to_ms(1000);
 /// The disk is too full for the server's own snapshot.
-pub const NO_ROOM_FOR_SNAPSHOT: Rare = Rare(10, 0);
+pub const NO_ROOM_FOR_SNAPSHOT: Rare = Rare::one_in(10);
 /// The disk is too full for a chunk.
-pub const NO_ROOM_FOR_CHUNK: Rare = Rare(200, 0);
+pub const NO_ROOM_FOR_CHUNK: Rare = Rare::one_in(200);
 /// A message arrives a second time, much later.
-pub const LATE_DUPLICATE: Rare = Rare(50, 2000);
+pub const LATE_DUPLICATE: Rare = Rare::one_in(50).up_to_ms(2000);
 /// A message is encoded and decoded, as all are between real servers.
-pub const ENCODED_MESSAGE: Rare = Rare(20, 0);
+pub const ENCODED_MESSAGE: Rare = Rare::one_in(20);
 /// The process or the machine crashes during recovery, and starts again.
-pub const INTERRUPTED_START: Rare = Rare(3, 0);
+pub const INTERRUPTED_START: Rare = Rare::one_in(3);
 /// During a write that only appends, a copy of the disk loses power, to test that the server could recover from it.
-pub const TEST_CUT_IN_APPEND: Rare = Rare(400, 0);
+pub const TEST_CUT_IN_APPEND: Rare = Rare::one_in(400);
 /// A copy of the disk loses power while a write removes entries, or after old snapshots were deleted.
-pub const TEST_CUT_IN_REMOVAL: Rare = Rare(8, 0);
+pub const TEST_CUT_IN_REMOVAL: Rare = Rare::one_in(8);
 
 impl Buggify {
     /// Returns the duration of an event if it happens now. Short durations are more likely than long ones.
-    pub fn draw(self, Rare(one_in, ms_max): Rare, now: Time, rng: &mut ChaCha8Rng) -> Option<Span> {
-        let happens = now < self.until && rng.next_u32().is_multiple_of(one_in);
-        happens.then(|| Span(rng.next_u64() % (((ms_max * 1000) >> (rng.next_u32() % 6)) + 1)))
+    pub fn draw(self, event: Rare, now: Time, rng: &mut ChaCha8Rng) -> Option<Span> {
+        if now >= self.until || !rng.next_u32().is_multiple_of(event.one_in) {
+            return None;
+        }
+        let random = rng.next_u64();
+        let halvings = rng.next_u32() % 6;
+        let longest_us = (event.ms_max * 1000) >> halvings;
+        Some(Span(random % (longest_us + 1)))
     }
+
+    /// Returns whether an event happens now.
+    pub fn happens(self, event: Rare, now: Time, rng: &mut ChaCha8Rng) -> bool {
+        self.draw(event, now, rng).is_some()
+    }
+}
+
+/// Returns true in half of the cases.
+pub(crate) fn coin_flip(rng: &mut ChaCha8Rng) -> bool {
+    rng.next_u32() & 1 == 0
 }

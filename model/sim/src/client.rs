@@ -87,9 +87,9 @@ pub enum AttemptResult {
     Silent,
 }
 
-/// The next step of a client.
+/// What a client does next.
 #[derive(Debug)]
-pub enum NextStep {
+pub enum ClientAction {
     /// Send a request to a server.
     Request {
         /// Server.
@@ -128,13 +128,21 @@ pub struct Clients {
 #[derive(Debug, Default)]
 struct Client {
     retry: Retry,
-    session: Option<(SessionId, u64)>,
+    session: Option<Session>,
     /// Number of requests for a session that this client has sent.
     opens_sent: usize,
     /// True if its session may be one of an earlier cluster.
     has_changed_cluster: bool,
     in_progress: Option<InProgress>,
     options: ClientOptions,
+}
+
+/// The session of a client.
+#[derive(Debug)]
+struct Session {
+    id: SessionId,
+    /// Sequence number of its latest command, or 0.
+    last_sequence: u64,
 }
 
 /// Ways in which a client differs from the real client library, as other programs may.
@@ -205,6 +213,52 @@ impl ClientRequest {
     }
 }
 
+impl AttemptResult {
+    /// Returns why an attempt has failed, and whether its request may have taken effect nevertheless.
+    fn failure(&self) -> (&'static str, Effect) {
+        match self {
+            AttemptResult::Reply(Reply::NotLeader(_)) => {
+                ("the server is not the leader", Effect::None)
+            }
+            AttemptResult::Reply(Reply::Transferring(_)) => {
+                ("the server is transferring leadership", Effect::None)
+            }
+            AttemptResult::Reply(Reply::Replaced) => {
+                ("another leader replaced the entry", Effect::None)
+            }
+            AttemptResult::Reply(Reply::Busy) => {
+                ("the server has too many uncommitted entries", Effect::None)
+            }
+            AttemptResult::Reply(Reply::Unknown) => ("the outcome is lost", Effect::Possible),
+            // The simulation has reported this as a violation, and goes on to show the consequences.
+            AttemptResult::Reply(_) => ("the reply is impossible", Effect::Possible),
+            AttemptResult::Unreachable => ("the server is down", Effect::None),
+            AttemptResult::Busy => ("the server's inbox is full", Effect::None),
+            AttemptResult::Broken => ("the server stopped before it replied", Effect::Possible),
+            AttemptResult::Silent => ("the server did not reply in time", Effect::Possible),
+        }
+    }
+
+    /// Returns which of `servers` to try after a failed attempt.
+    fn next_server(&self, servers: &[NodeId]) -> NextServer {
+        match self {
+            AttemptResult::Reply(Reply::NotLeader(Some(leader)) | Reply::Transferring(leader)) => {
+                let position = servers.iter().position(|known| known == leader);
+                position.map_or(NextServer::Following, NextServer::Leader)
+            }
+            AttemptResult::Busy => NextServer::Overloaded,
+            _ => NextServer::Following,
+        }
+    }
+}
+
+/// The effect of a failed attempt.
+#[derive(PartialEq, Eq)]
+enum Effect {
+    None,
+    Possible,
+}
+
 impl Clients {
     /// Creates an empty set of clients, for servers that keep `sessions_max` sessions.
     pub fn new(sessions_max: NonZeroUsize) -> Clients {
@@ -252,13 +306,12 @@ impl Clients {
         request: ClientRequest,
         now: Time,
         timeout: Span,
-    ) -> NextStep {
+    ) -> ClientAction {
         let attempt = self.next_attempt();
         let Some(state) = self.all.get_mut(&client) else {
-            return NextStep::Nothing;
+            return ClientAction::Nothing;
         };
         state.retry.begin(now.after(timeout));
-        let last_failure = "no server was tried";
         state.in_progress = Some(InProgress {
             request,
             asked_at: now,
@@ -266,9 +319,9 @@ impl Clients {
             times_sent: 0,
             has_changed_session: false,
             attempt,
-            last_failure,
+            last_failure: "no server was tried",
         });
-        state.ask(&self.servers, now)
+        state.attempt(&self.servers, now)
     }
 
     /// Checks the result of an attempt against what only clients know: what they have sent before.
@@ -322,32 +375,29 @@ impl Clients {
         result: &AttemptResult,
         now: Time,
         rng: &mut ChaCha8Rng,
-    ) -> NextStep {
+    ) -> ClientAction {
         let next_attempt = self.next_attempt();
         let Some(state) = self.all.get_mut(&client) else {
-            return NextStep::Nothing;
+            return ClientAction::Nothing;
         };
-        let Some(request) = state
-            .in_progress
-            .as_mut()
-            .filter(|request| request.attempt == attempt)
-        else {
-            return NextStep::Nothing;
-        };
-        request.attempt = next_attempt;
+        match &mut state.in_progress {
+            Some(request) if request.attempt == attempt => request.attempt = next_attempt,
+            // This attempt has ended before, for example by its timeout.
+            _ => return ClientAction::Nothing,
+        }
         state.end_attempt(client, result, &self.servers, now, rng)
     }
 
     /// Continues after a backoff.
-    pub fn resume(&mut self, client: ClientId, attempt: u64, now: Time) -> NextStep {
+    pub fn resume(&mut self, client: ClientId, attempt: u64, now: Time) -> ClientAction {
         let Some(state) = self.all.get_mut(&client) else {
-            return NextStep::Nothing;
+            return ClientAction::Nothing;
         };
         match &state.in_progress {
             Some(request) if request.attempt == attempt => {
                 state.take_step(client, state.retry.resume(now), &self.servers, now)
             }
-            _ => NextStep::Nothing,
+            _ => ClientAction::Nothing,
         }
     }
 
@@ -358,16 +408,17 @@ impl Clients {
 }
 
 impl Client {
-    fn ask(&mut self, servers: &[NodeId], now: Time) -> NextStep {
-        let server = self.options.only.or_else(|| {
-            servers
-                .get(self.retry.server() % servers.len().max(1))
-                .copied()
-        });
-        let (Some(server), Some(request)) = (server, &mut self.in_progress) else {
-            return NextStep::Nothing;
+    /// Begins the next attempt at the request in progress.
+    fn attempt(&mut self, servers: &[NodeId], now: Time) -> ClientAction {
+        let next_in_turn = servers.get(self.retry.server() % servers.len().max(1));
+        let Some(server) = self.options.only.or(next_in_turn.copied()) else {
+            return ClientAction::Nothing;
         };
-        let ask = match &request.request {
+        let Some(in_progress) = &mut self.in_progress else {
+            return ClientAction::Nothing;
+        };
+
+        let ask = match &in_progress.request {
             ClientRequest::Get(key) => node::Request::Get(key.clone()),
             ClientRequest::GetStale(key) => node::Request::GetStale(key.clone()),
             ClientRequest::Export => node::Request::Export,
@@ -376,50 +427,34 @@ impl Client {
             }
             ClientRequest::Change(change) => node::Request::Change(change.clone()),
             ClientRequest::Transfer(to) => node::Request::Transfer(*to),
-            ClientRequest::ExecuteOnce(operation) => node::Request::Execute(Command::Execute {
-                request: None,
-                operation: operation.clone(),
-            }),
-            ClientRequest::Execute(operation) => match &mut self.session {
-                None => {
+            ClientRequest::ExecuteOnce(operation) => execute(None, operation),
+            ClientRequest::Execute(operation) => {
+                if let Some(session) = &mut self.session {
+                    // A retry keeps its sequence number, so that the servers recognize it.
+                    let sequence = *in_progress
+                        .sequence
+                        .get_or_insert_with(|| session.next_sequence());
+                    in_progress.times_sent += 1;
+                    execute(Some(session.request(sequence, self.options)), operation)
+                } else {
                     self.opens_sent += 1;
                     node::Request::Execute(Command::Open)
                 }
-                Some((session, next)) => {
-                    request.times_sent += 1;
-                    let sequence = *request.sequence.get_or_insert_with(|| {
-                        *next += 1;
-                        *next
-                    });
-                    let (sequence, unanswered) = match (self.options.swaps_commands, sequence % 2) {
-                        (false, _) => (Sequence(sequence), Sequence(sequence)),
-                        (true, 1) => (Sequence(sequence + 1), Sequence(sequence)),
-                        (true, _) => (Sequence(sequence - 1), Sequence(sequence - 1)),
-                    };
-                    let request = Some(Request {
-                        session: *session,
-                        sequence,
-                        unanswered,
-                    });
-                    node::Request::Execute(Command::Execute {
-                        request,
-                        operation: operation.clone(),
-                    })
-                }
-            },
+            }
         };
+
         // A configuration change or transfer is slow, so one attempt may use the whole timeout of the request.
-        let is_change = request.request.reconfigures();
+        let is_slow = in_progress.request.reconfigures();
+        let has_no_other_server = self.options.only.is_some() && servers.len() == 1;
         let deadline = self.retry.deadline();
-        let has_no_other = self.options.only.is_some() && servers.len() == 1;
-        let timeout_at = if is_change || has_no_other || self.options.is_patient {
+        let timeout_at = if is_slow || has_no_other_server || self.options.is_patient {
             deadline
         } else {
             deadline.min(now.after(ATTEMPT_TIMEOUT))
         };
-        NextStep::Request {
+        ClientAction::Request {
             server,
-            attempt: request.attempt,
+            attempt: in_progress.attempt,
             ask,
             timeout_at,
         }
@@ -432,66 +467,49 @@ impl Client {
         servers: &[NodeId],
         now: Time,
         rng: &mut ChaCha8Rng,
-    ) -> NextStep {
-        let Some(request) = &mut self.in_progress else {
-            return NextStep::Nothing;
+    ) -> ClientAction {
+        let Some(in_progress) = &mut self.in_progress else {
+            return ClientAction::Nothing;
         };
-        let is_opening =
-            matches!(request.request, ClientRequest::Execute(_)) && request.sequence.is_none();
-        let is_change = !request.request.is_read();
-        // The reason for a failed attempt, whether it may have taken effect, and the leader, if the reply names one.
-        let (last_failure, may_be_done, leader) = match result {
-            AttemptResult::Reply(Reply::Done(_, Applied::Opened(session))) => {
-                self.session = Some((*session, 0));
+
+        // A reply may be about the session, or settle the request.
+        if let AttemptResult::Reply(reply) = result {
+            if let Reply::Done(_, Applied::Opened(session)) = reply {
+                self.session = Some(Session {
+                    id: *session,
+                    last_sequence: 0,
+                });
                 self.has_changed_cluster = false;
-                return self.ask(servers, now);
+                return self.attempt(servers, now);
             }
-            AttemptResult::Reply(Reply::Done(_, Applied::Expired)) => {
+            if let Reply::Done(_, Applied::Expired) = reply {
                 return self.leave_expired_session(id, servers, now, rng);
             }
-            AttemptResult::Reply(reply) => match (request.request.final_response(reply), reply) {
-                (Some(response), _) => return self.done(id, response, now),
-                (_, Reply::NotLeader(leader)) => ("the server is not the leader", false, *leader),
-                (_, Reply::Transferring(to)) => {
-                    ("the server is transferring leadership", false, Some(*to))
-                }
-                (_, Reply::Replaced) => ("another leader replaced the entry", false, None),
-                (_, Reply::Busy) => ("the server has too many uncommitted entries", false, None),
-                (_, Reply::Unknown) => ("the outcome is lost", true, None),
-                // The simulation has reported this as a violation, and goes on to show the consequences.
-                _ => ("the reply is impossible", true, None),
-            },
-            AttemptResult::Unreachable => ("the server is down", false, None),
-            AttemptResult::Busy => ("the server's inbox is full", false, None),
-            AttemptResult::Broken => ("the server stopped before it replied", true, None),
-            AttemptResult::Silent => ("the server did not reply in time", true, None),
+            if let Some(response) = in_progress.request.final_response(reply) {
+                return self.done(id, response, now);
+            }
+        }
+
+        // The attempt has failed. Neither a read nor the opening of a session can have changed a key.
+        let (reason, effect) = result.failure();
+        in_progress.last_failure = reason;
+        let uses_session = matches!(in_progress.request, ClientRequest::Execute(_));
+        let is_opening = uses_session && in_progress.sequence.is_none();
+        let may_be_done =
+            effect == Effect::Possible && !in_progress.request.is_read() && !is_opening;
+
+        let failure = FailedAttempt {
+            may_be_done,
+            // Without a session, a request that may have taken effect is not retried.
+            is_final: self.options.never_retries || (may_be_done && !uses_session),
+            next: result.next_server(servers),
         };
-        request.last_failure = last_failure;
-        let may_be_done = may_be_done && is_change && !is_opening;
-        // Without a session, a request that may have taken effect is not retried.
-        let is_final = self.options.never_retries
-            || may_be_done && !matches!(request.request, ClientRequest::Execute(_));
-        let next = match leader.and_then(|leader| servers.iter().position(|known| *known == leader))
-        {
-            Some(position) => NextServer::Leader(position),
-            None if matches!(result, AttemptResult::Busy) => NextServer::Overloaded,
-            None => NextServer::Following,
-        };
-        let known = if self.options.only.is_some() {
+        let server_count = if self.options.only.is_some() {
             1
         } else {
             servers.len()
         };
-        let step = self.retry.fail(
-            FailedAttempt {
-                may_be_done,
-                is_final,
-                next,
-            },
-            known,
-            now,
-            rng,
-        );
+        let step = self.retry.fail(failure, server_count, now, rng);
         self.take_step(id, step, servers, now)
     }
 
@@ -503,9 +521,9 @@ impl Client {
         servers: &[NodeId],
         now: Time,
         rng: &mut ChaCha8Rng,
-    ) -> NextStep {
+    ) -> ClientAction {
         let Some(request) = &mut self.in_progress else {
-            return NextStep::Nothing;
+            return ClientAction::Nothing;
         };
         self.session = None;
         request.last_failure = "the session has expired";
@@ -524,22 +542,30 @@ impl Client {
         request.sequence = None;
         request.times_sent = 0;
         self.retry.begin(self.retry.deadline());
-        self.ask(servers, now)
+        self.attempt(servers, now)
     }
 
-    fn take_step(&mut self, id: ClientId, step: Step, servers: &[NodeId], now: Time) -> NextStep {
+    /// Does what the retry policy has decided.
+    fn take_step(
+        &mut self,
+        id: ClientId,
+        step: Step,
+        servers: &[NodeId],
+        now: Time,
+    ) -> ClientAction {
         let Some(InProgress {
             attempt,
             last_failure,
             ..
         }) = &self.in_progress
         else {
-            return NextStep::Nothing;
+            return ClientAction::Nothing;
         };
+
         let response = match step {
-            Step::Send => return self.ask(servers, now),
+            Step::Send => return self.attempt(servers, now),
             Step::Backoff(until) => {
-                return NextStep::Backoff {
+                return ClientAction::Backoff {
                     attempt: *attempt,
                     until,
                 };
@@ -550,15 +576,46 @@ impl Client {
         self.done(id, response, now)
     }
 
-    fn done(&mut self, client: ClientId, response: ClientResponse, now: Time) -> NextStep {
+    fn done(&mut self, client: ClientId, response: ClientResponse, now: Time) -> ClientAction {
         let Some(request) = self.in_progress.take() else {
-            return NextStep::Nothing;
+            return ClientAction::Nothing;
         };
-        NextStep::Done(FinishedRequest {
+        ClientAction::Done(FinishedRequest {
             client,
             asked_at: request.asked_at,
             at: now,
             response,
         })
     }
+}
+
+impl Session {
+    fn next_sequence(&mut self) -> u64 {
+        self.last_sequence += 1;
+        self.last_sequence
+    }
+
+    /// Returns the identity of the command with this number. A client that swaps commands sends its first as number 2,
+    /// while number 1 is still unanswered, and then its second as number 1.
+    fn request(&self, number: u64, options: ClientOptions) -> Request {
+        let (sequence, unanswered) = if !options.swaps_commands {
+            (number, number)
+        } else if number % 2 == 1 {
+            (number + 1, number)
+        } else {
+            (number - 1, number - 1)
+        };
+        Request {
+            session: self.id,
+            sequence: Sequence(sequence),
+            unanswered: Sequence(unanswered),
+        }
+    }
+}
+
+fn execute(request: Option<Request>, operation: &Operation) -> node::Request {
+    node::Request::Execute(Command::Execute {
+        request,
+        operation: operation.clone(),
+    })
 }

@@ -35,8 +35,10 @@ pub struct Host {
     pub snapshots: Snapshots<MemoryDisk>,
     wal: Wal<MemoryDisk>,
     disk: MemoryDisk,
-    /// Owner of the log, and size of its segments in bytes.
-    log: (Identity, u64),
+    /// Owner of the log.
+    identity: Identity,
+    /// Size of a log segment in bytes.
+    segment_bytes: u64,
     /// Number of files at the start.
     first_files: u64,
     /// Bytes of the entries that the last snapshot left in the log, and of all written since, truncated or not.
@@ -59,6 +61,8 @@ pub struct HostSettings {
     pub limits: NodeLimits,
     /// Maximum number of sessions. A store that is loaded from a snapshot keeps its own.
     pub sessions_max: NonZeroUsize,
+    /// Size of a log segment in bytes.
+    pub segment_bytes: u64,
     /// Servers whose addresses the server is started with.
     pub listed: Vec<NodeId>,
     /// Token of the cluster, unless it is the default one.
@@ -117,47 +121,57 @@ impl Host {
     /// If the log or its snapshot is rejected.
     pub fn start(
         disk: MemoryDisk,
-        (identity, segment_bytes): (Identity, u64),
+        identity: Identity,
         incarnation: u64,
         config: Config,
         settings: HostSettings,
         now: Time,
         observer: impl FnOnce() -> Option<Box<dyn Observer>>,
     ) -> Result<Host, StartError> {
-        let HostSettings {
-            node: settings,
-            limits,
-            sessions_max,
-            listed,
-            token,
-            founding_id,
-        } = settings;
+        let segment_bytes = settings.segment_bytes;
         let mut opened = Wal::open(disk.clone(), identity, segment_bytes)?;
-        if token.is_some_and(|token| backup::is_missing(&token, &config, &opened.durable)) {
+
+        // Refuse a log that lacks its backup, or that was found to have lost data.
+        if let Some(token) = &settings.token
+            && backup::is_missing(token, &config, &opened.durable)
+        {
             return Err(StartError::NoBackup(identity.server));
         }
-        let amnesia = AmnesiaGuard::start(&mut opened.wal, incarnation, listed, settings.timing)?
-            .with_initial_members(config.initial_membership());
+        let amnesia = AmnesiaGuard::start(
+            &mut opened.wal,
+            incarnation,
+            settings.listed,
+            settings.node.timing,
+        )?
+        .with_initial_members(config.initial_membership());
+
         let store = match opened.durable.snapshot.as_deref() {
-            None => Store::new(sessions_max, Peers::default()),
+            None => Store::new(settings.sessions_max, Peers::default()),
             snapshot => snapshots::load(&disk, snapshot)?,
         };
-        let log_bytes = opened.durable.log.entries().iter().map(Entry::size).sum();
+        let log_bytes = size_of_entries(opened.durable.log.entries());
         let first_files = disk.names().map_or(0, |names| names.len() as u64);
-        let mut node = Node::recover(config, opened.durable, store, settings, now, observer())
-            .with_limits(limits);
-        if let Some(candidate) = founding_id {
+        let mut node = Node::recover(
+            config,
+            opened.durable,
+            store,
+            settings.node,
+            now,
+            observer(),
+        )
+        .with_limits(settings.limits);
+        if let Some(candidate) = settings.founding_id {
             node = node.with_founding_id(amnesia.new_founding_id(candidate.0));
         }
-        let snapshots = Snapshots::new(disk.clone());
-        let log = (identity, segment_bytes);
+
         Ok(Host {
             node,
             amnesia,
-            snapshots,
+            snapshots: Snapshots::new(disk.clone()),
             wal: opened.wal,
             disk,
-            log,
+            identity,
+            segment_bytes,
             first_files,
             log_bytes,
             longest_log_bytes: log_bytes,
@@ -187,7 +201,9 @@ impl Host {
     /// Takes the node's output with at most `applied_max` applied entries, and starts to write its batch, if it has one.
     pub fn output(&mut self, applied_max: usize) -> Output {
         let mut output = self.node.output_applying(applied_max);
-        self.writing = output.batch.take().or(self.writing.take());
+        if let Some(batch) = output.batch.take() {
+            self.writing = Some(batch);
+        }
         output
     }
 
@@ -213,11 +229,8 @@ impl Host {
 
     /// Returns whether the writes in progress remove entries, by a snapshot or by a truncation.
     pub fn removes_entries(&self) -> bool {
-        self.replaces().is_some()
-            || self
-                .writing()
-                .iter()
-                .any(|write| matches!(write, Write::Snapshot(_)))
+        let is_snapshot = |write: &Write| matches!(write, Write::Snapshot(_));
+        self.replaces().is_some() || self.writing().iter().any(is_snapshot)
     }
 
     /// Finishes the writes in progress, and asserts that the server would have survived a power cut before their disk
@@ -228,26 +241,25 @@ impl Host {
         operation: u64,
         survives: impl FnMut() -> bool,
     ) -> Result<(), WriteError> {
+        // A cut may leave the log as it is now, or as it is after any of the writes.
         let mut possible = vec![self.wal.durable().clone()];
         for write in self.writing() {
             let mut next = possible[possible.len() - 1].clone();
             next.apply(write);
             possible.push(next);
         }
-        let (finished, copy) = self
-            .disk
-            .clone()
-            .copy_during(operation, || self.finish(now));
+
+        let disk = self.disk.clone();
+        let (finished, copy) = disk.copy_during(operation, || self.finish(now));
         finished?;
-        let first = if copy.is_some() {
-            0
+
+        if let Some(copy) = copy {
+            self.assert_recovers(&copy.crash(survives), &possible);
         } else {
-            possible.len() - 1
-        };
-        self.assert_recovers(
-            &copy.as_ref().unwrap_or(&self.disk).crash(survives),
-            &possible[first..],
-        );
+            // The batch had fewer operations, so the cut comes after all of them.
+            let complete = &possible[possible.len() - 1..];
+            self.assert_recovers(&self.disk.crash(survives), complete);
+        }
         self.assert_few_files();
         Ok(())
     }
@@ -269,17 +281,15 @@ impl Host {
     /// the same. A start rewrites files, so its mistakes may show only at the next one.
     fn assert_recovers(&self, disk: &MemoryDisk, possible: &[Durable]) {
         // The server is right to refuse a disk that still has the damaged file.
-        if self
-            .damaged_snapshot
-            .as_ref()
-            .is_some_and(|name| disk.names().unwrap_or_default().contains(name))
+        if let Some(name) = &self.damaged_snapshot
+            && disk.names().unwrap_or_default().contains(name)
         {
             return;
         }
 
         let id = self.node.raft().id();
         let recover = |disk: &MemoryDisk| -> Result<Durable, StartError> {
-            let durable = Wal::open(disk.clone(), self.log.0, self.log.1)?.durable;
+            let durable = Wal::open(disk.clone(), self.identity, self.segment_bytes)?.durable;
             snapshots::load(disk, durable.snapshot.as_deref())?;
             Ok(durable)
         };
@@ -287,6 +297,7 @@ impl Host {
             recover(&disk)
                 .unwrap_or_else(|error| panic!("{id} could not start after a power cut: {error}"))
         };
+
         let found = recovered(disk.clone());
         assert!(
             possible.contains(&found),
@@ -301,9 +312,10 @@ impl Host {
     /// Asserts that old snapshots and segments do not pile up. The server may keep the segments of its longest log, to
     /// reuse them.
     fn assert_few_files(&self) {
-        let (id, files) = (self.node.raft().id(), self.disk.names().unwrap_or_default());
-        let (count, bytes) = (files.len() as u64, self.longest_log_bytes);
-        let count_max = self.first_files + SPARE_FILES_MAX + 4 * bytes / self.log.1;
+        let id = self.node.raft().id();
+        let count = self.disk.names().unwrap_or_default().len() as u64;
+        let bytes = self.longest_log_bytes;
+        let count_max = self.first_files + SPARE_FILES_MAX + 4 * bytes / self.segment_bytes;
         assert!(
             count <= count_max,
             "{id} keeps {count} files, although its log never had more than {bytes} bytes"
@@ -314,18 +326,9 @@ impl Host {
     fn count_log_bytes(&mut self) {
         for write in self.writing.iter().flat_map(Batch::writes) {
             match write {
-                Write::Log { entries, .. } => {
-                    self.log_bytes += entries.iter().map(Entry::size).sum::<u64>()
-                }
+                Write::Log { entries, .. } => self.log_bytes += size_of_entries(entries),
                 Write::Snapshot(_) => {
-                    self.log_bytes = self
-                        .node
-                        .raft()
-                        .log()
-                        .entries()
-                        .iter()
-                        .map(Entry::size)
-                        .sum();
+                    self.log_bytes = size_of_entries(self.node.raft().log().entries())
                 }
                 Write::Vote { .. } | Write::Promise(_) => self.log_bytes += RECORD_BYTES_MIN,
             }
@@ -388,7 +391,9 @@ impl Host {
     /// Kills the process during a write, of which the first `operations` disk operations take effect. The machine
     /// keeps running, so the returned disk includes the page cache.
     pub fn kill(mut self, operations: u64) -> MemoryDisk {
-        if let Some(batch) = self.writing.take().filter(|_| operations > 0) {
+        if operations > 0
+            && let Some(batch) = self.writing.take()
+        {
             self.disk.inject_fault(operations + 1, Fault::Killed);
             // The process has been killed, so the result does not reach it.
             let _ = batch.write(|writes| self.write_with_ids(writes));
@@ -414,24 +419,29 @@ impl Host {
     /// Returns the index after which the batch in progress replaces entries, if it does.
     pub fn replaces(&self) -> Option<Index> {
         let last = self.wal.durable().log.last().index;
-        let behind = self.writing().iter().find_map(|write| match write {
+        let kept = self.writing().iter().find_map(|write| match write {
             Write::Log { after, .. } => Some(*after),
             Write::Vote { .. } | Write::Snapshot(_) | Write::Promise(_) => None,
         });
-        behind.filter(|behind| *behind < last)
+        kept.filter(|kept| *kept < last)
     }
 
     /// Writes a batch with the ids that the guard needs, subject to the bugs of the host.
     fn write_with_ids(&mut self, writes: &[Write]) -> Result<(), WriteError> {
         let known = self.amnesia.begin_write(!writes.is_empty());
-        let written = self.wal.write_with(
-            self.bugs.writes_kept(writes).as_deref().unwrap_or(writes),
-            &known,
-        );
+        let kept = self.bugs.writes_kept(writes);
+        let written = self
+            .wal
+            .write_with(kept.as_deref().unwrap_or(writes), &known);
         if !self.bugs.ignores_write_errors() {
             written?;
         }
         self.amnesia.finish_write(&known);
         Ok(())
     }
+}
+
+/// Returns the size of these entries in bytes.
+pub(crate) fn size_of_entries(entries: &[Entry]) -> u64 {
+    entries.iter().map(Entry::size).sum()
 }

@@ -93,7 +93,7 @@ pub trait HostBugs: fmt::Debug + Send + Sync {
     }
 
     /// Changes a client's request into what the server mistakes it for.
-    fn corrupt_request(&self, _ask: &mut Request) {}
+    fn corrupt_request(&self, _request: &mut Request) {}
 
     /// Changes an incoming message into what the server mistakes it for.
     fn corrupt_message(&self, _raft: &Raft, _message: &mut Message) {}
@@ -108,13 +108,14 @@ pub trait HostBugs: fmt::Debug + Send + Sync {
 
     /// Returns additional messages that the core receives, although no server sent them.
     ///
-    /// The arguments are the core before and after the last message, and that message. (A server that becomes leader
+    /// The arguments are the core before and after the last message, and that message with its sender. (A server that becomes leader
     /// by its own vote alone has received no message, and there is no other server that could have sent one.)
     fn inject_messages(
         &self,
-        _: &Raft,
-        _: &Raft,
-        _heard: (NodeId, &Message),
+        _before: &Raft,
+        _after: &Raft,
+        _sender: NodeId,
+        _message: &Message,
     ) -> Vec<(NodeId, Message)> {
         Vec::new()
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raftlab_core::{
-    Body, ChunkToSend, Compaction, Entry, Index, Input as CoreInput, LogId, Message, NodeId, Raft,
+    Body, ChunkToSend, Compaction, Index, Input as CoreInput, LogId, Message, NodeId, Raft,
     Snapshot, Span, Time, Write,
 };
 use raftlab_node::amnesia::Amnesia;
@@ -28,11 +28,11 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
 
 use crate::buggify::{
-    LATE_TURN, NO_ROOM_FOR_CHUNK, NO_ROOM_FOR_SNAPSHOT, SLOW_APPLY, SLOW_CHUNK, SLOW_SNAPSHOT,
-    TEST_CUT_IN_APPEND, TEST_CUT_IN_REMOVAL,
+    Buggify, LATE_TURN, NO_ROOM_FOR_CHUNK, NO_ROOM_FOR_SNAPSHOT, SLOW_APPLY, SLOW_CHUNK,
+    SLOW_SNAPSHOT, TEST_CUT_IN_APPEND, TEST_CUT_IN_REMOVAL, coin_flip,
 };
 use crate::client::ClientId;
-use crate::host::{EndError, Host};
+use crate::host::{EndError, Host, size_of_entries};
 use crate::host_bugs::HostBugs;
 use crate::physics::Durations;
 use crate::routes::Routes;
@@ -81,9 +81,8 @@ pub struct Incarnation {
     bugs: Arc<dyn HostBugs>,
     /// Time on the server's own clock at the last call of `turn`. A host bug uses it in place of the current time.
     sampled: Time,
-    /// A deadline and an index: a crash up to the deadline loses all log entries after the index. Set only by a host
-    /// bug that replaces entries in two writes.
-    replaces: Option<(Time, Index)>,
+    /// Set only by a host bug that replaces entries in two writes.
+    torn_window: Option<TornWindow>,
     /// Output of the current turn.
     out: Outgoing,
 }
@@ -109,6 +108,14 @@ struct Writing {
     since: Time,
     is_done: bool,
     stalls: bool,
+}
+
+/// The time between the two writes with which a host bug replaces entries.
+#[derive(Clone, Copy, Debug)]
+struct TornWindow {
+    until: Time,
+    /// A crash in this time loses all entries after this index.
+    kept: Index,
 }
 
 /// The current condition of the disk.
@@ -151,14 +158,21 @@ pub struct Outgoing {
 }
 
 impl Incarnation {
-    /// Starts an incarnation that knows the addresses in `routes`.
+    /// Starts an incarnation that knows the addresses in `routes`. `now` is the true time, `local` the reading of the
+    /// server's clock.
     pub fn begin(
         host: Host,
         routes: Routes,
         compaction: Option<Compaction>,
-        (now, local): (Time, Time),
+        now: Time,
+        local: Time,
         bugs: Arc<dyn HostBugs>,
     ) -> Incarnation {
+        let snapshot_count = match compaction {
+            Some(Compaction::Entries(count)) => Some(count),
+            _ => None,
+        };
+
         Incarnation {
             status: Status::of(&host.node),
             host: host.with_host_bugs(Arc::clone(&bugs)),
@@ -176,15 +190,11 @@ impl Incarnation {
             applies_from: now,
             taking: None,
             taken: Index(0),
-            snapshot_count: if let Some(Compaction::Entries(count)) = compaction {
-                Some(count)
-            } else {
-                None
-            },
+            snapshot_count,
             wake_at: None,
             bugs,
             sampled: local,
-            replaces: None,
+            torn_window: None,
             out: Outgoing::default(),
         }
     }
@@ -217,9 +227,8 @@ impl Incarnation {
     #[expect(clippy::result_large_err, reason = "the input is only handed back")]
     pub fn enqueue(&mut self, input: Input) -> Result<(), Input> {
         // The thread of a job waits until there is room.
-        if self.inbox.len() >= INBOX_MAX
-            && !matches!(input, Input::Node(NodeInput::Snapshot(_)) | Input::Job(_))
-        {
+        let is_from_job = matches!(input, Input::Node(NodeInput::Snapshot(_)) | Input::Job(_));
+        if self.inbox.len() >= INBOX_MAX && !is_from_job {
             return Err(input);
         }
         self.inbox.push_back(input);
@@ -245,6 +254,7 @@ impl Incarnation {
             return Some((received.from, announced.clone()));
         }
 
+        // A server without a leader greets the one that its peer follows.
         let (leader, address) = announcement.leader?;
         let raft = self.host.node.raft();
         (raft.leader().is_none() && leader != raft.id()).then(|| (leader, address.into()))
@@ -261,6 +271,7 @@ impl Incarnation {
         let is_member = || self.host.node.raft().peers().any(|peer| peer == from);
         let is_trusted = self.bugs.trusts_disks() || (self.trusts_members && is_member());
         let is_outside = self.is_from_outside(&received);
+
         let guard = &mut self.host.amnesia;
         if self.bugs.takes_senders_for_members() {
             guard.greetings(self.host.node.raft().peers().chain([from]), local);
@@ -285,10 +296,9 @@ impl Incarnation {
             guard.receive(&received, local)
         };
         match checked {
-            Ok(is_intact) => Some(Input::Node(receive(
-                from,
-                received.message.filter(|_| is_intact)?,
-            ))),
+            Ok(true) => Some(Input::Node(receive(from, received.message?))),
+            // The guard does not allow this message to be used.
+            Ok(false) => None,
             Err(proof) => Some(Input::Amnesia(proof)),
         }
     }
@@ -316,39 +326,41 @@ impl Incarnation {
         disk: &DiskCondition<'_>,
         rng: &mut ChaCha8Rng,
     ) -> Outgoing {
-        let mut buggify = |event| {
-            disk.physics
-                .buggify
-                .draw(event, now, rng)
-                .map(|span| now.after(span))
-        };
-        self.paused_until = self.paused_until.or_else(|| buggify(LATE_TURN));
-        self.applies_from = buggify(SLOW_APPLY)
-            .unwrap_or_default()
-            .max(self.applies_from);
+        let buggify = disk.physics.buggify;
+        if self.paused_until.is_none() {
+            let delay = buggify.draw(LATE_TURN, now, rng);
+            self.paused_until = delay.map(|delay| now.after(delay));
+        }
+        if let Some(delay) = buggify.draw(SLOW_APPLY, now, rng) {
+            self.applies_from = self.applies_from.max(now.after(delay));
+        }
         if self.paused_until.is_some() {
             return Outgoing::default();
         }
-        let sampled = mem::replace(&mut self.sampled, local);
-        let taken = if self.bugs.reads_clock_too_early() {
-            sampled
+
+        let previous_reading = mem::replace(&mut self.sampled, local);
+        let believed = if self.bugs.reads_clock_too_early() {
+            previous_reading
         } else {
             local
         };
-        if let Err(error) = self.process((now, taken), disk, rng) {
-            return Outgoing {
-                ended: Some(error),
-                ..mem::take(&mut self.out)
-            };
+        match self.process(now, believed, disk, rng) {
+            Ok(()) => self.follow_up(now, local),
+            Err(error) => self.out.ended = Some(error),
         }
+        mem::take(&mut self.out)
+    }
+
+    /// Passes on what a turn has changed: addresses and the founding id to the host, and the rest to peers and the user.
+    fn follow_up(&mut self, now: Time, local: Time) {
         let store = self.host.node.store();
         self.routes.note_logged(store.peers());
-        if let Some(founding_id) = store
-            .founding_id()
-            .filter(|_| !self.bugs.hides_founding_id())
+        if let Some(founding_id) = store.founding_id()
+            && !self.bugs.hides_founding_id()
         {
             self.host.amnesia.set_founding_id(founding_id);
         }
+
         if self.takes_input() && !self.bugs.trusts_disks() && !self.host.node.raft().is_removed() {
             self.out.greetings = self.greetings(now, local);
         }
@@ -356,7 +368,6 @@ impl Incarnation {
             let before = mem::replace(&mut self.status, Status::of(&self.host.node));
             self.out.events = before.changes(&self.status);
         }
-        mem::take(&mut self.out)
     }
 
     /// Returns the servers to greet after this turn.
@@ -375,37 +386,23 @@ impl Incarnation {
         greetings
     }
 
+    /// Does what the main loop of a real process does in one round.
     fn process(
         &mut self,
-        (now, local): (Time, Time),
+        now: Time,
+        local: Time,
         disk: &DiskCondition<'_>,
         rng: &mut ChaCha8Rng,
     ) -> Result<(), EndError> {
-        if let Some(Writing { since, .. }) = self.writing.take_if(|writing| writing.is_done) {
-            disk.syncs.note(Duration::from_micros(now.0 - since.0));
-            let test = if self.host.removes_entries() {
-                TEST_CUT_IN_REMOVAL
-            } else {
-                TEST_CUT_IN_APPEND
-            };
-            if disk.physics.buggify.draw(test, now, rng).is_some() {
-                // An append has two operations, and a checkpoint up to a dozen.
-                let operation = 1 + u64::from((rng.next_u32() % 16) >> (rng.next_u32() % 4));
-                self.host
-                    .finish_with_test_cut(local, operation, || rng.next_u32() & 1 == 0)?;
-            } else {
-                self.host.finish(local)?;
-            }
-            if now < disk.physics.buggify.until && self.host.is_segment_full() {
-                self.host.assert_recoverable(|| rng.next_u32() & 1 == 0);
-            }
-            self.tickets.note_commits(self.host.node.raft());
-            self.host.prepare()?;
+        if let Some(writing) = self.writing.take_if(|writing| writing.is_done) {
+            disk.syncs
+                .note(Duration::from_micros(now.0 - writing.since.0));
+            self.confirm_write(now, local, disk.physics.buggify, rng)?;
         }
-        while self.takes_input() {
-            let Some(input) = self.inbox.pop_front() else {
-                break;
-            };
+
+        while self.takes_input()
+            && let Some(input) = self.inbox.pop_front()
+        {
             if let Input::Job(job) = input {
                 self.run_job(job, now, disk.physics, rng)?;
             } else if let Some(event) =
@@ -414,17 +411,75 @@ impl Incarnation {
                 self.step(local, event);
             }
         }
-        let has_woken = self.takes_input();
-        if has_woken {
-            let last = self.host.node.raft().log().last();
-            self.host.node.wake(local);
-            self.tickets.note_promotion(last, self.host.node.raft());
-            if self.announces {
-                self.host
-                    .node
-                    .record_addresses(local, self.routes.announced());
-            }
+        let is_awake = self.takes_input();
+        if is_awake {
+            self.fire_timers(local);
         }
+        self.drain_output(now, local, disk, rng)?;
+
+        if is_awake && self.tickets.is_any_overdue(&self.host.node, local) {
+            let id = self.host.node.raft().id();
+            let message =
+                format!("{id} lets a client wait for longer than its limit, without a reply");
+            self.out.violations.push(Violation::Reply(message));
+        }
+        self.assert_nothing_is_forgotten();
+
+        // This write takes no time here, so it waits for a disk without faults.
+        if self.writing.is_none() && disk.fault == DiskFault::default() {
+            self.host.save_if_due(local)?;
+        }
+        Ok(())
+    }
+
+    /// Carries out the write whose time has passed, and confirms it to the core. Now and then, tests recovery on the way.
+    fn confirm_write(
+        &mut self,
+        now: Time,
+        local: Time,
+        buggify: Buggify,
+        rng: &mut ChaCha8Rng,
+    ) -> Result<(), EndError> {
+        let test_cut = if self.host.removes_entries() {
+            TEST_CUT_IN_REMOVAL
+        } else {
+            TEST_CUT_IN_APPEND
+        };
+        if buggify.happens(test_cut, now, rng) {
+            // An append has two operations, and a checkpoint up to a dozen. So prefer the early ones.
+            let operation = 1 + u64::from((rng.next_u32() % 16) >> (rng.next_u32() % 4));
+            self.host
+                .finish_with_test_cut(local, operation, || coin_flip(rng))?;
+        } else {
+            self.host.finish(local)?;
+        }
+        if now < buggify.until && self.host.is_segment_full() {
+            self.host.assert_recoverable(|| coin_flip(rng));
+        }
+
+        self.tickets.note_commits(self.host.node.raft());
+        self.host.prepare()
+    }
+
+    /// Lets the node do whatever is due.
+    fn fire_timers(&mut self, local: Time) {
+        let node = &mut self.host.node;
+        let last_before = node.raft().log().last();
+        node.wake(local);
+        self.tickets.note_promotion(last_before, node.raft());
+        if self.announces {
+            node.record_addresses(local, self.routes.announced());
+        }
+    }
+
+    /// Carries out the node's output, and starts its next write if the disk is idle.
+    fn drain_output(
+        &mut self,
+        now: Time,
+        local: Time,
+        disk: &DiskCondition<'_>,
+        rng: &mut ChaCha8Rng,
+    ) -> Result<(), EndError> {
         loop {
             let applied_max = if now < self.applies_from {
                 0
@@ -434,61 +489,54 @@ impl Incarnation {
             let mut output = self.host.output(applied_max);
             self.answer_clients(&mut output, local);
             self.carry_out(output, now, disk.physics, rng)?;
+
             let writes = self.host.writing();
             if self.writing.is_some() || writes.is_empty() {
-                break;
+                return Ok(());
             }
-            if self.bugs.skips_sync(self.host.node.raft(), writes) {
-                self.host.finish_unsynced(local)?;
-                continue;
+            if !self.bugs.skips_sync(self.host.node.raft(), writes) {
+                self.start_write(now, disk, rng);
+                return Ok(());
             }
-            let transfer = disk
-                .physics
-                .disk_bandwidth
-                .time_for(writes.iter().map(size_of_write).sum());
-            self.out.disk = disk
-                .start_write(rng)
-                .map(|sync| Span(sync.0.saturating_add(transfer.0)));
-            self.writing = Some(Writing {
-                since: now,
-                is_done: false,
-                stalls: self.out.disk.is_none(),
-            });
-            break;
+            // The host bug confirms the write at once, which may release more output.
+            self.host.finish_unsynced(local)?;
         }
-        if has_woken && self.tickets.is_any_overdue(&self.host.node, local) {
-            let id = self.host.node.raft().id();
-            let message =
-                format!("{id} lets a client wait for longer than its limit, without a reply");
-            self.out.violations.push(Violation::Reply(message));
-        }
-        self.assert_nothing_is_forgotten();
-        // This write takes no time here, so it waits for a disk without faults.
-        if self.writing.is_none() && disk.fault == DiskFault::default() {
-            self.host.save_if_due(local)?;
-        }
-        Ok(())
+    }
+
+    /// Decides how long the disk needs for the host's batch.
+    fn start_write(&mut self, now: Time, disk: &DiskCondition<'_>, rng: &mut ChaCha8Rng) {
+        let bytes = self.host.writing().iter().map(size_of_write).sum();
+        let transfer = disk.physics.disk_bandwidth.time_for(bytes);
+        let sync = disk.start_write(rng);
+        self.out.disk = sync.map(|sync| Span(sync.0.saturating_add(transfer.0)));
+        self.writing = Some(Writing {
+            since: now,
+            is_done: false,
+            stalls: sync.is_none(),
+        });
     }
 
     /// Asserts that the node still knows of every client without a reply, and takes a snapshot when one is due.
     fn assert_nothing_is_forgotten(&self) {
-        let (node, raft) = (&self.host.node, self.host.node.raft());
-        let (id, applied, base) = (
-            raft.id(),
-            node.store().applied().index,
-            raft.log().base().index,
-        );
+        let node = &self.host.node;
+        let raft = node.raft();
+        let id = raft.id();
         assert!(
             self.tickets.waiting() <= node.proposals() + node.promotions() + node.reads(),
             "{id} will never answer a request"
         );
+
+        // A snapshot may wait for the previous one, for the state machine, or for a follower that still needs the old one.
+        let applied = node.store().applied().index;
+        let base = raft.log().base().index;
         let is_idle = self.taking.is_none() && node.next_due() != Some(Time(0));
-        let may_wait = raft
+        let waits_for_follower = raft
             .all_progress()
             .any(|(_, progress)| progress.match_index < base);
-        if let Some(count) = self
-            .snapshot_count
-            .filter(|_| is_idle && !may_wait && raft.can_compact(applied))
+        if let Some(count) = self.snapshot_count
+            && is_idle
+            && !waits_for_follower
+            && raft.can_compact(applied)
         {
             let entries = applied.0.saturating_sub(self.taken.max(base).0);
             assert!(
@@ -507,6 +555,7 @@ impl Incarnation {
         mut write_time: impl FnMut() -> Span,
     ) -> Result<Option<NodeInput>, Amnesia> {
         let raft = self.host.node.raft();
+
         Ok(match input {
             Input::Amnesia(proof) => {
                 if !self.bugs.forgets_refusal() {
@@ -523,17 +572,15 @@ impl Incarnation {
                     return Ok(None);
                 }
                 if self.bugs.replaces_entries_in_two_writes() {
-                    self.replaces = replaced_after(raft, &message)
-                        .map(|behind| (now.after(write_time()), behind));
+                    self.torn_window = replaced_after(raft, &message).map(|kept| TornWindow {
+                        until: now.after(write_time()),
+                        kept,
+                    });
                 }
                 Some(receive(from, message))
             }
             Input::Node(event) => {
-                if let NodeInput::Snapshot(
-                    SnapshotInput::Finished(CoreInput::Compact { .. }, _)
-                    | SnapshotInput::DiskFull(None),
-                ) = event
-                {
+                if ends_own_snapshot(&event) {
                     self.taking = None;
                 }
                 Some(event)
@@ -564,11 +611,11 @@ impl Incarnation {
             }
             _ => None,
         };
-        let request = if let NodeInput::Request(id, _) = event {
-            Some(id)
-        } else {
-            None
+        let request = match event {
+            NodeInput::Request(id, _) => Some(id),
+            _ => None,
         };
+
         self.host.node.step(local, event);
         if let Some(id) = request {
             self.tickets.note_entry(id, self.host.node.raft());
@@ -578,10 +625,8 @@ impl Incarnation {
         let Some((before, from, message)) = heard else {
             return;
         };
-        for (from, message) in
-            self.bugs
-                .inject_messages(&before, self.host.node.raft(), (from, &message))
-        {
+        let after = self.host.node.raft();
+        for (from, message) in self.bugs.inject_messages(&before, after, from, &message) {
             self.host.node.step(local, receive(from, message));
         }
     }
@@ -597,12 +642,9 @@ impl Incarnation {
                 self.out.violations.push(Violation::Reply(message));
                 continue;
             };
-            self.out.violations.extend(
-                ticket
-                    .check(&reply, node, local)
-                    .err()
-                    .map(Violation::Reply),
-            );
+            if let Err(message) = ticket.check(&reply, node, local) {
+                self.out.violations.push(Violation::Reply(message));
+            }
             self.out
                 .replies
                 .push((ticket.client, ticket.attempt, reply));
@@ -621,8 +663,10 @@ impl Incarnation {
         for (to, message) in messages {
             self.send(to, message);
         }
-        jobs.into_iter()
-            .try_for_each(|job| self.run_job(job, now, physics, rng))
+        for job in jobs {
+            self.run_job(job, now, physics, rng)?;
+        }
+        Ok(())
     }
 
     fn send(&mut self, to: NodeId, mut message: Message) {
@@ -638,79 +682,77 @@ impl Incarnation {
         physics: &Durations,
         rng: &mut ChaCha8Rng,
     ) -> Result<(), EndError> {
-        let (chunk_bytes, slow, no_room) = match &job {
-            Job::Receive(chunk, _) => {
-                (Some(chunk.data.len() as u64), SLOW_CHUNK, NO_ROOM_FOR_CHUNK)
+        // The step consumes the job, so note first what is needed afterwards.
+        let mut received_bytes = None;
+        let mut chunk_to_send = None;
+        match &job {
+            Job::Receive(chunk, _) => received_bytes = Some(chunk.data.len() as u64),
+            Job::Send(chunk) => chunk_to_send = Some(chunk.clone()),
+            Job::Take(store) => {
+                self.taken = store.applied().index;
+                self.taking = Some(store.clone());
             }
-            _ => (None, SLOW_SNAPSHOT, NO_ROOM_FOR_SNAPSHOT),
-        };
-        if let Job::Take(store) = &job {
-            (self.taken, self.taking) = (store.applied().index, Some(store.clone()));
+            _ => {}
         }
-        let chunk_to_send = if let Job::Send(chunk) = &job {
-            Some(chunk.clone())
-        } else {
-            None
+        let (slow, no_room) = match received_bytes {
+            Some(_) => (SLOW_CHUNK, NO_ROOM_FOR_CHUNK),
+            None => (SLOW_SNAPSHOT, NO_ROOM_FOR_SNAPSHOT),
         };
+
+        let buggify = physics.buggify;
         self.host
             .disk()
-            .set_full(physics.buggify.draw(no_room, now, rng).is_some());
+            .set_full(buggify.happens(no_room, now, rng));
         let result = self.host.snapshots.step(job);
         self.host.disk().set_full(false);
+
         let (mut took, input) = match result? {
             ControlFlow::Break(Done::Nothing) => {
-                if physics
-                    .buggify
-                    .draw(TEST_CUT_IN_REMOVAL, now, rng)
-                    .is_some()
-                {
-                    self.host.assert_recoverable(|| rng.next_u32() & 1 == 0);
+                if buggify.happens(TEST_CUT_IN_REMOVAL, now, rng) {
+                    self.host.assert_recoverable(|| coin_flip(rng));
                 }
                 return Ok(());
             }
             ControlFlow::Break(Done::Message(to, message)) => {
-                chunk_to_send.inspect(|chunk| self.check_sent_chunk(chunk));
+                if let Some(chunk) = &chunk_to_send {
+                    self.check_sent_chunk(chunk);
+                }
                 self.send(to, message);
                 return Ok(());
             }
             ControlFlow::Break(Done::Input(input)) => {
-                if let SnapshotInput::Finished(
-                    CoreInput::Compact {
-                        length, reference, ..
-                    },
-                    _,
-                ) = &input
-                {
-                    self.assert_restorable(*length, reference);
-                }
-                if let SnapshotInput::Damaged(chunk) = &input {
-                    self.out.rejected_snapshot = Some(chunk.last);
-                }
+                self.check_job_result(&input);
                 (Span(0), Input::Node(NodeInput::Snapshot(input)))
             }
-            ControlFlow::Continue(rest) => {
-                let length = if let Job::Publish(_, summary) = &rest {
-                    summary.length
-                } else {
-                    0
-                };
-                (
-                    Span(physics.snapshot.draw(rng).0 + physics.disk_bandwidth.time_for(length).0),
-                    Input::Job(rest),
-                )
-            }
+            ControlFlow::Continue(rest) => (time_before(&rest, physics, rng), Input::Job(rest)),
         };
-        took.0 += physics.buggify.draw(slow, now, rng).unwrap_or_default().0;
-        if let Some(bytes) = chunk_bytes {
-            self.chunks_stored_at = self
-                .chunks_stored_at
-                .max(now)
-                .after(took)
-                .after(physics.disk_bandwidth.time_for(bytes));
+        if let Some(delay) = buggify.draw(slow, now, rng) {
+            took.0 += delay.0;
+        }
+
+        // Chunks are stored one after another.
+        if let Some(bytes) = received_bytes {
+            let begins = self.chunks_stored_at.max(now);
+            let transfer = physics.disk_bandwidth.time_for(bytes);
+            self.chunks_stored_at = begins.after(took).after(transfer);
             took = Span(self.chunks_stored_at.0 - now.0);
         }
         self.out.deferred.push((took, input));
         Ok(())
+    }
+
+    /// Checks a snapshot that the server has taken, or notes one that it has rejected.
+    fn check_job_result(&mut self, result: &SnapshotInput) {
+        match result {
+            SnapshotInput::Finished(
+                CoreInput::Compact {
+                    length, reference, ..
+                },
+                _,
+            ) => self.assert_restorable(*length, reference),
+            SnapshotInput::Damaged(chunk) => self.out.rejected_snapshot = Some(chunk.last),
+            _ => {}
+        }
     }
 
     /// Checks that the server completes no transfer of a snapshot that was already damaged when the transfer began.
@@ -743,7 +785,8 @@ impl Incarnation {
     /// Asserts that the snapshot that was just taken contains the whole store.
     fn assert_restorable(&self, length: u64, reference: &Arc<[u8]>) {
         let Some(store) = &self.taking else { return };
-        let (id, last) = (self.host.node.raft().id(), store.applied());
+        let id = self.host.node.raft().id();
+        let last = store.applied();
         let snapshot = Snapshot {
             last,
             membership: Arc::default(),
@@ -763,17 +806,32 @@ impl Incarnation {
 
     /// Returns the true time of the server's next work: a timer fires, or a delayed state machine applies entries again.
     pub fn next_wake(&self, clock: &Clock, now: Time) -> Option<Time> {
-        let node = self.takes_input().then_some(&self.host.node)?;
-        let applies = (node.next_due() == Some(Time(0))).then_some(self.applies_from.max(now));
-        let timer = node
-            .driver()
-            .next_due()
-            .and_then(|due| clock.until(due, now));
-        timer
-            .map(|span| now.after(span))
-            .into_iter()
-            .chain(applies)
-            .min()
+        if !self.takes_input() {
+            return None;
+        }
+        let node = &self.host.node;
+
+        // The node is due at once as long as it has entries to apply.
+        let has_backlog = node.next_due() == Some(Time(0));
+        let applies_at = has_backlog.then_some(self.applies_from.max(now));
+        let timer_due = node.driver().next_due();
+        let until_timer = timer_due.and_then(|due| clock.until(due, now));
+        let timer_at = until_timer.map(|span| now.after(span));
+
+        [timer_at, applies_at].into_iter().flatten().min()
+    }
+
+    /// Returns the index after which a crash loses all entries now, if a host bug is replacing them in two writes.
+    fn torn_after(&self, now: Time) -> Option<Index> {
+        if !self.bugs.replaces_entries_in_two_writes() {
+            return None;
+        }
+        if let Some(kept) = self.host.replaces() {
+            return Some(kept);
+        }
+        // The bug also rewrites entries that the log has already, although the core asks for no write then.
+        let window = self.torn_window?;
+        (now <= window.until && self.writing.is_none()).then_some(window.kept)
     }
 
     /// Ends the process, and returns the disk and the waiting clients. `killed_after` is the number of disk operations
@@ -783,19 +841,16 @@ impl Incarnation {
         now: Time,
         killed_after: Option<u64>,
     ) -> (MemoryDisk, Vec<(ClientId, u64)>) {
-        if killed_after.is_some() && self.bugs.replaces_entries_in_two_writes() {
-            let again = self
-                .replaces
-                .filter(|(until, _)| now <= *until && self.writing.is_none());
-            if let Some(kept) = self.host.replaces().or(again.map(|(_, behind)| behind)) {
-                self.host.tear(kept);
-            }
+        if killed_after.is_some()
+            && let Some(kept) = self.torn_after(now)
+        {
+            self.host.tear(kept);
         }
-        let disk = if let Some(operations) = killed_after {
-            self.host.kill(operations)
-        } else {
-            self.host.stop()
+        let disk = match killed_after {
+            Some(operations) => self.host.kill(operations),
+            None => self.host.stop(),
         };
+
         let asked = self.inbox.into_iter().filter_map(|input| match input {
             Input::Request(client, attempt, _) => Some((client, attempt)),
             Input::Node(_) | Input::Job(_) | Input::Deferred(..) | Input::Amnesia(_) => None,
@@ -828,14 +883,34 @@ impl DiskCondition<'_> {
     }
 }
 
+/// Returns whether an event tells the node that its own snapshot was taken, or was given up.
+fn ends_own_snapshot(event: &NodeInput) -> bool {
+    matches!(
+        event,
+        NodeInput::Snapshot(
+            SnapshotInput::Finished(CoreInput::Compact { .. }, _) | SnapshotInput::DiskFull(None)
+        )
+    )
+}
+
 fn receive(from: NodeId, message: Message) -> NodeInput {
     NodeInput::Core(CoreInput::Receive { from, message })
+}
+
+/// Draws the duration of the step after which `rest` remains of a job. The step before the publication writes the snapshot.
+fn time_before(rest: &Job, physics: &Durations, rng: &mut ChaCha8Rng) -> Span {
+    let written_bytes = match rest {
+        Job::Publish(_, summary) => summary.length,
+        _ => 0,
+    };
+    let transfer = physics.disk_bandwidth.time_for(written_bytes);
+    Span(physics.snapshot.draw(rng).0 + transfer.0)
 }
 
 /// Returns the approximate number of bytes that a write adds to the log.
 fn size_of_write(write: &Write) -> u64 {
     match write {
-        Write::Log { entries, .. } => entries.iter().map(Entry::size).sum(),
+        Write::Log { entries, .. } => size_of_entries(entries),
         Write::Snapshot(snapshot) => snapshot.reference.len() as u64,
         Write::Vote { .. } | Write::Promise(_) => 0,
     }

@@ -71,10 +71,14 @@ impl Latency {
         let drawn = rng.next_u64();
         let width = self.max.0.saturating_sub(self.min.0) + 1;
         // The low 32 random bits select the duration, the high 32 whether it is an outlier. The two are independent.
-        let (position, outlier) = (drawn & u64::from(u32::MAX), drawn >> 32);
+        let position = drawn & u64::from(u32::MAX);
+        let outlier = drawn >> 32;
         let took = self.min.0 + ((position * width) >> 32);
-        if self.slow_one_in > 0 && outlier % u64::from(self.slow_one_in) == 0 {
-            return Span(took * (2 + outlier / u64::from(self.slow_one_in) % 9));
+
+        let slow_one_in = u64::from(self.slow_one_in);
+        if slow_one_in > 0 && outlier.is_multiple_of(slow_one_in) {
+            let factor = 2 + outlier / slow_one_in % 9;
+            return Span(took * factor);
         }
         Span(took)
     }

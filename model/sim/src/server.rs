@@ -27,6 +27,7 @@ use raftlab_node::wire::{Announcement, cluster_id};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
 
+use crate::buggify::coin_flip;
 use crate::host::{EndError, Host, HostSettings, StartError};
 use crate::host_bugs::HostBugs;
 use crate::incarnation::{DiskCondition, Incarnation, Input, Outgoing};
@@ -101,9 +102,17 @@ struct Excuses {
     disk_is_replaced: bool,
 }
 
+/// A copy of a disk.
+#[derive(Debug)]
+pub(crate) struct DiskCopy {
+    pub disk: MemoryDisk,
+    /// True if a fault had damaged the log when the copy was made.
+    pub log_is_damaged: bool,
+}
+
 /// A server, running or not.
 #[derive(Debug)]
-pub struct Server {
+pub struct SimulatedServer {
     /// Name.
     pub id: NodeId,
     /// Way in which the server becomes a member, from its next start on.
@@ -123,8 +132,8 @@ pub struct Server {
     pub(crate) log_complete_until: Time,
     /// The same for the store of the running process.
     pub(crate) store_complete_until: Time,
-    /// Last copy of the disk, and whether a fault had damaged its log.
-    pub(crate) copy: Option<(MemoryDisk, bool)>,
+    /// Last copy of the disk.
+    pub(crate) copy: Option<DiskCopy>,
     /// Faults injected into the disk.
     pub disk_fault: DiskFault,
     /// Clock, possibly faulty.
@@ -171,14 +180,14 @@ pub(crate) fn address_at(id: NodeId, network: u8) -> Address {
     }
 }
 
-impl Server {
+impl SimulatedServer {
     pub(crate) fn new(
         id: NodeId,
         join_mode: JoinMode,
         seed: u64,
         bugs: Arc<dyn HostBugs>,
-    ) -> Server {
-        Server {
+    ) -> SimulatedServer {
+        SimulatedServer {
             id,
             join_mode,
             cluster: ClusterFlags::default(),
@@ -235,7 +244,10 @@ impl Server {
 
     /// Returns what the process says of itself in a greeting, if anything.
     pub(crate) fn announcement(&self) -> Option<Announcement> {
-        let node = self.node().filter(|_| self.has_operator)?;
+        if !self.has_operator {
+            return None;
+        }
+        let node = self.node()?;
         let raft = node.raft();
         let followed = raft.leader().filter(|leader| *leader != self.id);
         let leader =
@@ -259,16 +271,16 @@ impl Server {
 
     /// Returns the metrics of the server, or `None` if it is down or paused.
     pub fn metrics(&self, now: Time) -> Option<Metrics> {
-        let node = self.node().filter(|_| self.answers())?;
+        if !self.answers() {
+            return None;
+        }
+        let incarnation = self.incarnation.as_ref()?;
         Some(Metrics {
-            status: Arc::new(Status::of(node)),
+            status: Arc::new(Status::of(&incarnation.host.node)),
             cluster: self.identity().cluster,
             pid: None,
             now_us: now.0,
-            started_us: self
-                .incarnation
-                .as_ref()
-                .map_or(0, |incarnation| incarnation.began.0),
+            started_us: incarnation.began.0,
             timers_us: self.clock.now(now).0,
             waiting: self.waiting() as u64,
             refused: self.refused,
@@ -311,82 +323,92 @@ impl Server {
             self.fired.increment(Fault::DiskStall);
             return Err(StartError::Stalls(self.id));
         }
-        let node = Settings {
-            timing: spec.timing,
-            seed: rng.next_u64(),
-            disk_io: spec.disk_io,
-            compaction: spec.compaction,
-        };
-        let mut peers = self.peers.clone();
-        if let JoinMode::InitialVoters(voters) = &self.join_mode {
-            for voter in voters
-                .iter()
-                .filter(|voter| self.peers.get(**voter).is_none())
-            {
-                peers.insert(*voter, address_of(*voter));
-            }
-        }
-        let candidate = self.has_operator.then(|| FoundingId(rng.next_u64()));
-        let settings = HostSettings {
-            node,
-            limits: spec.node_limits,
-            sessions_max: spec.sessions_max,
-            listed: peers.names().collect(),
-            token: self
-                .cluster
-                .token
-                .clone()
-                .filter(|_| !self.bugs.starts_without_backup()),
-            founding_id: self.cluster.founding_id.or(candidate),
-        };
-        let (log, local) = ((self.identity(), spec.segment_bytes), self.clock.now(now));
-        if self.bugs.erases_rejected_log() && Wal::open(self.disk.clone(), log.0, log.1).is_err() {
+
+        let identity = self.identity();
+        let peers = self.listed_peers();
+        let settings = self.host_settings(spec, &peers, rng);
+        let local = self.clock.now(now);
+        if self.bugs.erases_rejected_log()
+            && Wal::open(self.disk.clone(), identity, spec.segment_bytes).is_err()
+        {
             self.disk = MemoryDisk::default();
         }
+        let number = self.incarnations + 1;
         let host = Host::start(
             self.disk.clone(),
-            log,
-            self.incarnations + 1,
+            identity,
+            number,
             config,
             settings,
             local,
             observer,
         )?;
 
-        let routes = Routes::new(
-            self.id,
-            self.address.clone(),
-            peers,
-            self.bugs.prefers_logged_addresses(),
-        );
-        let mut incarnation = Incarnation::begin(
-            host,
-            routes,
-            spec.compaction,
-            (now, local),
-            Arc::clone(&self.bugs),
-        );
+        let prefers_log = self.bugs.prefers_logged_addresses();
+        let routes = Routes::new(self.id, self.address.clone(), peers, prefers_log);
+        let bugs = Arc::clone(&self.bugs);
+        let mut incarnation = Incarnation::begin(host, routes, spec.compaction, now, local, bugs);
         incarnation.announces = self.has_operator;
+
         self.incarnation = Some(incarnation);
+        self.incarnations = number;
         self.store_complete_until = Time(0);
-        self.incarnations += 1;
         Ok(())
+    }
+
+    /// Returns the addresses in the server's flags. An initial voter that it has none for is assumed at its first address.
+    fn listed_peers(&self) -> Peers {
+        let mut peers = self.peers.clone();
+        if let JoinMode::InitialVoters(voters) = &self.join_mode {
+            for voter in voters {
+                if peers.get(*voter).is_none() {
+                    peers.insert(*voter, address_of(*voter));
+                }
+            }
+        }
+        peers
+    }
+
+    /// Returns the settings for one start, with a new seed.
+    fn host_settings(&self, spec: &Spec, peers: &Peers, rng: &mut ChaCha8Rng) -> HostSettings {
+        let node = Settings {
+            timing: spec.timing,
+            seed: rng.next_u64(),
+            disk_io: spec.disk_io,
+            compaction: spec.compaction,
+        };
+        let random_founding_id = self.has_operator.then(|| FoundingId(rng.next_u64()));
+        // Without the token, the host cannot tell that its cluster was restored from a backup.
+        let token = if self.bugs.starts_without_backup() {
+            None
+        } else {
+            self.cluster.token.clone()
+        };
+
+        HostSettings {
+            node,
+            limits: spec.node_limits,
+            sessions_max: spec.sessions_max,
+            segment_bytes: spec.segment_bytes,
+            listed: peers.names().collect(),
+            token,
+            founding_id: self.cluster.founding_id.or(random_founding_id),
+        }
     }
 
     /// Begins a recovery, and kills the process or cuts the power in the middle of it.
     pub(crate) fn interrupt_start(&mut self, segment_bytes: u64, rng: &mut ChaCha8Rng) {
         let disk = self.disk.process_exit();
-        disk.inject_fault(
-            1 + u64::from(rng.next_u32() % RECOVERY_OPERATIONS_MAX),
-            disk::Fault::Killed,
-        );
+        let fatal_operation = 1 + u64::from(rng.next_u32() % RECOVERY_OPERATIONS_MAX);
+        disk.inject_fault(fatal_operation, disk::Fault::Killed);
         // The next start reports what is wrong with the log.
         let _ = Wal::open(disk.clone(), self.identity(), segment_bytes);
-        let has_power = rng.next_u32() & 1 == 0;
+
+        let has_power = coin_flip(rng);
         self.disk = if has_power {
             disk.process_exit()
         } else {
-            disk.crash(|| rng.next_u32() & 1 == 0)
+            disk.crash(|| coin_flip(rng))
         };
     }
 
@@ -394,7 +416,10 @@ impl Server {
     pub(crate) fn note_start(&mut self, error: Option<&StartError>) {
         match error {
             // If there was damage, it was in a file that recovery does not need.
-            None => (self.refusal, self.excuses.log_is_damaged) = (None, false),
+            None => {
+                self.refusal = None;
+                self.excuses.log_is_damaged = false;
+            }
             Some(StartError::Stalls(_)) => {}
             Some(StartError::Log(_)) if self.excuses.log_is_damaged => {
                 self.refusal = Some(Refusal::DamagedLog);
@@ -422,19 +447,21 @@ impl Server {
                 self.refusal = Some(Refusal::DamagedLog);
             }
             EndError::Amnesia(_) if self.excuses.disk_is_replaced => {
-                self.refusal = Some(Refusal::Amnesia)
+                self.refusal = Some(Refusal::Amnesia);
             }
             _ => {
-                _ = self
-                    .failure
-                    .get_or_insert_with(|| format!("{} ended: {error}", self.id))
+                self.failure
+                    .get_or_insert_with(|| format!("{} ended: {error}", self.id));
             }
         }
     }
 
     /// Makes a copy of the disk as it is now.
     pub(crate) fn copy_disk(&mut self) {
-        self.copy = Some((self.disk().crash(|| true), self.excuses.log_is_damaged));
+        self.copy = Some(DiskCopy {
+            disk: self.disk().crash(|| true),
+            log_is_damaged: self.excuses.log_is_damaged,
+        });
     }
 
     /// Replaces the disk of a stopped server.
@@ -459,7 +486,7 @@ impl Server {
     }
 
     /// Damages the log of a stopped server. Returns the file and the offset, or `None` if there is no log. If a host
-    /// bug truncates corrupt logs, [truncates](Server::truncate) the log instead.
+    /// bug truncates corrupt logs, [truncates](SimulatedServer::truncate) the log instead.
     pub(crate) fn damage_log(
         &mut self,
         damage: Damage,
@@ -471,9 +498,8 @@ impl Server {
         }
         self.disk = self.disk.crash(|| true);
         self.log_complete_until = Time(0);
-        let place = damage
-            .inject(&self.disk, usize::try_from(rng.next_u32()).unwrap_or(0))
-            .ok()??;
+        let random = usize::try_from(rng.next_u32()).unwrap_or(0);
+        let place = damage.inject(&self.disk, random).ok()??;
         self.excuses.log_is_damaged = true;
         Some(place)
     }
@@ -497,21 +523,22 @@ impl Server {
     /// for an interrupted write. Returns the index of the first lost entry with an explanation, or `None` if no entry
     /// is lost.
     fn truncate(&mut self, segment_bytes: u64, rng: &mut ChaCha8Rng) -> Option<(String, usize)> {
-        let mut wal = Wal::open(self.disk.clone(), self.identity(), segment_bytes)
-            .ok()?
-            .wal;
+        let opened = Wal::open(self.disk.clone(), self.identity(), segment_bytes);
+        let mut wal = opened.ok()?.wal;
         let log = &wal.durable().log;
-        let (base, last) = (log.base().index.0, log.last().index.0);
-        let after = last
-            .saturating_sub(1 + u64::from(rng.next_u32() % CUT_MAX))
-            .max(base);
-        wal.write(&[Write::Log {
-            after: Index(after),
+        let base = log.base().index.0;
+        let last = log.last().index.0;
+
+        let lost_max = 1 + u64::from(rng.next_u32() % CUT_MAX);
+        let kept = last.saturating_sub(lost_max).max(base);
+        let truncation = Write::Log {
+            after: Index(kept),
             entries: Vec::new(),
-        }])
-        .ok()?;
-        let first = usize::try_from(after + 1).unwrap_or(usize::MAX);
-        (after < last).then(|| ("the log, by entries".to_string(), first))
+        };
+        wal.write(&[truncation]).ok()?;
+
+        let first_lost = usize::try_from(kept + 1).unwrap_or(usize::MAX);
+        (kept < last).then(|| ("the log, by entries".to_string(), first_lost))
     }
 
     /// Stops the clock at the start of a pause, if a host bug does that.
@@ -570,14 +597,15 @@ impl Server {
             physics,
         };
         let out = incarnation.turn(now, local, &disk, rng);
+
         if self.clock.rate_ppm() != TRUE_RATE_PPM {
             self.fired.increment(Fault::ClockRate);
         }
-        self.leader_changes += out
-            .events
-            .iter()
-            .filter(|kind| matches!(kind, EventKind::Leader { .. }))
-            .count() as u64;
+        for event in &out.events {
+            if matches!(event, EventKind::Leader { .. }) {
+                self.leader_changes += 1;
+            }
+        }
         out
     }
 

@@ -29,14 +29,14 @@ pub use self::procedures::Backup;
 use self::procedures::Operator;
 use crate::buggify::INTERRUPTED_START;
 use crate::client::{
-    AttemptResult, ClientId, ClientOptions, ClientRequest, Clients, FinishedRequest, NextStep,
+    AttemptResult, ClientAction, ClientId, ClientOptions, ClientRequest, Clients, FinishedRequest,
     REQUEST_TIMEOUT,
 };
 use crate::host::StartError;
 use crate::host_bugs::{HostBugs, NoBugs};
 use crate::incarnation::{Incarnation, Input, Outgoing};
 use crate::physics::Durations;
-use crate::server::{JoinMode, Server, Spec};
+use crate::server::{JoinMode, SimulatedServer, Spec};
 use crate::violation::Violation;
 use crate::watch::SimulationObserver;
 
@@ -50,15 +50,17 @@ pub struct Simulation {
     shape: Shape,
     bugs: Arc<dyn HostBugs>,
     now: Time,
+    /// A copy of `now` that observers can read.
     real: Arc<AtomicU64>,
     queue: Queue<Scheduled>,
     rng: ChaCha8Rng,
-    servers: BTreeMap<NodeId, Server>,
+    servers: BTreeMap<NodeId, SimulatedServer>,
     /// Links between servers, by sender and receiver.
     wires: BTreeMap<(NodeId, NodeId), Wire>,
     clients: Clients,
     operator: Operator,
-    notes: Vec<Event>,
+    /// Events of the servers that the caller has not taken yet.
+    reported: Vec<Event>,
     violations: Vec<Violation>,
     /// Number of requests that servers have handled, by the name of their operation.
     operations: BTreeMap<&'static str, u64>,
@@ -127,7 +129,7 @@ impl Simulation {
             wires: BTreeMap::new(),
             clients: Clients::new(spec.sessions_max),
             operator: Operator::default(),
-            notes: Vec::new(),
+            reported: Vec::new(),
             violations: Vec::new(),
             operations: BTreeMap::new(),
             damaged_snapshots: BTreeSet::new(),
@@ -211,7 +213,7 @@ impl Simulation {
 
     /// Returns what has happened at the servers since the last call. Their times are virtual.
     pub fn take_events(&mut self) -> Vec<Event> {
-        std::mem::take(&mut self.notes)
+        std::mem::take(&mut self.reported)
     }
 
     /// Returns what servers have done wrong since the last call, in order.
@@ -227,7 +229,8 @@ impl Simulation {
 
     /// Adds a server that is not running yet. Clients know it from now on.
     pub fn add(&mut self, id: NodeId, join_mode: JoinMode) {
-        let mut server = Server::new(id, join_mode, self.rng.next_u64(), Arc::clone(&self.bugs));
+        let mut server =
+            SimulatedServer::new(id, join_mode, self.rng.next_u64(), Arc::clone(&self.bugs));
         // A server that joins is told where the present ones are.
         server.peers = self.addresses(|peer| self.is_in_cluster(peer));
         server.cluster = self.operator.cluster.clone();
@@ -244,12 +247,12 @@ impl Simulation {
     }
 
     /// Returns all servers.
-    pub fn servers(&self) -> impl Iterator<Item = &Server> {
+    pub fn servers(&self) -> impl Iterator<Item = &SimulatedServer> {
         self.servers.values()
     }
 
     /// Returns a server.
-    pub fn server(&self, id: NodeId) -> Option<&Server> {
+    pub fn server(&self, id: NodeId) -> Option<&SimulatedServer> {
         self.servers.get(&id)
     }
 
@@ -285,22 +288,24 @@ impl Simulation {
         if self
             .physics
             .buggify
-            .draw(INTERRUPTED_START, self.now, &mut self.rng)
-            .is_some()
+            .happens(INTERRUPTED_START, self.now, &mut self.rng)
         {
             server.interrupt_start(self.spec.segment_bytes, &mut self.rng);
         }
-        let incarnation = server.incarnations + 1;
-        let (watch, real) = (&mut self.watch, &self.real);
+
+        // The servers of earlier clusters are not observed.
         let is_observed = server.cluster.number == self.operator.cluster.number;
+        let incarnation = server.incarnations + 1;
         let observer = || {
-            is_observed
-                .then(|| watch.server_started(id, incarnation, real))
-                .flatten()
+            if !is_observed {
+                return None;
+            }
+            self.watch.server_started(id, incarnation, &self.real)
         };
         let started = server.start(config, &self.spec, self.now, &mut self.rng, observer);
         server.note_start(started.as_ref().err());
         started?;
+
         self.forget_peers_if_buggy();
         self.turn(id);
         Ok(())
@@ -346,11 +351,11 @@ impl Simulation {
     /// Runs until a client's request ends, and returns that request. Returns `None` if none ends by the time `until`.
     pub fn run(&mut self, until: Time) -> Option<FinishedRequest> {
         while self.work() < self.work_max {
-            let Some((at, event)) = self.queue.pop(until) else {
+            let Some((time, event)) = self.queue.pop(until) else {
                 self.set_now(until);
                 break;
             };
-            self.set_now(at);
+            self.set_now(time);
             self.events += 1;
             if let Some(answered) = self.handle(event) {
                 return Some(answered);
@@ -364,74 +369,47 @@ impl Simulation {
         self.real.store(now.0, Ordering::Relaxed);
     }
 
+    /// Handles one event. Returns the request that it has ended, if any.
     fn handle(&mut self, event: Scheduled) -> Option<FinishedRequest> {
         match event {
             Scheduled::Datagram { to, received } => self.arrive(to, &received),
             Scheduled::DelayedDatagram { to, received } => self.deliver(to, *received),
+
+            // These are for one incarnation, and are dropped if that has ended.
             Scheduled::Wakeup {
                 server,
                 incarnation,
-            } => {
-                let now = self.now;
-                let running = self.incarnation(server, incarnation)?;
-                if running.wake_at.is_some_and(|at| at <= now) {
-                    running.wake_at = None;
-                }
-                if running.paused_until.is_some_and(|until| until <= now) {
-                    running.paused_until = None;
-                    self.servers
-                        .entry(server)
-                        .and_modify(|server| server.end_pause(now));
-                }
-                self.turn(server);
-            }
+            } => self.wake(server, incarnation),
             Scheduled::DiskFinished {
                 server,
                 incarnation,
             } => {
-                self.incarnation(server, incarnation)?.finish_write();
-                self.turn(server);
+                if let Some(running) = self.incarnation(server, incarnation) {
+                    running.finish_write();
+                    self.turn(server);
+                }
             }
             Scheduled::Input {
                 server,
                 incarnation,
                 input,
             } => {
-                self.incarnation(server, incarnation)?;
-                self.enqueue(server, *input);
+                if self.incarnation(server, incarnation).is_some() {
+                    self.enqueue(server, *input);
+                }
             }
+
             Scheduled::Request {
                 server,
                 client,
                 attempt,
                 ask,
-            } => {
-                let up = self
-                    .servers
-                    .get(&server)
-                    .is_some_and(|server| server.is_up() && self.is_in_cluster(server));
-                if !up {
-                    self.answer(client, attempt, AttemptResult::Unreachable);
-                } else if !self.enqueue(server, Input::Request(client, attempt, ask)) {
-                    self.answer(client, attempt, AttemptResult::Busy);
-                }
-            }
+            } => self.receive_request(server, client, attempt, ask),
             Scheduled::Result {
                 client,
                 attempt,
                 result,
-            } => {
-                self.violations.extend(
-                    self.clients
-                        .check(client, attempt, &result)
-                        .err()
-                        .map(Violation::Reply),
-                );
-                let next =
-                    self.clients
-                        .end_attempt(client, attempt, &result, self.now, &mut self.rng);
-                return self.take_step(client, next);
-            }
+            } => return self.receive_result(client, attempt, &result),
             Scheduled::BackoffEnds { client, attempt } => {
                 let next = self.clients.resume(client, attempt, self.now);
                 return self.take_step(client, next);
@@ -440,78 +418,125 @@ impl Simulation {
         None
     }
 
-    fn incarnation(&mut self, server: NodeId, incarnation: u64) -> Option<&mut Incarnation> {
-        let server = self.servers.get_mut(&server)?;
-        server
-            .incarnation
-            .as_mut()
-            .filter(|_| server.incarnations == incarnation)
+    /// Ends the pause of a server if it is over, and lets the server check its timers.
+    fn wake(&mut self, id: NodeId, incarnation: u64) {
+        let now = self.now;
+        let Some(running) = self.incarnation(id, incarnation) else {
+            return;
+        };
+        running.wake_at.take_if(|due| *due <= now);
+        let ended_pause = running.paused_until.take_if(|until| *until <= now);
+        if ended_pause.is_some()
+            && let Some(server) = self.servers.get_mut(&id)
+        {
+            server.end_pause(now);
+        }
+        self.turn(id);
+    }
+
+    /// Lets a client's request arrive at a server.
+    fn receive_request(&mut self, id: NodeId, client: ClientId, attempt: u64, request: Request) {
+        let server = self.servers.get(&id);
+        let is_reachable =
+            server.is_some_and(|server| server.is_up() && self.is_in_cluster(server));
+        if !is_reachable {
+            return self.answer(client, attempt, AttemptResult::Unreachable);
+        }
+
+        let is_taken = self.enqueue(id, Input::Request(client, attempt, request));
+        if !is_taken {
+            self.answer(client, attempt, AttemptResult::Busy);
+        }
+    }
+
+    /// Lets the result of an attempt arrive at its client.
+    fn receive_result(
+        &mut self,
+        client: ClientId,
+        attempt: u64,
+        result: &AttemptResult,
+    ) -> Option<FinishedRequest> {
+        if let Err(message) = self.clients.check(client, attempt, result) {
+            self.violations.push(Violation::Reply(message));
+        }
+        let next = self
+            .clients
+            .end_attempt(client, attempt, result, self.now, &mut self.rng);
+        self.take_step(client, next)
+    }
+
+    /// Returns the incarnation with this number, if it is still running.
+    fn incarnation(&mut self, id: NodeId, number: u64) -> Option<&mut Incarnation> {
+        let server = self.servers.get_mut(&id)?;
+        if server.incarnations != number {
+            return None;
+        }
+        server.incarnation.as_mut()
     }
 
     /// Carries out the next step of a client.
-    fn take_step(&mut self, client: ClientId, next: NextStep) -> Option<FinishedRequest> {
+    fn take_step(&mut self, client: ClientId, next: ClientAction) -> Option<FinishedRequest> {
         match next {
-            NextStep::Request {
+            ClientAction::Request {
                 server,
                 attempt,
                 ask,
                 timeout_at,
             } => {
                 let took = self.physics.link.draw(&mut self.rng);
-                self.queue.push(
-                    self.now.after(took),
-                    Scheduled::Request {
-                        server,
-                        client,
-                        attempt,
-                        ask,
-                    },
-                );
-                self.queue.push(
-                    timeout_at,
-                    Scheduled::Result {
-                        client,
-                        attempt,
-                        result: AttemptResult::Silent,
-                    },
-                );
+                let arrival = Scheduled::Request {
+                    server,
+                    client,
+                    attempt,
+                    ask,
+                };
+                self.queue.push(self.now.after(took), arrival);
+
+                // If another result comes first, the client ignores this one.
+                let timeout = Scheduled::Result {
+                    client,
+                    attempt,
+                    result: AttemptResult::Silent,
+                };
+                self.queue.push(timeout_at, timeout);
             }
-            NextStep::Backoff { attempt, until } => {
+            ClientAction::Backoff { attempt, until } => {
                 self.queue
                     .push(until, Scheduled::BackoffEnds { client, attempt });
             }
-            NextStep::Done(answered) => {
+            ClientAction::Done(answered) => {
                 (answered.client, answered.at).hash(&mut self.fingerprint);
                 return Some(answered);
             }
-            NextStep::Nothing => {}
+            ClientAction::Nothing => {}
         }
         None
     }
 
+    /// Sends the result of an attempt to its client.
     fn answer(&mut self, client: ClientId, attempt: u64, result: AttemptResult) {
         let took = self.physics.link.draw(&mut self.rng);
-        self.queue.push(
-            self.now.after(took),
-            Scheduled::Result {
-                client,
-                attempt,
-                result,
-            },
-        );
+        let arrival = Scheduled::Result {
+            client,
+            attempt,
+            result,
+        };
+        self.queue.push(self.now.after(took), arrival);
     }
 
-    fn enqueue(&mut self, server: NodeId, input: Input) -> bool {
-        let is_taken = self
-            .servers
-            .get_mut(&server)
-            .is_some_and(|server| server.enqueue(input));
+    /// Gives a server an input, and a turn to handle it. Returns false if its inbox is full, or it is down.
+    fn enqueue(&mut self, id: NodeId, input: Input) -> bool {
+        let Some(server) = self.servers.get_mut(&id) else {
+            return false;
+        };
+        let is_taken = server.enqueue(input);
         if is_taken {
-            self.turn(server);
+            self.turn(id);
         }
         is_taken
     }
 
+    /// Lets a server work, and carries out its output.
     fn turn(&mut self, id: NodeId) {
         let Some(server) = self.servers.get_mut(&id) else {
             return;
@@ -522,6 +547,7 @@ impl Simulation {
             (self.now, id, raft.term(), raft.commit(), raft.log().last())
                 .hash(&mut self.fingerprint);
         }
+
         self.note_progress(id);
         self.carry_out(id, out);
         self.schedule_wakeup(id);
@@ -535,9 +561,11 @@ impl Simulation {
         let Some(due) = server.next_wake(self.now) else {
             return;
         };
+
+        // If an earlier wakeup is scheduled, that one will schedule the next.
         let incarnation = server.incarnations;
         if let Some(running) = &mut server.incarnation
-            && running.wake_at.is_none_or(|at| due < at)
+            && running.wake_at.is_none_or(|scheduled| due < scheduled)
         {
             running.wake_at = Some(due);
             self.queue.push(
@@ -550,71 +578,56 @@ impl Simulation {
         }
     }
 
+    /// Carries out the output of a server's turn.
     fn carry_out(&mut self, id: NodeId, out: Outgoing) {
-        let Outgoing {
-            messages,
-            greetings,
-            replies,
-            deferred,
-            disk,
-            events,
-            ended,
-            operations,
-            rejected_snapshot,
-            violations,
-        } = out;
-        for operation in operations {
+        for operation in out.operations {
             *self.operations.entry(operation).or_default() += 1;
         }
-        self.violations.extend(violations);
-        if let Some(last) = rejected_snapshot {
+        self.violations.extend(out.violations);
+        if let Some(last) = out.rejected_snapshot {
             self.check_rejected_snapshot(id, last);
         }
 
+        // What the server sends to others.
         let Some(incarnation) = self.servers.get(&id).map(|server| server.incarnations) else {
             return;
         };
-        for (to, message) in messages {
+        for (to, message) in out.messages {
             self.send(id, to, &message);
         }
-        for to in greetings {
+        for to in out.greetings {
             self.greet(id, to);
         }
-        for (client, attempt, reply) in replies {
+        for (client, attempt, reply) in out.replies {
             self.answer(client, attempt, AttemptResult::Reply(reply));
         }
-        for (took, input) in deferred {
-            self.queue.push(
-                self.now.after(took),
-                Scheduled::Input {
-                    server: id,
-                    incarnation,
-                    input: input.into(),
-                },
-            );
+
+        // What comes back to the server itself.
+        for (took, input) in out.deferred {
+            let event = Scheduled::Input {
+                server: id,
+                incarnation,
+                input: input.into(),
+            };
+            self.queue.push(self.now.after(took), event);
         }
-        if let Some(took) = disk {
-            self.queue.push(
-                self.now.after(took),
-                Scheduled::DiskFinished {
-                    server: id,
-                    incarnation,
-                },
-            );
+        if let Some(took) = out.disk {
+            let event = Scheduled::DiskFinished {
+                server: id,
+                incarnation,
+            };
+            self.queue.push(self.now.after(took), event);
         }
-        for kind in events {
-            self.note(id, kind);
+
+        for kind in out.events {
+            self.report(id, kind);
         }
-        if let Some(error) = ended {
-            self.note(
-                id,
-                EventKind::Ended {
-                    error: error.to_string(),
-                },
-            );
-            self.servers
-                .entry(id)
-                .and_modify(|server| server.note_end(&error));
+        if let Some(error) = out.ended {
+            let text = error.to_string();
+            self.report(id, EventKind::Ended { error: text });
+            if let Some(server) = self.servers.get_mut(&id) {
+                server.note_end(&error);
+            }
             self.kill(id);
         }
     }
@@ -629,21 +642,20 @@ impl Simulation {
         }
     }
 
-    fn note(&mut self, server: NodeId, kind: EventKind) {
-        // The terms and leaders of an earlier cluster would only confuse those of the present one.
-        let Some(machine) = self
-            .servers
-            .get(&server)
-            .filter(|machine| self.is_in_cluster(machine))
-        else {
+    /// Keeps an event of a server for [`take_events`](Simulation::take_events).
+    fn report(&mut self, id: NodeId, kind: EventKind) {
+        let Some(server) = self.servers.get(&id) else {
             return;
         };
-        let node = machine.node();
-        let term = node.map(|node| node.raft().term()).unwrap_or_default();
-        self.notes.push(Event {
+        // The terms and leaders of an earlier cluster would only confuse those of the present one.
+        if !self.is_in_cluster(server) {
+            return;
+        }
+
+        self.reported.push(Event {
             unix_us: self.now.0,
-            server: server.to_string(),
-            term: term.0,
+            server: id.to_string(),
+            term: server.node().map_or(0, |node| node.raft().term().0),
             kind,
         });
     }

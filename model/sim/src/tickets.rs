@@ -155,12 +155,10 @@ impl Tickets {
         }
         self.commit = raft.commit();
 
-        for (entry, fate) in self
-            .open
-            .values_mut()
-            .filter_map(|ticket| ticket.entry.as_mut())
-        {
-            if *fate == Fate::Undecided {
+        for ticket in self.open.values_mut() {
+            if let Some((entry, fate)) = &mut ticket.entry
+                && *fate == Fate::Undecided
+            {
                 *fate = Fate::of(*entry, raft);
             }
         }
@@ -228,6 +226,7 @@ fn is_busy(request: &Request, node: &Node) -> bool {
 
     match request {
         Request::Execute(_) | Request::Get(_) => {
+            // Entries of earlier terms do not count against the limit.
             let uncommitted = raft.log().between(raft.commit(), raft.log().last().index);
             let inherited = uncommitted.partition_point(|entry| entry.id.term < raft.term());
             let backlog = (uncommitted.len() - inherited).max(reads.waiting.len());
@@ -271,17 +270,20 @@ impl Ticket {
     ///
     /// Returns a sentence that says why the protocol cannot give this reply.
     pub fn check(&self, reply: &Reply, node: &Node, now: Time) -> Result<(), String> {
-        self.check_reply(reply, node, now).map_err(|why| {
-            let server = node.raft().id();
-            let operation = operation_name(&self.request, node.raft());
-            let entry = self
-                .entry
-                .map_or(String::new(), |(entry, _)| format!(" (entry {entry})"));
-            format!(
-                "{server} answered `{operation}`{entry} with \"{}\", but {why}",
-                describe(reply)
-            )
-        })
+        let Err(why) = self.check_reply(reply, node, now) else {
+            return Ok(());
+        };
+
+        let server = node.raft().id();
+        let operation = operation_name(&self.request, node.raft());
+        let entry = match self.entry {
+            Some((entry, _)) => format!(" (entry {entry})"),
+            None => String::new(),
+        };
+        let reply = describe(reply);
+        Err(format!(
+            "{server} answered `{operation}`{entry} with \"{reply}\", but {why}"
+        ))
     }
 
     fn check_reply(&self, reply: &Reply, node: &Node, now: Time) -> Possible {
@@ -441,10 +443,9 @@ impl Ticket {
 
     /// Returns the learner, if this request is for a promotion.
     fn learner(&self) -> Option<NodeId> {
-        if let Request::Change(Change::Promote(learner)) = self.request {
-            Some(learner)
-        } else {
-            None
+        match self.request {
+            Request::Change(Change::Promote(learner)) => Some(learner),
+            _ => None,
         }
     }
 

@@ -36,20 +36,12 @@ fn start(disk: MemoryDisk) -> Host {
         node,
         limits: NodeLimits::default(),
         sessions_max: SESSIONS_MAX,
+        segment_bytes: SEGMENT_BYTES,
         listed: Vec::new(),
         token: None,
         founding_id: None,
     };
-    Host::start(
-        disk,
-        (identity(), SEGMENT_BYTES),
-        1,
-        config,
-        settings,
-        Time(0),
-        || None,
-    )
-    .unwrap()
+    Host::start(disk, identity(), 1, config, settings, Time(0), || None).unwrap()
 }
 
 /// Returns a server that has just started an election.

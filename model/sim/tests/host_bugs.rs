@@ -470,7 +470,8 @@ impl HostBugs for CountedBugs {
         &self,
         before: &Raft,
         after: &Raft,
-        _: (NodeId, &Message),
+        _: NodeId,
+        _: &Message,
     ) -> Vec<(NodeId, Message)> {
         if before.is_leader() || !after.is_leader() {
             return Vec::new();

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use raftlab_core::NodeId;
-use raftlab_node::chaos::{DiskFault, Fault as Counter};
+use raftlab_node::chaos::{Fault as Counter, LinkFault};
 use raftlab_scenario::{DataFault, Fault, Proposal, Target};
 use raftlab_units::Failure;
 
@@ -16,56 +16,97 @@ use crate::record::{Change, ChangeKind, Fact};
 /// Time to wait for a leader if a fault needs one.
 pub const LEADS_WITHIN: Duration = Duration::from_secs(5);
 
-/// Injects a fault, or repairs one. If `is_required`, waits for a leader if the fault needs one, and the run fails if
-/// this fault never takes effect. Otherwise the run fails only if no fault of this kind ever takes effect.
+/// How much a run insists on a fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Insistence {
+    /// The run waits for a leader if the fault needs one, and fails if this fault never takes effect.
+    Required,
+    /// The run does not wait, and fails only if no fault of this kind ever takes effect. This is `try` in a scenario.
+    BestEffort,
+}
+
+/// Injects a fault, or repairs one. Otherwise the run fails only if no fault of this kind ever takes effect.
 ///
 /// # Errors
 ///
 /// If that is not possible: there is no leader, or a server is running that must be stopped, or the other way round.
-pub async fn inject(cluster: &Cluster, fault: &Fault, is_required: bool) -> Result<(), Failure> {
-    let within = if is_required {
-        LEADS_WITHIN
-    } else {
-        Duration::ZERO
-    };
+pub async fn inject(
+    cluster: &Cluster,
+    fault: &Fault,
+    insistence: Insistence,
+) -> Result<(), Failure> {
     let _turn = cluster.backend.take_turn().await;
+
+    // Replace roles such as `leader` by the servers that have them now.
+    let within = match insistence {
+        Insistence::Required => LEADS_WITHIN,
+        Insistence::BestEffort => Duration::ZERO,
+    };
     let mut fault = fault.clone();
     for target in fault.targets_mut() {
         *target = Target::Server(resolve(cluster, *target, within).await?);
     }
     check(cluster, &mut fault)?;
-    let start = |server| cluster.start(server, ChangeKind::Started(Vec::new()));
+
+    // Starting, stopping and adding servers is the cluster's work. The backend does the rest.
     match &fault {
         Fault::Stop(Target::Server(server)) => return cluster.stop(*server).await,
-        Fault::Start(Some(server)) => return start(*server).await,
-        Fault::Start(None) => {
-            let stopped = &cluster.run.servers() - &cluster.running();
-            if stopped.is_empty() {
-                return Err(Failure::data("all servers are already running"));
-            }
-            // One server that refuses to start does not keep the others down.
-            let mut started = Ok(());
-            for server in stopped {
-                started = started.and(start(server).await);
-            }
-            return started;
-        }
+        Fault::Start(Some(server)) => return start(cluster, *server).await,
+        Fault::Start(None) => return start_all(cluster).await,
         Fault::MoveLog {
             server: Target::Server(server),
             ..
         } => {
             cluster.stop(*server).await?;
-            let moved = carry_out(cluster, &fault, is_required).await;
-            return start(*server).await.and(moved);
+            let moved = carry_out(cluster, &fault, insistence).await;
+            // The server starts again even if its log could not be moved.
+            start(cluster, *server).await?;
+            return moved;
         }
         Fault::EditCluster {
             server,
             initial_voters,
         } => cluster.edit(*server, initial_voters)?,
         Fault::Propose(Proposal::Add(server)) => cluster.add(*server)?,
-        _ => {}
+        Fault::Kill(_)
+        | Fault::Stop(_)
+        | Fault::CutPower(_)
+        | Fault::Pause { .. }
+        | Fault::Partition { .. }
+        | Fault::Isolate(_)
+        | Fault::Link { .. }
+        | Fault::Disk { .. }
+        | Fault::FailWrite(_)
+        | Fault::Skew { .. }
+        | Fault::Jump { .. }
+        | Fault::MoveLog { .. }
+        | Fault::Data(..)
+        | Fault::Deliver { .. }
+        | Fault::Drop { .. }
+        | Fault::Timeout(_)
+        | Fault::Propose(_)
+        | Fault::Heal => {}
     }
-    carry_out(cluster, &fault, is_required).await
+    carry_out(cluster, &fault, insistence).await
+}
+
+async fn start(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
+    cluster.start(server, ChangeKind::Started(Vec::new())).await
+}
+
+/// Starts all stopped servers, and returns the first failure. A server that refuses to start does not keep the others down.
+async fn start_all(cluster: &Cluster) -> Result<(), Failure> {
+    let stopped = &cluster.run.servers() - &cluster.running();
+    if stopped.is_empty() {
+        return Err(Failure::data("all servers are already running"));
+    }
+
+    let mut result = Ok(());
+    for server in stopped {
+        let started = start(cluster, server).await;
+        result = result.and(started);
+    }
+    result
 }
 
 /// Returns the server that a target stands for now. If the target is a role, waits up to `within` for a leader.
@@ -106,137 +147,201 @@ fn check(cluster: &Cluster, fault: &mut Fault) -> Result<(), Failure> {
         }
         Fault::Link { from, to, .. }
         | Fault::Deliver { from, to, .. }
-        | Fault::Drop { from, to, .. }
-            if from == to =>
-        {
-            return Err(Failure::data(format!("{from} has no link to itself")));
+        | Fault::Drop { from, to, .. } => {
+            if from == to {
+                return Err(Failure::data(format!("{from} has no link to itself")));
+            }
         }
-        Fault::Data(Target::Server(server), data)
-            if data.needs_stopped_server() && cluster.backend.is_up(*server) =>
-        {
-            let message = format!("{server} is running: `stop {server}` before you touch its disk");
-            return Err(Failure::data(message));
+        Fault::Data(target, data) => {
+            if let Some(server) = target.server()
+                && data.needs_stopped_server()
+                && cluster.backend.is_up(server)
+            {
+                let message =
+                    format!("{server} is running: `stop {server}` before you touch its disk");
+                return Err(Failure::data(message));
+            }
         }
-        Fault::Kill(Target::Server(server))
-        | Fault::FailWrite(Target::Server(server))
-        | Fault::Pause {
-            server: Target::Server(server),
-            ..
+        Fault::Kill(target)
+        | Fault::FailWrite(target)
+        | Fault::Pause { server: target, .. }
+        | Fault::Disk { server: target, .. }
+        | Fault::Skew { server: target, .. }
+        | Fault::Jump { server: target, .. }
+        | Fault::MoveLog { server: target, .. } => {
+            if let Some(server) = target.server() {
+                cluster.require_running(server)?;
+            }
         }
-        | Fault::Disk {
-            server: Target::Server(server),
-            ..
-        }
-        | Fault::Skew {
-            server: Target::Server(server),
-            ..
-        }
-        | Fault::Jump {
-            server: Target::Server(server),
-            ..
-        }
-        | Fault::MoveLog {
-            server: Target::Server(server),
-            ..
-        } => cluster.is_running(*server)?,
-        _ => {}
+        Fault::Stop(_)
+        | Fault::Start(_)
+        | Fault::CutPower(_)
+        | Fault::Isolate(_)
+        | Fault::EditCluster { .. }
+        | Fault::Timeout(_)
+        | Fault::Propose(_)
+        | Fault::Heal => {}
     }
     Ok(())
 }
 
 /// Injects a fault and records it. Targets such as `leader` must already be replaced by names of servers.
-async fn carry_out(cluster: &Cluster, fault: &Fault, is_required: bool) -> Result<(), Failure> {
-    let (run, backend) = (&cluster.run, &cluster.backend);
+async fn carry_out(
+    cluster: &Cluster,
+    fault: &Fault,
+    insistence: Insistence,
+) -> Result<(), Failure> {
+    let Cluster { run, backend, .. } = cluster;
     let all: Vec<_> = run.servers().into_iter().collect();
-    let servers = if matches!(fault, Fault::CutPower(None)) {
+    let targets = if matches!(fault, Fault::CutPower(None)) {
         all.clone()
     } else {
         fault.servers()
     };
-    let struck = if matches!(fault, Fault::Isolate(_)) {
+    // The links of an isolated server are cut at both ends, so any server may count that.
+    let counting = if matches!(fault, Fault::Isolate(_)) {
         &all
     } else {
-        &servers
+        &targets
     };
-    let (fatal, counters) = (fatal_counter(fault), counters(fault));
-    if fatal.is_some() || !counters.is_empty() {
-        for server in struck {
+
+    // Only what fires from now on counts for this fault, so bring the counts up to date first.
+    let evidence = Evidence::of(fault);
+    if evidence != Evidence::None {
+        for server in counting {
             backend.read_metrics(*server).await;
         }
     }
-    let (before, text) = (run.fault_counts().clone(), fault.to_string());
-    for counter in counters.iter().map(|counter| counter.name()).chain(fatal) {
-        if is_required || fatal.is_some() {
-            run.fault_counts().expect(&text, struck.clone(), counter);
-        } else {
-            run.fault_counts().expect_kind(counter, struck);
+    let counts_before = run.fault_counts().clone();
+    expect_to_fire(cluster, fault, counting, insistence);
+
+    let mut crashed = Vec::new();
+    if matches!(fault, Fault::Kill(_) | Fault::CutPower(_)) {
+        crashed.extend(targets.iter().filter(|server| backend.is_up(**server)));
+    }
+
+    let at_us = run.now();
+    let mut details = None;
+    for injection in fault.injections(&all) {
+        match backend.inject(injection).await {
+            Ok(more) => details = details.or(more),
+            Err(failure) => {
+                // Stop expecting the fault to fire. No counts are lost: servers report them again.
+                *run.fault_counts() = counts_before;
+                return Err(failure);
+            }
         }
     }
-    let is_crash = matches!(fault, Fault::Kill(_) | Fault::CutPower(_));
-    let crashed: Vec<_> = servers
-        .iter()
-        .filter(|server| is_crash && backend.is_up(**server))
-        .collect();
-    let (at_us, mut details) = (run.now(), None);
-    for injection in fault.injections(&all) {
-        // If the injection fails, stop expecting the fault to fire. Servers report their counts again.
-        let injected = backend.inject(injection).await;
-        details = details.or(injected.inspect_err(|_| *run.fault_counts() = before.clone())?);
+    if let Evidence::CountedByRun(counter) = evidence {
+        for server in &targets {
+            run.fault_counts().count(*server, counter);
+        }
     }
-    for (counter, server) in fatal
-        .into_iter()
-        .flat_map(|counter| servers.iter().map(move |server| (counter, server)))
-    {
-        run.fault_counts().count(*server, counter);
-    }
-    let change = Change::injected(at_us, fault.clone(), details);
-    for server in &crashed {
-        run.add(Fact::Change(Change {
-            server: Some(**server),
-            crashed: backend.incarnation(**server),
-            ..change.clone()
-        }));
-    }
-    if crashed.is_empty() {
-        run.add(Fact::Change(change));
-    }
+
+    record(
+        cluster,
+        Change::injected(at_us, fault.clone(), details),
+        &crashed,
+    );
     Ok(())
 }
 
-/// Returns the counter that the run increases itself for a fault: the affected servers are down, and cannot count.
-fn fatal_counter(fault: &Fault) -> Option<&'static str> {
-    match fault {
-        Fault::Kill(_) => Some("kill"),
-        Fault::CutPower(_) => Some("power_cut"),
-        Fault::Data(_, DataFault::Rot(_)) => Some("disk_rot"),
-        Fault::Data(_, DataFault::Wipe | DataFault::Restore) => Some("disk_replaced"),
-        _ => None,
+/// Declares the counters that a fault must increase, on at least one of `servers`.
+fn expect_to_fire(cluster: &Cluster, fault: &Fault, servers: &[NodeId], insistence: Insistence) {
+    let text = fault.to_string();
+    let mut counts = cluster.run.fault_counts();
+    match Evidence::of(fault) {
+        Evidence::None => {}
+        Evidence::CountedByRun(counter) => counts.expect(&text, servers.to_vec(), counter),
+        Evidence::CountedByServers(counters) => {
+            for counter in counters {
+                match insistence {
+                    Insistence::Required => counts.expect(&text, servers.to_vec(), counter.name()),
+                    Insistence::BestEffort => counts.expect_kind(counter.name(), servers),
+                }
+            }
+        }
     }
 }
 
-/// Returns the counters of the servers that must increase after a fault.
-fn counters(fault: &Fault) -> Vec<Counter> {
-    match fault {
-        Fault::Pause { .. } => vec![Counter::Pause],
-        Fault::Partition { .. } | Fault::Isolate(_) => vec![Counter::LinkCut],
-        Fault::Link { fault, .. } => {
-            let counters = [
-                (fault.drop > 0.0).then_some(Counter::LinkDrop),
-                (fault.duplicate > 0.0).then_some(Counter::LinkDuplicate),
-                (fault.delay_ms + fault.jitter_ms > 0.0).then_some(Counter::LinkDelay),
-            ];
-            counters.into_iter().flatten().collect()
+/// Records a change. A crash is recorded once for each server that it has ended, with the incarnation that it lost.
+fn record(cluster: &Cluster, change: Change, crashed: &[NodeId]) {
+    if crashed.is_empty() {
+        return cluster.run.add(Fact::Change(change));
+    }
+    for server in crashed {
+        cluster.run.add(Fact::Change(Change {
+            server: Some(*server),
+            crashed: cluster.backend.incarnation(*server),
+            ..change.clone()
+        }));
+    }
+}
+
+/// The counters that show that a fault has taken effect.
+#[derive(PartialEq)]
+enum Evidence {
+    /// There are none.
+    None,
+    /// The run increases the counter with this name itself: the affected servers are down, and cannot count.
+    CountedByRun(&'static str),
+    /// The servers must increase each of these counters.
+    CountedByServers(Vec<Counter>),
+}
+
+impl Evidence {
+    fn of(fault: &Fault) -> Evidence {
+        let by_servers = |counter| Evidence::CountedByServers(vec![counter]);
+        match fault {
+            Fault::Kill(_) => Evidence::CountedByRun("kill"),
+            Fault::CutPower(_) => Evidence::CountedByRun("power_cut"),
+            Fault::Data(_, DataFault::Rot(_)) => Evidence::CountedByRun("disk_rot"),
+            Fault::Data(_, DataFault::Wipe | DataFault::Restore) => {
+                Evidence::CountedByRun("disk_replaced")
+            }
+
+            Fault::Pause { .. } => by_servers(Counter::Pause),
+            Fault::Partition { .. } | Fault::Isolate(_) => by_servers(Counter::LinkCut),
+            Fault::Link { fault, .. } => Evidence::of_link(fault),
+            Fault::Disk { fault, .. } if fault.stall => by_servers(Counter::DiskStall),
+            Fault::Disk { .. } => by_servers(Counter::DiskSlow),
+            // Setting a clock right again is not a fault.
+            Fault::Skew { percent, .. } if (percent - 100.0).abs() > f64::EPSILON => {
+                by_servers(Counter::ClockRate)
+            }
+            Fault::Jump { .. } => by_servers(Counter::ClockJump),
+
+            Fault::Data(_, DataFault::Copy)
+            | Fault::Stop(_)
+            | Fault::Start(_)
+            | Fault::FailWrite(_)
+            | Fault::Skew { .. }
+            | Fault::MoveLog { .. }
+            | Fault::EditCluster { .. }
+            | Fault::Deliver { .. }
+            | Fault::Drop { .. }
+            | Fault::Timeout(_)
+            | Fault::Propose(_)
+            | Fault::Heal => Evidence::None,
         }
-        Fault::Disk {
-            fault: DiskFault { stall: true, .. },
-            ..
-        } => vec![Counter::DiskStall],
-        Fault::Disk { .. } => vec![Counter::DiskSlow],
-        // A clock that is set right again is no fault.
-        Fault::Skew { percent, .. } if (percent - 100.0).abs() > f64::EPSILON => {
-            vec![Counter::ClockRate]
+    }
+
+    fn of_link(fault: &LinkFault) -> Evidence {
+        let mut counters = Vec::new();
+        if fault.drop > 0.0 {
+            counters.push(Counter::LinkDrop);
         }
-        Fault::Jump { .. } => vec![Counter::ClockJump],
-        _ => Vec::new(),
+        if fault.duplicate > 0.0 {
+            counters.push(Counter::LinkDuplicate);
+        }
+        if fault.delay_ms + fault.jitter_ms > 0.0 {
+            counters.push(Counter::LinkDelay);
+        }
+
+        if counters.is_empty() {
+            Evidence::None
+        } else {
+            Evidence::CountedByServers(counters)
+        }
     }
 }

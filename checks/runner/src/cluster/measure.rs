@@ -14,7 +14,7 @@ use raftlab_units::{Failure, exit, micros};
 use super::Cluster;
 use crate::backend::Work;
 use crate::record::Fact;
-use crate::record::measured::{Costs, Sample};
+use crate::record::measured::{Costs, Row, Sample};
 
 /// Start of the keys that measurements use.
 pub const KEY_PREFIX: &str = "measure/";
@@ -39,7 +39,8 @@ const POLL: Duration = Duration::from_millis(1);
 ///
 /// If other clients are working, or no read succeeded.
 pub async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure> {
-    let (Cluster { run, backend, .. }, load) = (cluster, &measure.load);
+    let Cluster { run, backend, .. } = cluster;
+    let load = &measure.load;
     if run.has_load() {
         return Err(Failure::data(
             "other clients are working, and would falsify the result: `stop-load` first",
@@ -49,33 +50,25 @@ pub async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure
         run.add(Fact::Note(format!("skipped: {why}")));
         return Ok(());
     }
-    // Reading a missing key takes less time, so new keys are written first.
-    if !run
-        .record()
-        .measured
-        .rows
-        .iter()
-        .any(|row| row.load.keys >= load.keys)
-    {
-        window(
-            cluster,
-            &Load {
-                reads: (0, 1),
-                ..load.clone()
-            },
-            || None,
-        )
-        .await?;
-    }
+    write_missing_keys(cluster, load).await?;
+
+    // Count the leader's work in an idle window, and then under the load.
     let leader = cluster.look().await.leader();
-    let work = || backend.work(leader.filter(|_| load.reads.1 == 0)?);
-    let before = work();
-    if before.is_some() {
+    let (_, writes) = load.reads;
+    let leader_work = || match leader {
+        Some(leader) if writes == 0 => backend.work(leader),
+        _ => None,
+    };
+    let before_idle = leader_work();
+    if before_idle.is_some() {
         backend.sleep(load.duration.unwrap_or_default()).await;
     }
-    let idle = since(before, work());
-    let (report, busy) = window(cluster, load, work).await?;
-    let (view, reads, failed) = (cluster.look().await, report.reads.count(), report.failed());
+    let idle = work_between(before_idle, leader_work());
+    let (report, busy) = window(cluster, load, leader_work).await?;
+
+    let view = cluster.look().await;
+    let reads = report.reads.count();
+    let failed = report.failed();
     if reads == 0 {
         let message = format!(
             "nothing was measured: no read succeeded in this window, and {failed} operations failed"
@@ -85,28 +78,49 @@ pub async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure
             message,
         });
     }
-    let followers = view
-        .of_leader()
-        .map_or(0, |leader| leader.members.members.len() as u64 - 1);
-    let per_read = |busy, idle| (float(busy) - float(idle)) / float(reads);
-    // If the leader changed, its work is not comparable.
-    let costs = busy
-        .zip(idle)
-        .filter(|_| view.leader() == leader)
-        .map(|(busy, idle)| Costs {
-            rounds_per_read: per_read(busy.appends, idle.appends) / float(followers.max(1)),
-            fsyncs_per_read: per_read(busy.syncs, idle.syncs),
-        });
+
+    let status = view.of_leader();
+    let followers = status.map_or(0, |leader| leader.members.members.len() as u64 - 1);
+    // If the leader has changed, its work is not comparable.
+    let costs = match (busy, idle) {
+        (Some(busy), Some(idle)) if view.leader() == leader => {
+            Some(costs(busy, idle, reads, followers))
+        }
+        _ => None,
+    };
     let sample = Sample {
         operations_per_second: report.per_second(),
         read_p50_ms: report.reads.percentile_ms(50.0),
         read_p99_ms: report.reads.percentile_ms(99.0),
-        fsync_p50_ms: float(view.of_leader().map_or(0, |leader| leader.fsync_p50_us)) / 1000.0,
+        fsync_p50_ms: float(status.map_or(0, |leader| leader.fsync_p50_us)) / 1000.0,
         costs,
         failed,
     };
     run.add(Fact::Measured(measure.clone(), sample));
     Ok(())
+}
+
+/// Writes the keys of a load, unless an earlier measurement has. A read of a missing key would take less time.
+async fn write_missing_keys(cluster: &Cluster, load: &Load) -> Result<(), Failure> {
+    let covers_keys = |row: &Row| row.load.keys >= load.keys;
+    let has_keys = cluster.run.record().measured.rows.iter().any(covers_keys);
+    if !has_keys {
+        let only_writes = Load {
+            reads: (0, 1),
+            ..load.clone()
+        };
+        window(cluster, &only_writes, || None).await?;
+    }
+    Ok(())
+}
+
+/// Returns the cost of one read, from the leader's work in a window with `reads` reads and in an idle one.
+fn costs(busy: Work, idle: Work, reads: u64, followers: u64) -> Costs {
+    let per_read = |busy, idle| (float(busy) - float(idle)) / float(reads);
+    Costs {
+        rounds_per_read: per_read(busy.appends, idle.appends) / float(followers.max(1)),
+        fsyncs_per_read: per_read(busy.syncs, idle.syncs),
+    }
 }
 
 /// Runs a load to its end. Returns its results after the warm-up, and how much `work` grew in that time.
@@ -115,29 +129,33 @@ async fn window(
     load: &Load,
     work: impl Fn() -> Option<Work>,
 ) -> Result<(Report, Option<Work>), Failure> {
-    let (Cluster { run, backend, .. }, duration) = (cluster, load.duration.unwrap_or_default());
+    let Cluster { run, backend, .. } = cluster;
+    let duration = load.duration.unwrap_or_default();
     let warm_up = duration / WARM_UP_PARTS;
+
     run.swap_window(Some(Report::new(run.now() + micros(warm_up))));
     let load = Load {
         duration: Some(warm_up + duration),
         ..load.clone()
     };
-    crate::play::act::start_load(cluster, &load, Box::new(|_| {}))
-        .inspect_err(|_| _ = run.swap_window(None))?;
+    if let Err(failure) = crate::play::act::start_load(cluster, &load, Box::new(|_| {})) {
+        run.swap_window(None);
+        return Err(failure);
+    }
+
     backend.sleep(warm_up).await;
-    let before = work();
+    let work_before = work();
     backend.sleep(duration).await;
     while run.has_load() {
         backend.sleep(POLL).await;
     }
-    Ok((
-        run.swap_window(None).unwrap_or_else(|| Report::new(0)),
-        since(before, work()),
-    ))
+
+    let report = run.swap_window(None).unwrap_or_else(|| Report::new(0));
+    Ok((report, work_between(work_before, work())))
 }
 
 /// Returns the work between two counts. `None` if one is missing, or the server restarted between them.
-fn since(before: Option<Work>, after: Option<Work>) -> Option<Work> {
+fn work_between(before: Option<Work>, after: Option<Work>) -> Option<Work> {
     let (before, after) = before.zip(after)?;
     Some(Work {
         appends: after.appends.checked_sub(before.appends)?,

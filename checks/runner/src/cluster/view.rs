@@ -17,56 +17,60 @@ impl View {
     /// Returns the leader with the highest term, if a majority of its voters follow it.
     pub fn leader(&self) -> Option<NodeId> {
         let leader = self.highest()?;
-        let follows = |status: &&StatusDocument| {
-            status.term == leader.term && status.leader.as_deref() == Some(leader.server.as_str())
+        let is_supporter = |status: &&StatusDocument| {
+            is_voter(leader, &status.server)
+                && status.term == leader.term
+                && status.leader.as_ref() == Some(&leader.server)
         };
-        let behind = self
-            .statuses()
-            .filter(|status| is_voter(leader, &status.server))
-            .filter(follows)
-            .count();
-        let name = server_name(&leader.server).ok()?;
-        (behind >= leader.members.quorum).then_some(name)
+        if self.statuses().filter(is_supporter).count() < leader.members.quorum {
+            return None;
+        }
+        server_name(&leader.server).ok()
     }
 
-    /// Returns the status of the leader, if it heard from a majority of its voters during the last `moments`. An
+    /// Returns the status of the leader, if it heard from a majority of its voters during the last `period`. An
     /// isolated leader did not, although its followers believe in it until their election timeout.
-    pub fn leader_heard_within(&self, moments: Duration) -> Option<&StatusDocument> {
+    pub fn leader_heard_within(&self, period: Duration) -> Option<&StatusDocument> {
         let leader = self.of_leader()?;
-        hears_majority(leader, moments).then_some(leader)
+        hears_majority(leader, period).then_some(leader)
     }
 
     /// Returns how many servers are leaders and heard from a majority of the voters that they know during the last
-    /// `moments`.
-    pub fn leaders_heard_within(&self, moments: Duration) -> usize {
+    /// `period`.
+    pub fn leaders_heard_within(&self, period: Duration) -> usize {
         self.statuses()
-            .filter(|status| status.role == Role::Leader && hears_majority(status, moments))
+            .filter(|status| status.role == Role::Leader && hears_majority(status, period))
             .count()
     }
 
     /// Returns whether a running server has a majority behind it, or may have one because some servers do not answer.
     pub fn may_have_leader(&self) -> bool {
-        self.0.iter().any(|(name, claim)| {
-            // A silent server may be the leader. The others know the voters, too.
-            let Some(known) = claim.as_ref().or(self.statuses().next()) else {
-                return true;
-            };
-            let may_follow = |status: &StatusDocument| {
-                status.leader == Some(name.to_string())
-                    && claim.as_ref().is_none_or(|claim| claim.term == status.term)
-            };
-            let voters = self
-                .0
-                .iter()
-                .filter(|(voter, _)| is_voter(known, &voter.to_string()));
-            let behind = voters
-                .filter(|(_, status)| status.as_ref().is_none_or(may_follow))
-                .count();
-            claim
-                .as_ref()
-                .is_none_or(|claim| claim.role == Role::Leader)
-                && behind >= known.members.quorum
-        })
+        self.0
+            .iter()
+            .any(|(name, status)| self.may_lead(*name, status.as_ref()))
+    }
+
+    /// Returns whether one server may have a majority behind it. A silent server may be the leader, or may follow it.
+    fn may_lead(&self, name: NodeId, claim: Option<&StatusDocument>) -> bool {
+        if claim.is_some_and(|claim| claim.role != Role::Leader) {
+            return false;
+        }
+        // If the server is silent, any other one can tell who the voters are.
+        let Some(informant) = claim.or(self.statuses().next()) else {
+            return true;
+        };
+
+        let follows = |status: &StatusDocument| {
+            let is_same_term = claim.is_none_or(|claim| claim.term == status.term);
+            is_same_term && status.leader == Some(name.to_string())
+        };
+        let mut supporters = 0;
+        for (server, status) in &self.0 {
+            if is_voter(informant, &server.to_string()) && status.as_ref().is_none_or(follows) {
+                supporters += 1;
+            }
+        }
+        supporters >= informant.members.quorum
     }
 
     /// Returns the status of the server with the highest term among those that call themselves leaders.
@@ -87,15 +91,12 @@ impl View {
     }
 }
 
-fn hears_majority(leader: &StatusDocument, moments: Duration) -> bool {
+fn hears_majority(leader: &StatusDocument, period: Duration) -> bool {
+    let is_recent = |ms_ago| Duration::from_millis(ms_ago) < period;
     let heard = leader
         .peers
         .iter()
-        .filter(|peer| is_voter(leader, &peer.server))
-        .filter(|peer| {
-            peer.heard_ms_ago
-                .is_some_and(|ago| Duration::from_millis(ago) < moments)
-        });
+        .filter(|peer| is_voter(leader, &peer.server) && peer.heard_ms_ago.is_some_and(is_recent));
     let itself = usize::from(is_voter(leader, &leader.server));
     heard.count() + itself >= leader.members.quorum
 }

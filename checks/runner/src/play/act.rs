@@ -7,7 +7,8 @@ use raftlab_units::Failure;
 
 use super::{members, procedures};
 use crate::backend::{Answer, Request};
-use crate::cluster::{Cluster, ELECTED_WITHIN, faults};
+use crate::cluster::faults::{self, Insistence};
+use crate::cluster::{Cluster, ELECTED_WITHIN};
 use crate::record::{ChangeKind, Fact};
 use crate::recording::LoadListener;
 
@@ -23,10 +24,11 @@ pub async fn carry_out(cluster: &Cluster, command: &Command) -> Result<(), Failu
     if cluster.run.is_ending() {
         return Err(Failure::data("the run is ending"));
     }
+
     match command {
-        Command::Fault(fault) => faults::inject(cluster, fault, true).await?,
+        Command::Fault(fault) => faults::inject(cluster, fault, Insistence::Required).await?,
         Command::Try(fault) => {
-            if let Err(failure) = faults::inject(cluster, fault, false).await {
+            if let Err(failure) = faults::inject(cluster, fault, Insistence::BestEffort).await {
                 cluster.run.add(Fact::Note(format!("skipped: {failure}")));
             }
         }
@@ -117,9 +119,11 @@ async fn restart(cluster: &Cluster, flags: &[String]) -> Result<(), Failure> {
         return Err(Failure::data("no server is running: `start all` first"));
     }
     cluster.change_flags(flags)?;
+
     for server in &running {
         cluster.stop(*server).await?;
     }
+
     for server in &running {
         let at_us = cluster.run.now();
         cluster.begin(*server)?;
@@ -130,5 +134,6 @@ async fn restart(cluster: &Cluster, flags: &[String]) -> Result<(), Failure> {
     for server in &running {
         cluster.await_start(*server).await?;
     }
-    cluster.await_leader(ELECTED_WITHIN).await.map(drop)
+    cluster.await_leader(ELECTED_WITHIN).await?;
+    Ok(())
 }

@@ -10,302 +10,372 @@ use raftlab_node::role::Role;
 use raftlab_scenario::{Expect, Expected, ExpectedOutcome};
 
 use super::members::{standing, voters_of};
-use crate::backend::LogRepair;
+use crate::backend::{LogRepair, Monitor};
 use crate::cluster::view::View;
 use crate::cluster::{Cluster, LOOKS_EVERY};
 use crate::record::Checked;
+use crate::recording::Recording;
 
 /// Time that servers have to answer, even if the deadline is near.
 const ANSWERS_WITHIN: Duration = Duration::from_millis(100);
 
-/// The state of the cluster when the waiting began, and what was seen since. Times are microseconds.
-struct Before {
-    began: u64,
+/// The state of the cluster when the waiting began, and what was seen since.
+struct Watch {
+    /// Time at which the waiting began.
+    began_us: u64,
+    /// Highest commitIndex of all servers at that time.
+    first_commit: u64,
+    /// Number of successful operations at that time.
+    first_done: u64,
+    /// Number of messages that each server had sent at that time.
+    first_sent: BTreeMap<String, u64>,
+    /// Leader at that time.
+    first_leader: Option<Leader>,
+
     /// Time at which the servers were last asked for their status.
-    looked: u64,
-    /// Highest commitIndex of all servers.
-    commit: u64,
-    /// Number of successful operations.
+    looked_us: u64,
+    /// Number of successful operations at the last look.
     done: u64,
-    /// Number of successful operations at the last look, and the time of the look at which it last grew.
-    progress: (u64, u64),
-    /// Number of messages that each server had sent.
-    sent: BTreeMap<String, u64>,
+    /// Time of the look at which that number last grew.
+    progress_us: u64,
     /// Last index of each snapshot that a server was seen with, or 0 for none.
     snapshots: BTreeMap<String, BTreeSet<u64>>,
-    /// Leader and its term.
-    leads: Option<(String, u64)>,
-    /// Name and term of the latest leader that was seen.
-    latest: Option<(String, u64)>,
+    /// Leader with the highest term that was seen.
+    latest_leader: Option<Leader>,
     /// Number of times that another server became the latest leader.
-    changes: u64,
-    /// Term and number of voters of the leader, and its last index when it was first seen with them.
-    appended: Option<((u64, u64), u64)>,
+    leader_changes: u64,
+    /// Configuration that the leader was last seen with.
+    configuration: Option<SeenConfiguration>,
     /// Time since which two servers have called themselves leaders.
-    rivals_since: Option<u64>,
+    rivals_since_us: Option<u64>,
 }
 
-impl Before {
-    fn see(&mut self, view: &View, now: u64) {
-        let is_newer = |leader: &&StatusDocument| {
-            self.latest
-                .as_ref()
-                .is_none_or(|(_, term)| leader.term > *term)
-        };
-        if let Some(leader) = view.highest().filter(is_newer) {
-            let previous = self.latest.replace((leader.server.clone(), leader.term));
-            self.changes += u64::from(previous.is_some_and(|(server, _)| server != leader.server));
+/// A leader and its term.
+#[derive(PartialEq, Eq)]
+struct Leader {
+    server: String,
+    term: u64,
+}
+
+/// The configuration of a leader.
+struct SeenConfiguration {
+    term: u64,
+    voters: u64,
+    /// Last index of the leader when it was first seen with this term and this number of voters.
+    last_index: u64,
+}
+
+impl Leader {
+    fn of(status: &StatusDocument) -> Leader {
+        Leader {
+            server: status.server.clone(),
+            term: status.term,
+        }
+    }
+}
+
+impl Watch {
+    fn new(run: &Recording, view: &View, began_us: u64) -> Watch {
+        let sent = view
+            .statuses()
+            .map(|status| (status.server.clone(), status.sent));
+        Watch {
+            began_us,
+            first_commit: highest_commit(view),
+            first_done: run.done(),
+            first_sent: sent.collect(),
+            first_leader: view.of_leader().map(Leader::of),
+
+            looked_us: began_us,
+            done: run.done(),
+            progress_us: began_us,
+            snapshots: BTreeMap::new(),
+            latest_leader: None,
+            leader_changes: 0,
+            configuration: None,
+            rivals_since_us: None,
+        }
+    }
+
+    /// Takes note of a look at the cluster.
+    fn see(&mut self, run: &Recording, view: &View) {
+        let now_us = run.now();
+        if let Some(leader) = view.highest() {
+            self.see_leader(Leader::of(leader));
         }
         if let Some(leader) = view.of_leader() {
-            let state = (leader.term, voters_of(leader));
-            self.appended = self
-                .appended
-                .filter(|(seen, _)| *seen == state)
-                .or(Some((state, leader.last)));
+            self.see_configuration(leader);
         }
         for status in view.statuses() {
-            self.snapshots
-                .entry(status.server.clone())
-                .or_default()
-                .insert(status.base);
+            let snapshots = self.snapshots.entry(status.server.clone()).or_default();
+            snapshots.insert(status.base);
         }
-        let are_rivals = view
-            .statuses()
-            .filter(|status| status.role == Role::Leader)
-            .count()
-            > 1;
-        self.rivals_since = are_rivals.then(|| self.rivals_since.unwrap_or(now));
+
+        let leaders = view.statuses().filter(|status| status.role == Role::Leader);
+        if leaders.count() > 1 {
+            self.rivals_since_us.get_or_insert(now_us);
+        } else {
+            self.rivals_since_us = None;
+        }
+
+        if run.done() > self.done {
+            self.done = run.done();
+            self.progress_us = run.now();
+        }
+    }
+
+    fn see_leader(&mut self, leader: Leader) {
+        if let Some(latest) = &self.latest_leader {
+            if leader.term <= latest.term {
+                return;
+            }
+            if leader.server != latest.server {
+                self.leader_changes += 1;
+            }
+        }
+        self.latest_leader = Some(leader);
+    }
+
+    fn see_configuration(&mut self, leader: &StatusDocument) {
+        let voters = voters_of(leader);
+        let is_same = |seen: &SeenConfiguration| seen.term == leader.term && seen.voters == voters;
+        if !self.configuration.as_ref().is_some_and(is_same) {
+            self.configuration = Some(SeenConfiguration {
+                term: leader.term,
+                voters,
+                last_index: leader.last,
+            });
+        }
     }
 
     /// Returns the time from a moment until the servers were last asked.
     fn until_looked(&self, at_us: u64) -> Duration {
-        Duration::from_micros(self.looked.saturating_sub(at_us))
+        Duration::from_micros(self.looked_us.saturating_sub(at_us))
     }
 
     /// Returns an index that covers the leader's configuration, and everything that was committed when the waiting began.
     /// commitIndex alone does not: a server forgets it when it restarts.
-    fn index(&self) -> u64 {
-        self.appended.map_or(0, |(_, last)| last).max(self.commit)
+    fn required_index(&self) -> u64 {
+        let configuration = self.configuration.as_ref();
+        configuration
+            .map_or(0, |seen| seen.last_index)
+            .max(self.first_commit)
+    }
+
+    /// Returns whether the server that led when the waiting began still leads, in the same term.
+    fn has_first_leader(&self, view: &View) -> bool {
+        view.of_leader().map(Leader::of) == self.first_leader
     }
 }
 
 /// Waits until an expectation is true, or until its timeout.
 pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
-    let began = cluster.run.now();
+    let Cluster { run, backend, .. } = cluster;
+    let began_us = run.now();
     let mut view = cluster.look().await;
-    let commit = view
-        .statuses()
-        .map(|status| status.commit)
-        .max()
-        .unwrap_or(0);
-    let leads = view
-        .of_leader()
-        .map(|leader| (leader.server.clone(), leader.term));
-    let mut before = Before {
-        began,
-        looked: began,
-        commit,
-        done: cluster.run.done(),
-        progress: (cluster.run.done(), began),
-        sent: view
-            .statuses()
-            .map(|status| (status.server.clone(), status.sent))
-            .collect(),
-        snapshots: BTreeMap::new(),
-        leads,
-        latest: None,
-        changes: 0,
-        appended: None,
-        rivals_since: None,
+    let mut watch = Watch::new(run, &view, began_us);
+
+    // A lasting condition, such as `same leader`, must be true all the time. Any other must be true only once.
+    let is_lasting = expect.what.is_lasting();
+    let (holds, waited) = loop {
+        watch.see(run, &view);
+        let holds = is_true(cluster, &view, &expect.what, &watch).await;
+        let waited = run.since(began_us);
+        let is_decided = if is_lasting { !holds } else { holds };
+        if is_decided || waited >= expect.within {
+            break (holds, waited);
+        }
+
+        let remaining = expect.within.saturating_sub(waited);
+        backend
+            .sleep(poll_interval(&expect.what).min(remaining))
+            .await;
+        watch.looked_us = run.now();
+
+        // If polling the servers timed out early, no leader would be seen, and `same leader` would wrongly fail.
+        let timeout = if is_lasting {
+            expect.within
+        } else {
+            expect.within.saturating_sub(run.since(began_us))
+        };
+        view = cluster.look_within(timeout.max(ANSWERS_WITHIN)).await;
     };
-    // A change of leader leaves a higher term behind, so `same leader` can poll less often.
-    let leaves_trace = expect.what.is_lasting()
+
+    let details = details(cluster, &view, &expect.what, holds);
+    let differs = if holds {
+        None
+    } else {
+        explain(cluster, expect, &mut watch).await
+    };
+    Checked {
+        expect: expect.clone(),
+        holds,
+        after_ms: u64::try_from(waited.as_millis()).unwrap_or(u64::MAX),
+        differs,
+        details,
+    }
+}
+
+/// Returns the time between two looks at the cluster. It can be longer if a violation of the condition leaves a trace,
+/// as a change of leader leaves a higher term.
+fn poll_interval(what: &Expected) -> Duration {
+    let leaves_trace = what.is_lasting()
         && !matches!(
-            expect.what,
+            what,
             Expected::RequestsSucceedEvery(_) | Expected::FewSnapshots(..)
         );
-    let interval = if leaves_trace {
+    if leaves_trace {
         10 * LOOKS_EVERY
     } else {
         LOOKS_EVERY
-    };
-    loop {
-        before.see(&view, cluster.run.now());
-        if cluster.run.done() > before.progress.0 {
-            before.progress = (cluster.run.done(), cluster.run.now());
-        }
-        let holds = is_true(cluster, &view, &expect.what, &before).await;
-        let waited = cluster.run.since(began);
-        let is_over = waited >= expect.within;
-        // `same leader` must be true all the time; everything else only once.
-        let is_decided = if expect.what.is_lasting() {
-            !holds
-        } else {
-            holds
-        };
-        if is_decided || is_over {
-            let details = match &expect.what {
-                Expected::MembersIdle if !holds => unfinished_work(cluster, &view),
-                _ if !holds => cluster
-                    .run
-                    .servers()
-                    .into_iter()
-                    .map(|server| describe(server, &view))
-                    .collect(),
-                Expected::Outcome { name, .. } => cluster
-                    .run
-                    .answer(name)
-                    .and_then(|(_, why)| why)
-                    .into_iter()
-                    .collect(),
-                _ => Vec::new(),
-            };
-            let after_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
-            let differs = if holds {
-                None
-            } else {
-                explain(cluster, expect, &mut before).await
-            };
-            return Checked {
-                expect: expect.clone(),
-                holds,
-                after_ms,
-                differs,
-                details,
-            };
-        }
-        cluster
-            .backend
-            .sleep(interval.min(expect.within.saturating_sub(waited)))
-            .await;
-        before.looked = cluster.run.now();
-        // If polling the servers times out early, no leader is seen, and `same leader` would wrongly fail.
-        let waited = if expect.what.is_lasting() {
-            Duration::ZERO
-        } else {
-            cluster.run.since(began)
-        };
-        view = cluster
-            .look_within(expect.within.saturating_sub(waited).max(ANSWERS_WITHIN))
-            .await;
     }
 }
 
-/// Returns why the system did not meet an expectation in time, if that is no failure.
-async fn explain(cluster: &Cluster, expect: &Expect, before: &mut Before) -> Option<String> {
+/// Returns the [details](Checked::details) of a condition that was decided.
+fn details(cluster: &Cluster, view: &View, what: &Expected, holds: bool) -> Vec<String> {
+    match (what, holds) {
+        (Expected::MembersIdle, false) => unfinished_work(&*cluster.backend, view),
+        (_, false) => {
+            let servers = cluster.run.servers().into_iter();
+            servers.map(|server| describe(server, view)).collect()
+        }
+        (Expected::Outcome { name, .. }, true) => {
+            let reason = cluster.run.answer(name).and_then(|(_, reason)| reason);
+            reason.into_iter().collect()
+        }
+        (_, true) => Vec::new(),
+    }
+}
+
+/// Returns why the system did not meet an expectation in time, if that is not a failure.
+async fn explain(cluster: &Cluster, expect: &Expect, watch: &mut Watch) -> Option<String> {
     let Some(why) = cluster.backend.explain_delay(&expect.what) else {
         return cluster.backend.explain(&expect.what);
     };
-    let began = before.began;
-    while !is_true(cluster, &cluster.look().await, &expect.what, before).await {
-        if cluster.run.since(began) >= 2 * expect.within {
+
+    // The system is known to be slower, so it gets twice the time.
+    while !is_true(cluster, &cluster.look().await, &expect.what, watch).await {
+        if cluster.run.since(watch.began_us) >= 2 * expect.within {
             return None;
         }
         cluster.backend.sleep(LOOKS_EVERY).await;
-        before.looked = cluster.run.now();
+        watch.looked_us = cluster.run.now();
     }
-    let ms = cluster.run.since(began).as_millis();
+    let ms = cluster.run.since(watch.began_us).as_millis();
     Some(format!("`{}` took {ms} ms: {why}", expect.what))
 }
 
-async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Before) -> bool {
+/// Returns whether a condition is true now.
+async fn is_true(cluster: &Cluster, view: &View, what: &Expected, watch: &Watch) -> bool {
+    let Cluster { run, backend, .. } = cluster;
     // A leader that was cut off does not count: it must have heard its voters since the waiting began.
-    let leader = view.leader_heard_within(before.until_looked(before.began));
+    let leader = view.leader_heard_within(watch.until_looked(watch.began_us));
     let status_of = |server| view.0.get(server).and_then(Option::as_ref);
+
     match what {
+        // Leaders.
         Expected::Leader(None) => leader.is_some(),
         Expected::Leader(Some(server)) => {
             leader.is_some_and(|leader| leader.server == server.to_string())
         }
         Expected::NoLeader => !view.may_have_leader(),
-        Expected::AllCaughtUp | Expected::MembersCaughtUp => leader.is_some_and(|leader| {
-            let counts = |server: &NodeId| {
-                *what == Expected::AllCaughtUp || standing(leader, &server.to_string()).is_some()
-            };
-            let mut statuses = view.0.iter().filter(|(server, _)| counts(server));
-            statuses.all(|(_, status)| {
-                status
-                    .as_ref()
-                    .is_some_and(|status| is_caught_up(status, leader, before.index()))
-            })
-        }),
-        Expected::MembersIdle => unfinished_work(cluster, view).is_empty(),
-        Expected::Voters(voters) => leader
-            .is_some_and(|leader| voters_of(leader) == *voters && leader.commit >= before.index()),
-        Expected::RequestSucceeds => {
-            // A response that was already on its way says nothing about the cluster after the fault.
-            cluster.run.done() > before.done
-                && Some(cluster.run.last_done_start_us()) >= cluster.run.last_change_us()
-        }
-        Expected::RequestsSucceedEvery(pause) => cluster.run.since(before.progress.1) <= *pause,
-        Expected::KeepsUp(server, entries) => {
-            let commit = view
-                .statuses()
-                .map(|status| status.commit)
-                .max()
-                .unwrap_or(0);
-            status_of(server).is_some_and(|status| status.applied + entries >= commit)
-        }
-        Expected::Silent(server) => status_of(server)
-            .is_some_and(|status| before.sent.get(&status.server) == Some(&status.sent)),
-        Expected::FewSnapshots(server, count) => status_of(server)
-            .and_then(|status| before.snapshots.get(&status.server))
-            // The server had the first one when the waiting began.
-            .is_some_and(|seen| seen.len() as u64 <= count + 1),
-        Expected::Down(server) => {
-            cluster.backend.incarnation(*server) > Some(0) && !cluster.backend.is_up(*server)
-        }
-        Expected::Outcome { name, outcome } => cluster
-            .run
-            .answer(name)
-            .is_some_and(|(answer, _)| is_expected(&answer, outcome)),
-        Expected::Value { key, value, at } => {
-            let servers = at.map_or_else(|| cluster.running(), |at| BTreeSet::from([at]));
-            for server in &servers {
-                if cluster.backend.read(*server, key).await.as_ref() != Some(value) {
-                    return false;
-                }
-            }
-            !servers.is_empty()
-        }
-        Expected::Truncated(server) => {
-            cluster
-                .backend
-                .has_repaired(*server, LogRepair::Truncated)
-                .await
-        }
-        Expected::Installed(server) => {
-            cluster
-                .backend
-                .has_repaired(*server, LogRepair::Installed)
-                .await
-        }
         Expected::SameLeader => {
-            let is_higher =
-                |(_, term): &(String, u64)| view.statuses().all(|status| status.term <= *term);
-            let now = view
-                .of_leader()
-                .map(|leader| (leader.server.clone(), leader.term));
-            before.leads.as_ref().is_some_and(is_higher) && now == before.leads
+            let Some(first) = &watch.first_leader else {
+                return false;
+            };
+            watch.has_first_leader(view) && view.statuses().all(|status| status.term <= first.term)
         }
         Expected::StaysLeader(server) => {
-            let now = view
-                .of_leader()
-                .map(|leader| (leader.server.clone(), leader.term));
-            view.leader() == Some(*server) && now == before.leads
+            view.leader() == Some(*server) && watch.has_first_leader(view)
         }
-        Expected::LeaderChanges(changes) => before.changes >= *changes,
+        Expected::LeaderChanges(changes) => watch.leader_changes >= *changes,
         Expected::TwoLeaders => {
-            // A deposed leader, too, heard its majority a moment ago.
-            before
-                .rivals_since
-                .is_some_and(|since| view.leaders_heard_within(before.until_looked(since)) >= 2)
+            let Some(since_us) = watch.rivals_since_us else {
+                return false;
+            };
+            // Only contact since then counts: a deposed leader, too, heard its majority a moment ago.
+            view.leaders_heard_within(watch.until_looked(since_us)) >= 2
         }
+
+        // The whole cluster.
+        Expected::AllCaughtUp | Expected::MembersCaughtUp => {
+            leader.is_some_and(|leader| are_caught_up(view, leader, what, watch.required_index()))
+        }
+        Expected::MembersIdle => unfinished_work(&**backend, view).is_empty(),
+        Expected::Voters(voters) => leader.is_some_and(|leader| {
+            voters_of(leader) == *voters && leader.commit >= watch.required_index()
+        }),
+
+        // Clients and their data.
+        Expected::RequestSucceeds => {
+            // A response that was already on its way says nothing about the cluster after the fault.
+            run.done() > watch.first_done && Some(run.last_done_start_us()) >= run.last_change_us()
+        }
+        Expected::RequestsSucceedEvery(pause) => run.since(watch.progress_us) <= *pause,
+        Expected::Outcome { name, outcome } => run
+            .answer(name)
+            .is_some_and(|(answer, _)| is_expected(&answer, outcome)),
+        Expected::Value { key, value, at } => has_value(cluster, key, value.as_deref(), *at).await,
+
+        // Single servers.
+        Expected::KeepsUp(server, entries) => {
+            status_of(server).is_some_and(|status| status.applied + entries >= highest_commit(view))
+        }
+        Expected::Silent(server) => status_of(server)
+            .is_some_and(|status| watch.first_sent.get(&status.server) == Some(&status.sent)),
+        Expected::FewSnapshots(server, count) => {
+            let seen = status_of(server).and_then(|status| watch.snapshots.get(&status.server));
+            // The server had the first one when the waiting began.
+            seen.is_some_and(|seen| seen.len() as u64 <= count + 1)
+        }
+        Expected::Down(server) => backend.incarnation(*server) > Some(0) && !backend.is_up(*server),
+        Expected::Truncated(server) => backend.has_repaired(*server, LogRepair::Truncated).await,
+        Expected::Installed(server) => backend.has_repaired(*server, LogRepair::Installed).await,
     }
 }
 
+fn highest_commit(view: &View) -> u64 {
+    let commits = view.statuses().map(|status| status.commit);
+    commits.max().unwrap_or(0)
+}
+
+/// Returns whether the running servers have caught up to `index`: all of them for `all caught up`, or else the members.
+fn are_caught_up(view: &View, leader: &StatusDocument, what: &Expected, index: u64) -> bool {
+    for (server, status) in &view.0 {
+        let is_member = standing(leader, &server.to_string()).is_some();
+        if *what == Expected::MembersCaughtUp && !is_member {
+            continue;
+        }
+        match status {
+            Some(status) if is_caught_up(status, leader, index) => {}
+            _ => return false,
+        }
+    }
+    true
+}
+
+/// Returns whether a key has this value on the server `only`, or else on all running servers.
+async fn has_value(
+    cluster: &Cluster,
+    key: &str,
+    value: Option<&str>,
+    only: Option<NodeId>,
+) -> bool {
+    let servers = match only {
+        Some(server) => BTreeSet::from([server]),
+        None => cluster.running(),
+    };
+    for server in &servers {
+        match cluster.backend.read(*server, key).await {
+            Some(found) if found.as_deref() == value => {}
+            _ => return false,
+        }
+    }
+    !servers.is_empty()
+}
+
 /// Returns a sentence for each reason why the members are not idle.
-fn unfinished_work(cluster: &Cluster, view: &View) -> Vec<String> {
+fn unfinished_work(monitor: &dyn Monitor, view: &View) -> Vec<String> {
     let Some(leader) = view.of_leader() else {
         return vec!["there is no leader".into()];
     };
@@ -320,7 +390,7 @@ fn unfinished_work(cluster: &Cluster, view: &View) -> Vec<String> {
             reasons.push(format!("{server} does not answer"));
             continue;
         };
-        for (work, amount) in cluster.backend.pending_work(*server, status) {
+        for (work, amount) in monitor.pending_work(*server, status) {
             reasons.push(format!("{server} still has {work}: {amount}"));
         }
     }
@@ -362,6 +432,7 @@ fn describe(server: NodeId, view: &View) -> String {
     let Some(status) = status else {
         return format!("{server}  does not answer");
     };
+
     let StatusDocument {
         role,
         term,
@@ -370,10 +441,8 @@ fn describe(server: NodeId, view: &View) -> String {
         last,
         ..
     } = status;
-    let (leader, voters) = (
-        status.leader.as_deref().unwrap_or("unknown"),
-        voters_of(status),
-    );
+    let leader = status.leader.as_deref().unwrap_or("unknown");
+    let voters = voters_of(status);
     format!(
         "{server}  {role} in term {term}, leader {leader}, commit {commit}, applied {applied}, last {last}, {voters} voters"
     )

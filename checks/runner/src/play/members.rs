@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use raftlab_core::NodeId;
 use raftlab_node::api::{Standing, StatusDocument};
-use raftlab_scenario::{Member, Proposal};
+use raftlab_scenario::{Member, Proposal, Target};
 use raftlab_units::{Failure, exit};
 
 use crate::backend::Request;
@@ -26,62 +26,48 @@ const LAG_MAX: u64 = 1000;
 ///
 /// If the change is not possible, or takes too long.
 pub async fn change(cluster: &Cluster, member: &Member) -> Result<(), Failure> {
+    let server_of = |target: &Target| resolve(cluster, *target, LEADS_WITHIN);
     match member {
         Member::Add(server) => add(cluster, *server).await,
         Member::Promote(server) => promote(cluster, cluster.run.server(*server)?).await,
-        Member::Demote(target) => {
-            demote(cluster, resolve(cluster, *target, LEADS_WITHIN).await?).await
-        }
-        Member::Remove(target) => {
-            remove(cluster, resolve(cluster, *target, LEADS_WITHIN).await?).await
-        }
+        Member::Demote(target) => demote(cluster, server_of(target).await?).await,
+        Member::Remove(target) => remove(cluster, server_of(target).await?).await,
         Member::Grow(voters) => grow(cluster, *voters).await,
-        Member::ProposeAdd { server, name } => {
-            // A removed server can be proposed, to show that the leader refuses it.
-            if !cluster.is_known(*server) || cluster.run.server(*server).is_ok() {
-                cluster.add(*server)?;
-            }
-            cluster
-                .backend
-                .submit(name, Request::Change(Proposal::Add(*server)))
-        }
-        Member::MoveLeader(target) => {
-            move_leader(cluster, resolve(cluster, *target, LEADS_WITHIN).await?).await
-        }
+        Member::ProposeAdd { server, name } => propose_add(cluster, *server, name),
+        Member::MoveLeader(target) => move_leader(cluster, server_of(target).await?).await,
     }
 }
 
+/// Proposes to add a server, without waiting. The outcome is recorded under `name`.
+fn propose_add(cluster: &Cluster, server: NodeId, name: &str) -> Result<(), Failure> {
+    // A removed server can be proposed, to show that the leader refuses it.
+    let was_removed = cluster.is_known(server) && cluster.run.server(server).is_err();
+    if !was_removed {
+        cluster.add(server)?;
+    }
+    let request = Request::Change(Proposal::Add(server));
+    cluster.backend.submit(name, request)
+}
+
+/// Starts a new server, adds it as a learner, and promotes it.
 async fn add(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
     cluster.add(server)?;
-    let name = server.to_string();
     let is_added_first = cluster.backend.adds_before_start();
     if !is_added_first {
         cluster.start(server, ChangeKind::Joining).await?;
     }
-    until(
-        cluster,
-        &format!("adding {server}"),
-        |leader| match standing(leader, &name) {
-            None => Next::Request(Proposal::Add(server)),
-            Some(_) => Next::Done,
-        },
-    )
-    .await?;
-    cluster
-        .run
-        .add_change(cluster.run.now(), server, ChangeKind::Learner);
+
+    let name = server.to_string();
+    let next = |leader: &StatusDocument| match standing(leader, &name) {
+        None => Next::Request(Proposal::Add(server)),
+        Some(_) => Next::Done,
+    };
+    repeat_until_done(cluster, &format!("adding {server}"), next).await?;
+    record(cluster, server, ChangeKind::Learner);
+
     if is_added_first {
         // A new etcd server exits if the member that it asks does not know it yet.
-        let began = cluster.run.now();
-        while cluster.run.since(began) < LEADS_WITHIN
-            && cluster
-                .look()
-                .await
-                .statuses()
-                .any(|status| standing(status, &name).is_none())
-        {
-            cluster.backend.sleep(LOOKS_EVERY).await;
-        }
+        await_known_by_all(cluster, &name).await;
         cluster
             .start(server, ChangeKind::Started(Vec::new()))
             .await?;
@@ -89,63 +75,61 @@ async fn add(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
     promote(cluster, server).await
 }
 
+/// Waits until a server is in the configuration of all servers that answer, but not for longer than [`LEADS_WITHIN`].
+async fn await_known_by_all(cluster: &Cluster, name: &str) {
+    let began = cluster.run.now();
+    while cluster.run.since(began) < LEADS_WITHIN {
+        let view = cluster.look().await;
+        if view
+            .statuses()
+            .all(|status| standing(status, name).is_some())
+        {
+            return;
+        }
+        cluster.backend.sleep(LOOKS_EVERY).await;
+    }
+}
+
 async fn promote(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
     let name = server.to_string();
-    let lag_max = if cluster.run.setup.system.is_some() {
-        LAG_MAX
-    } else {
-        u64::MAX
+    let is_foreign = cluster.run.setup.system.is_some();
+    let lag_max = if is_foreign { LAG_MAX } else { u64::MAX };
+
+    let next = |leader: &StatusDocument| {
+        if standing(leader, &name) == Some(Standing::Voter) {
+            Next::Done
+        } else if lag(leader, &name).is_some_and(|lag| lag <= lag_max) {
+            Next::Request(Proposal::Promote(server))
+        } else {
+            Next::Wait
+        }
     };
-    until(
-        cluster,
-        &format!("promoting {server}"),
-        |leader| match standing(leader, &name) {
-            Some(Standing::Voter) => Next::Done,
-            _ if lag(leader, &name).is_some_and(|lag| lag <= lag_max) => {
-                Next::Request(Proposal::Promote(server))
-            }
-            _ => Next::Wait,
-        },
-    )
-    .await?;
-    cluster
-        .run
-        .add_change(cluster.run.now(), server, ChangeKind::Voter);
+    repeat_until_done(cluster, &format!("promoting {server}"), next).await?;
+    record(cluster, server, ChangeKind::Voter);
     Ok(())
 }
 
 async fn demote(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
     let name = server.to_string();
-    until(
-        cluster,
-        &format!("demoting {server}"),
-        |leader| match standing(leader, &name) {
-            Some(Standing::Learner) => Next::Commit,
-            _ => Next::Request(Proposal::Demote(server)),
-        },
-    )
-    .await?;
-    cluster
-        .run
-        .add_change(cluster.run.now(), server, ChangeKind::Learner);
+    let next = |leader: &StatusDocument| match standing(leader, &name) {
+        Some(Standing::Learner) => Next::Commit,
+        _ => Next::Request(Proposal::Demote(server)),
+    };
+    repeat_until_done(cluster, &format!("demoting {server}"), next).await?;
+    record(cluster, server, ChangeKind::Learner);
     Ok(())
 }
 
 async fn remove(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
     let name = server.to_string();
-    until(
-        cluster,
-        &format!("removing {server}"),
-        |leader| match standing(leader, &name) {
-            Some(_) => Next::Request(Proposal::Remove(server)),
-            // Until then, the cluster may still need the server.
-            None => Next::Commit,
-        },
-    )
-    .await?;
-    cluster
-        .run
-        .add_change(cluster.run.now(), server, ChangeKind::Removed);
+    let next = |leader: &StatusDocument| match standing(leader, &name) {
+        Some(_) => Next::Request(Proposal::Remove(server)),
+        // Until the removal is committed, the cluster may still need the server.
+        None => Next::Commit,
+    };
+    repeat_until_done(cluster, &format!("removing {server}"), next).await?;
+    record(cluster, server, ChangeKind::Removed);
+
     if cluster.backend.is_up(server) {
         cluster.stop(server).await?;
     }
@@ -153,12 +137,18 @@ async fn remove(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Records that a server's place in the cluster has changed just now.
+fn record(cluster: &Cluster, server: NodeId, kind: ChangeKind) {
+    cluster.run.add_change(cluster.run.now(), server, kind);
+}
+
+/// Adds servers until the cluster has this many voters.
 async fn grow(cluster: &Cluster, voters: u64) -> Result<(), Failure> {
     loop {
         // An election may be in progress.
         cluster.await_leader(CHANGES_WITHIN).await?;
         match cluster.look().await.of_leader().map(voters_of) {
-            Some(now) if now >= voters => return Ok(()),
+            Some(present) if present >= voters => return Ok(()),
             Some(_) => add(cluster, cluster.run.next_name()).await?,
             None => {}
         }
@@ -168,18 +158,14 @@ async fn grow(cluster: &Cluster, voters: u64) -> Result<(), Failure> {
 async fn move_leader(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
     let name = server.to_string();
     let began = cluster.run.now();
-    until(
-        cluster,
-        &format!("moving leadership to {server}"),
-        |leader| {
-            if leader.server == name {
-                Next::Done
-            } else {
-                Next::Request(Proposal::MoveLeader(server))
-            }
-        },
-    )
-    .await?;
+    let next = |leader: &StatusDocument| {
+        if leader.server == name {
+            Next::Done
+        } else {
+            Next::Request(Proposal::MoveLeader(server))
+        }
+    };
+    repeat_until_done(cluster, &format!("moving leadership to {server}"), next).await?;
     cluster
         .run
         .add_change(began, server, ChangeKind::Transferred);
@@ -188,7 +174,9 @@ async fn move_leader(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
 
 /// The next step of a change.
 enum Next {
+    /// The leader must be asked, perhaps once more.
     Request(Proposal),
+    /// The server has yet to catch up.
     Wait,
     /// The leader shows the change, which is done once it is committed.
     Commit,
@@ -196,46 +184,48 @@ enum Next {
 }
 
 /// Repeats the next step until the leader's status shows that the change is complete.
-async fn until(
+async fn repeat_until_done(
     cluster: &Cluster,
     what: &str,
     next: impl Fn(&StatusDocument) -> Next,
 ) -> Result<(), Failure> {
     let began = cluster.run.now();
-    let mut why = "there is no leader".to_string();
-    // Whether a request has succeeded, and the term and last index of the leader when it first showed the change.
-    let (mut is_confirmed, mut shown) = (false, None);
+    let mut obstacle = "there is no leader".to_string();
+    let mut is_confirmed = false;
+    // The leader's term, and its last index when it first showed the change. That index covers the change's entry.
+    let mut shown: Option<(u64, u64)> = None;
+
     loop {
         if let Some(leader) = cluster.look().await.of_leader() {
             match next(leader) {
                 Next::Done => return Ok(()),
                 Next::Commit => {
-                    shown = shown
-                        .filter(|(term, _)| *term == leader.term)
-                        .or(Some((leader.term, leader.last)));
-                    if is_confirmed || shown.is_some_and(|(_, last)| leader.commit >= last) {
+                    let index = match shown {
+                        Some((term, index)) if term == leader.term => index,
+                        _ => leader.last,
+                    };
+                    if is_confirmed || leader.commit >= index {
                         return Ok(());
                     }
-                    why = "the change is not committed".into();
+                    shown = Some((leader.term, index));
+                    obstacle = "the change is not committed".into();
                 }
-                Next::Wait => why = "the server has not caught up".into(),
-                Next::Request(proposal) => {
-                    let changed = cluster.backend.change(proposal).await;
-                    is_confirmed |= changed.is_ok();
-                    why = changed
-                        .err()
-                        .unwrap_or_else(|| "the leader does not show the change yet".into());
-                }
+                Next::Wait => obstacle = "the server has not caught up".into(),
+                Next::Request(proposal) => match cluster.backend.change(proposal).await {
+                    Ok(()) => {
+                        is_confirmed = true;
+                        obstacle = "the leader does not show the change yet".into();
+                    }
+                    Err(reason) => obstacle = reason,
+                },
             }
         }
+
         if cluster.run.since(began) >= CHANGES_WITHIN {
-            let message = format!(
-                "{what} took more than {} s: {why}",
-                CHANGES_WITHIN.as_secs()
-            );
+            let seconds = CHANGES_WITHIN.as_secs();
             return Err(Failure {
                 exit: exit::UNREACHABLE,
-                message,
+                message: format!("{what} took more than {seconds} s: {obstacle}"),
             });
         }
         cluster.backend.sleep(LOOKS_EVERY).await;
@@ -252,6 +242,7 @@ pub(super) fn standing(leader: &StatusDocument, server: &str) -> Option<Standing
     Some(member.standing)
 }
 
+/// Returns how many entries a server lacks. `None` until it has acknowledged one.
 fn lag(leader: &StatusDocument, server: &str) -> Option<u64> {
     leader
         .peers

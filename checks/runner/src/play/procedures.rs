@@ -30,11 +30,12 @@ pub async fn carry_out(cluster: &Cluster, procedure: &Procedure) -> Result<(), F
         .ok_or_else(|| Failure::usage(only_simulated(procedure)))?;
     let founders = procedure.founders();
 
+    // A move stops the servers that move, and a new cluster stops all of the old one.
     let mut to_stop = cluster.running();
-    match procedure {
-        Procedure::Relocate(servers) => to_stop.retain(|server| servers.contains(server)),
-        _ if founders.is_some() => {}
-        _ => to_stop.clear(),
+    if let Procedure::Relocate(servers) = procedure {
+        to_stop.retain(|server| servers.contains(server));
+    } else if founders.is_none() {
+        to_stop.clear();
     }
     for server in to_stop {
         cluster.stop(server).await?;

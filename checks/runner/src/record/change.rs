@@ -76,7 +76,23 @@ impl Change {
         let server = match &fault {
             Fault::Partition { .. } | Fault::Link { .. } => None,
             Fault::EditCluster { server, .. } => Some(*server),
-            _ => fault.servers().first().copied(),
+            Fault::Kill(_)
+            | Fault::Stop(_)
+            | Fault::Start(_)
+            | Fault::CutPower(_)
+            | Fault::Pause { .. }
+            | Fault::Isolate(_)
+            | Fault::Disk { .. }
+            | Fault::FailWrite(_)
+            | Fault::Skew { .. }
+            | Fault::Jump { .. }
+            | Fault::MoveLog { .. }
+            | Fault::Data(..)
+            | Fault::Deliver { .. }
+            | Fault::Drop { .. }
+            | Fault::Timeout(_)
+            | Fault::Propose(_)
+            | Fault::Heal => fault.servers().first().copied(),
         };
         Change {
             at_us,
@@ -110,12 +126,11 @@ impl Change {
 
     /// Returns whether the fault names a server: as its target, as an end of a link, or on a side of a partition.
     pub fn names(&self, server: &str) -> bool {
-        let mut named = self
-            .fault()
-            .filter(|_| self.server.is_none())
-            .into_iter()
-            .flat_map(Fault::servers);
-        self.is_at(server) || named.any(|named| named.to_string() == server)
+        if self.server.is_some() {
+            return self.is_at(server);
+        }
+        let named = self.fault().map(Fault::servers).unwrap_or_default();
+        named.iter().any(|named| named.to_string() == server)
     }
 
     /// Returns whether a process was started.
@@ -153,7 +168,7 @@ impl Change {
         )
     }
 
-    /// Returns whether the change can harm the cluster: it is no start, repair, reconfiguration or procedure.
+    /// Returns whether the change can harm the cluster: it is not a start, repair, reconfiguration or procedure.
     pub fn is_harmful(&self) -> bool {
         !(self.is_start()
             || self.is_repair()

@@ -1,5 +1,7 @@
 //! Fault windows: when each fault was in force.
 
+use std::time::Duration;
+
 use raftlab_core::NodeId;
 use raftlab_node::chaos::{DiskFault, LinkFault};
 use raftlab_observe::Span;
@@ -49,21 +51,31 @@ impl Change {
             }
             _ => return None,
         };
+
+        // A fault with the default values sets a link, a disk or a clock right again.
         match fault {
             Fault::Kill(_) | Fault::Stop(_) | Fault::CutPower(_) => Some(FaultKind::Down),
             Fault::Pause { .. } => Some(FaultKind::Pause),
             Fault::Partition { .. } | Fault::Isolate(_) => Some(FaultKind::Link),
-            Fault::Link { fault, .. } => {
-                (*fault != LinkFault::default()).then_some(FaultKind::Link)
-            }
-            Fault::Disk { fault, .. } => {
-                (*fault != DiskFault::default()).then_some(FaultKind::Disk)
-            }
-            Fault::Skew { percent, .. } => {
-                ((percent - 100.0).abs() > f64::EPSILON).then_some(FaultKind::Clock)
+            Fault::Link { fault, .. } if *fault != LinkFault::default() => Some(FaultKind::Link),
+            Fault::Disk { fault, .. } if *fault != DiskFault::default() => Some(FaultKind::Disk),
+            Fault::Skew { percent, .. } if (percent - 100.0).abs() > f64::EPSILON => {
+                Some(FaultKind::Clock)
             }
             Fault::Jump { .. } => Some(FaultKind::Clock),
-            _ => None,
+            Fault::Start(_)
+            | Fault::Link { .. }
+            | Fault::Disk { .. }
+            | Fault::FailWrite(_)
+            | Fault::Skew { .. }
+            | Fault::MoveLog { .. }
+            | Fault::Data(..)
+            | Fault::EditCluster { .. }
+            | Fault::Deliver { .. }
+            | Fault::Drop { .. }
+            | Fault::Timeout(_)
+            | Fault::Propose(_)
+            | Fault::Heal => None,
         }
     }
 
@@ -76,25 +88,26 @@ impl Change {
 /// Returns all fault windows, ordered by start.
 pub fn fault_windows(record: &Record) -> Vec<FaultWindow> {
     let mut windows: Vec<FaultWindow> = Vec::new();
+    // Positions of the windows that a later change may end.
     let mut open: Vec<usize> = Vec::new();
+
     for (index, change) in record.changes.iter().enumerate() {
-        for ended in open
-            .extract_if(.., |window| windows[*window].is_ended_by(change))
-            .collect::<Vec<_>>()
-        {
-            windows[ended].span.until_us = change.at_us;
+        let (ended, still_open): (Vec<usize>, Vec<usize>) = open
+            .iter()
+            .partition(|position| windows[**position].is_ended_by(change));
+        open = still_open;
+        for position in ended {
+            windows[position].span.until_us = change.at_us;
         }
+
         let Some(kind) = change.fault_kind() else {
             continue;
         };
-        let until_us = match change.fault() {
-            Some(Fault::Pause { duration, .. }) => change.at_us.saturating_add(micros(*duration)),
-            // A clock jumps once, and then runs on at its rate.
-            Some(Fault::Jump { .. }) => change.at_us,
-            _ => {
-                open.push(windows.len());
-                record.end_us
-            }
+        let until_us = if let Some(duration) = change.fault().and_then(fixed_duration) {
+            change.at_us.saturating_add(micros(duration))
+        } else {
+            open.push(windows.len());
+            record.end_us
         };
         windows.push(FaultWindow {
             kind,
@@ -106,8 +119,36 @@ pub fn fault_windows(record: &Record) -> Vec<FaultWindow> {
             index,
         });
     }
+
     windows.retain(|window| window.span.from_us < record.end_us);
     windows
+}
+
+/// Returns the duration of a fault that ends by itself.
+fn fixed_duration(fault: &Fault) -> Option<Duration> {
+    match fault {
+        Fault::Pause { duration, .. } => Some(*duration),
+        // A clock jumps once, and then runs on at its rate.
+        Fault::Jump { .. } => Some(Duration::ZERO),
+        Fault::Kill(_)
+        | Fault::Stop(_)
+        | Fault::Start(_)
+        | Fault::CutPower(_)
+        | Fault::Partition { .. }
+        | Fault::Isolate(_)
+        | Fault::Link { .. }
+        | Fault::Disk { .. }
+        | Fault::FailWrite(_)
+        | Fault::Skew { .. }
+        | Fault::MoveLog { .. }
+        | Fault::Data(..)
+        | Fault::EditCluster { .. }
+        | Fault::Deliver { .. }
+        | Fault::Drop { .. }
+        | Fault::Timeout(_)
+        | Fault::Propose(_)
+        | Fault::Heal => None,
+    }
 }
 
 impl FaultWindow {
@@ -137,31 +178,30 @@ impl FaultWindow {
     }
 
     pub(crate) fn cut_ids(&self, record: &Record) -> Vec<(NodeId, NodeId)> {
-        let all: Vec<_> = record.servers.keys().copied().collect();
-        let cut = |injection| match injection {
-            Injection::Link(from, to, fault) if fault.cut => Some((from, to)),
-            _ => None,
+        let Some(fault) = self.change.fault() else {
+            return Vec::new();
         };
-        self.change
-            .fault()
-            .into_iter()
-            .flat_map(|fault| fault.injections(&all))
-            .filter_map(cut)
-            .collect()
+        let all: Vec<_> = record.servers.keys().copied().collect();
+
+        let mut cut = Vec::new();
+        for injection in fault.injections(&all) {
+            if let Injection::Link(from, to, link) = injection
+                && link.cut
+            {
+                cut.push((from, to));
+            }
+        }
+        cut
     }
 }
 
 /// Returns whether both faults are about the link between the same two servers.
-fn is_same_link(one: &Change, other: &Change) -> bool {
-    match (one.fault(), other.fault()) {
-        (
-            Some(Fault::Link { from, to, .. }),
-            Some(Fault::Link {
-                from: other_from,
-                to: other_to,
-                ..
-            }),
-        ) => (from, to) == (other_from, other_to) || (from, to) == (other_to, other_from),
-        _ => false,
-    }
+fn is_same_link(first: &Change, second: &Change) -> bool {
+    let ends = |change: &Change| {
+        let Some(&Fault::Link { from, to, .. }) = change.fault() else {
+            return None;
+        };
+        Some((from.min(to), from.max(to)))
+    };
+    ends(first).is_some() && ends(first) == ends(second)
 }

@@ -78,9 +78,10 @@ pub struct Interval {
 
 impl Measured {
     /// Adds the sample of a window.
-    pub fn add(&mut self, Measure { name, load }: Measure, sample: Sample) {
+    pub fn add(&mut self, measure: Measure, sample: Sample) {
+        let Measure { name, load } = measure;
         let is_same = |row: &&mut Row| {
-            (&row.name, row.load.reads, row.load.clients) == (&name, load.reads, load.clients)
+            row.name == name && row.load.reads == load.reads && row.load.clients == load.clients
         };
         match self.rows.iter_mut().find(is_same) {
             Some(row) => row.samples.push(sample),
@@ -95,49 +96,40 @@ impl Measured {
     /// Returns the lines of a table with each mean, and half of its confidence interval. If the table is wider than
     /// `width`, it has fewer columns. Without samples it has no lines.
     pub fn table(&self, width: usize) -> Vec<String> {
-        let Some(head) = self
-            .rows
-            .first()
-            .map(|row| row.cells().map(|(title, _)| title.to_string()))
-        else {
+        let Some(first) = self.rows.first() else {
             return Vec::new();
         };
-        let rows: Vec<_> = [head]
-            .into_iter()
-            .chain(
-                self.rows
-                    .iter()
-                    .map(|row| row.cells().map(|(_, cell)| cell)),
-            )
-            .collect();
-        let wide = |column: usize| {
-            rows.iter()
-                .map(|row| row[column].chars().count())
-                .max()
-                .unwrap_or(0)
+        let mut rows = vec![first.cells().map(|(title, _)| title.to_string())];
+        for row in &self.rows {
+            rows.push(row.cells().map(|(_, cell)| cell));
+        }
+        let width_of = |column: usize| {
+            let widths = rows.iter().map(|row| row[column].chars().count());
+            widths.max().unwrap_or(0)
         };
+
+        // Drop columns until the table fits: first the empty ones, then the least important. The names always stay.
         let mut columns: Vec<_> = (1..rows[0].len()).collect();
-        let empty = columns
-            .iter()
-            .filter(|column| rows[1..].iter().all(|row| row[**column] == NONE));
-        for least in empty.copied().chain(LEAST_IMPORTANT).collect::<Vec<_>>() {
-            if wide(0)
-                + columns
-                    .iter()
-                    .map(|column| wide(*column) + 2)
-                    .sum::<usize>()
-                > width
-            {
-                columns.retain(|column| *column != least);
+        let mut dispensable = columns.clone();
+        dispensable.retain(|column| rows[1..].iter().all(|row| row[*column] == NONE));
+        dispensable.extend(LEAST_IMPORTANT);
+        for dropped in dispensable {
+            let figures_width: usize = columns.iter().map(|column| width_of(*column) + 2).sum();
+            if width_of(0) + figures_width > width {
+                columns.retain(|column| *column != dropped);
             }
         }
-        let lines = rows.iter().map(|row| {
-            let numbers = columns
-                .iter()
-                .map(|column| format!("  {:>1$}", row[*column], wide(*column)));
-            format!("{:1$}", row[0], wide(0)) + &numbers.collect::<String>()
-        });
-        lines.collect()
+
+        // Names are aligned to the left, and figures to the right.
+        let mut lines = Vec::new();
+        for row in &rows {
+            let mut cells = vec![format!("{:1$}", row[0], width_of(0))];
+            for column in &columns {
+                cells.push(format!("{:>1$}", row[*column], width_of(*column)));
+            }
+            lines.push(cells.join("  "));
+        }
+        lines
     }
 }
 
@@ -159,38 +151,26 @@ impl Row {
         };
         // Adding 0 turns -0 into 0.
         let fraction = |value: f64| format!("{:.3}", (value * 1000.0).round() / 1000.0 + 0.0);
+
+        let (reads, writes) = self.load.reads;
+        let rate = cell(|sample| Some(sample.operations_per_second), whole);
+        let read_p50 = cell(|sample| Some(sample.read_p50_ms), fraction);
+        let read_p99 = cell(|sample| Some(sample.read_p99_ms), fraction);
+        let fsync_p50 = cell(|sample| Some(sample.fsync_p50_ms), fraction);
+        let rounds = cell(|sample| Some(sample.costs?.rounds_per_read), fraction);
+        let fsyncs = cell(|sample| Some(sample.costs?.fsyncs_per_read), fraction);
+
         [
             ("measured", self.name.clone()),
-            (
-                "reads:writes",
-                format!("{}:{}", self.load.reads.0, self.load.reads.1),
-            ),
+            ("reads:writes", format!("{reads}:{writes}")),
             ("clients", self.load.clients.to_string()),
             ("n", self.samples.len().to_string()),
-            (
-                "operations/s",
-                cell(|sample| Some(sample.operations_per_second), whole),
-            ),
-            (
-                "read p50, ms",
-                cell(|sample| Some(sample.read_p50_ms), fraction),
-            ),
-            (
-                "read p99, ms",
-                cell(|sample| Some(sample.read_p99_ms), fraction),
-            ),
-            (
-                "fsync p50, ms",
-                cell(|sample| Some(sample.fsync_p50_ms), fraction),
-            ),
-            (
-                "rounds/read",
-                cell(|sample| Some(sample.costs?.rounds_per_read), fraction),
-            ),
-            (
-                "fsyncs/read",
-                cell(|sample| Some(sample.costs?.fsyncs_per_read), fraction),
-            ),
+            ("operations/s", rate),
+            ("read p50, ms", read_p50),
+            ("read p99, ms", read_p99),
+            ("fsync p50, ms", fsync_p50),
+            ("rounds/read", rounds),
+            ("fsyncs/read", fsyncs),
         ]
     }
 }
@@ -198,18 +178,27 @@ impl Row {
 impl Interval {
     /// Computes the interval. `None` without samples.
     pub fn of(samples: &[f64]) -> Option<Interval> {
-        let (degrees, count) = (samples.len().checked_sub(1)?, float(samples.len() as u64));
+        let degrees_of_freedom = samples.len().checked_sub(1)?;
+        let count = float(samples.len() as u64);
         let mean = samples.iter().sum::<f64>() / count;
+        if degrees_of_freedom == 0 {
+            return Some(Interval { mean, half: None });
+        }
+
         let squares: f64 = samples.iter().map(|sample| (sample - mean).powi(2)).sum();
-        let half = (degrees > 0)
-            .then(|| T_95[degrees.min(T_95.len()) - 1] * (squares / (count - 1.0) / count).sqrt());
-        Some(Interval { mean, half })
+        let standard_error = (squares / (count - 1.0) / count).sqrt();
+        let student_t = T_95[degrees_of_freedom.min(T_95.len()) - 1];
+        Some(Interval {
+            mean,
+            half: Some(student_t * standard_error),
+        })
     }
 }
 
 impl fmt::Display for Sample {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [p50, p99] = [self.read_p50_ms, self.read_p99_ms].map(|ms| latency(ms * 1000.0));
+        let p50 = latency(self.read_p50_ms * 1000.0);
+        let p99 = latency(self.read_p99_ms * 1000.0);
         write!(
             f,
             "{:.0}/s · {} failed · read p50 {p50} · p99 {p99}",

@@ -34,7 +34,9 @@ pub(super) struct Clients {
     window: Option<Report>,
     /// Number of clients so far.
     count: u64,
+    /// Number of operations that have succeeded.
     done: u64,
+    /// Latest start of one of them.
     last_done_start_us: u64,
     /// Number of single requests so far.
     sent: u64,
@@ -47,8 +49,15 @@ pub(super) struct Clients {
 struct InProgress {
     name: String,
     start_us: u64,
-    /// Client number, key and action, if the request belongs to the history.
-    operation: Option<(u64, String, Action)>,
+    /// The operation, if the request belongs to the history.
+    operation: Option<Invocation>,
+}
+
+/// An operation of the history that has no outcome yet.
+struct Invocation {
+    client: u64,
+    key: String,
+    action: Action,
 }
 
 /// Counts and latencies of the operations that ended in the current second.
@@ -71,18 +80,16 @@ impl Recording {
 
     /// Returns the plan of a load whose clients get the next unused numbers.
     pub fn plan(&self, load: &Load) -> Plan {
-        let plan = load.plan(self.reserve_clients(load.clients.into()), self.setup.seed);
-        let (mix, value_bytes) = (Mix::Puts, measure::VALUE_BYTES);
-        if self.clients.lock().window.is_some() {
-            Plan {
-                key_prefix: measure::KEY_PREFIX,
-                mix,
-                value_bytes,
-                ..plan
-            }
-        } else {
-            plan
+        let first_client = self.reserve_clients(load.clients.into());
+        let mut plan = load.plan(first_client, self.setup.seed);
+
+        let is_measurement = self.clients.lock().window.is_some();
+        if is_measurement {
+            plan.key_prefix = measure::KEY_PREFIX;
+            plan.mix = Mix::Puts;
+            plan.value_bytes = measure::VALUE_BYTES;
         }
+        plan
     }
 
     /// Opens or closes the window of a measurement, and returns the previous one. While one is open, the operations of
@@ -153,60 +160,64 @@ impl Recording {
 
     /// Notes that a single request is sent now. Returns the number of the request.
     pub fn begin_request(&self, name: &str, request: &Request) -> u64 {
-        let operation = match request {
-            Request::Operation {
-                consistency: Consistency::Stale,
-                ..
-            }
-            | Request::Backup
-            | Request::Change(_) => None,
-            Request::Operation { key, action, .. } => {
-                let client = self.reserve_clients(1);
-                self.add(Fact::Request(name.into(), client));
-                Some((client, key.clone(), action.clone()))
-            }
-        };
-        let clients = &mut *self.clients.lock();
+        // A stale read need not be linearizable, so it does not belong to the history.
+        let mut operation = None;
+        if let Request::Operation {
+            key,
+            action,
+            consistency,
+            ..
+        } = request
+            && *consistency != Consistency::Stale
+        {
+            let client = self.reserve_clients(1);
+            self.add(Fact::Request(name.into(), client));
+            operation = Some(Invocation {
+                client,
+                key: key.clone(),
+                action: action.clone(),
+            });
+        }
+
         // The name now stands for this request, even if an earlier one with the same name ends later.
+        let clients = &mut *self.clients.lock();
         clients.answers.remove(name);
-        let earlier = clients
-            .in_progress
-            .values_mut()
-            .filter(|earlier| earlier.name == name);
-        earlier.for_each(|earlier| earlier.name.clear());
+        for earlier in clients.in_progress.values_mut() {
+            if earlier.name == name {
+                earlier.name.clear();
+            }
+        }
+
         clients.sent += 1;
-        clients.in_progress.insert(
-            clients.sent,
-            InProgress {
-                name: name.into(),
-                start_us: self.now(),
-                operation,
-            },
-        );
+        let in_progress = InProgress {
+            name: name.into(),
+            start_us: self.now(),
+            operation,
+        };
+        clients.in_progress.insert(clients.sent, in_progress);
         clients.sent
     }
 
     /// Records the answer to a single request, which ended at `end_us`.
-    pub fn end_request(&self, number: u64, end_us: u64, (outcome, reason): Answer) {
+    pub fn end_request(&self, number: u64, end_us: u64, answer: Answer) {
         let mut clients = self.clients.lock();
-        let Some(InProgress {
-            name,
-            start_us,
-            operation,
-        }) = clients.in_progress.remove(&number)
-        else {
+        let Some(request) = clients.in_progress.remove(&number) else {
             return;
         };
-        clients
-            .answers
-            .insert(name, (outcome.clone(), reason.clone()));
+        clients.answers.insert(request.name, answer.clone());
         drop(clients);
-        if let Some((client, key, action)) = operation {
-            let operation = Operation::new(client, key, action, (start_us, end_us), outcome);
-            self.add_to_history(Operation {
-                reason,
-                ..operation
-            });
+
+        if let Some(Invocation {
+            client,
+            key,
+            action,
+        }) = request.operation
+        {
+            let (outcome, reason) = answer;
+            let period_us = (request.start_us, end_us);
+            let mut operation = Operation::new(client, key, action, period_us, outcome);
+            operation.reason = reason;
+            self.add_to_history(operation);
         }
     }
 
@@ -217,24 +228,19 @@ impl Recording {
 
     /// Ends all single requests in progress: reads as failed, and others with an unknown outcome.
     pub fn abandon_requests(&self) {
-        // A read changes nothing, so without a response it counts as failed, not as unknown.
-        let outcome = |(number, request): (&u64, &InProgress)| match request.operation {
-            Some((_, _, Action::Get)) => (*number, Outcome::Failed),
-            _ => (*number, Outcome::Unknown),
-        };
-        let in_progress: Vec<_> = self
-            .clients
-            .lock()
-            .in_progress
-            .iter()
-            .map(outcome)
-            .collect();
-        for (number, outcome) in in_progress {
-            self.end_request(
-                number,
-                self.now(),
-                (outcome, Some("the run ended before the response".into())),
-            );
+        let mut outcomes = Vec::new();
+        for (number, request) in &self.clients.lock().in_progress {
+            // A read changes nothing, so without a response it counts as failed, not as unknown.
+            let outcome = match &request.operation {
+                Some(operation) if operation.action == Action::Get => Outcome::Failed,
+                _ => Outcome::Unknown,
+            };
+            outcomes.push((*number, outcome));
+        }
+
+        for (number, outcome) in outcomes {
+            let reason = "the run ended before the response".to_string();
+            self.end_request(number, self.now(), (outcome, Some(reason)));
         }
     }
 }
@@ -247,12 +253,9 @@ impl Tally {
             Outcome::Unknown => self.second.unknown += 1,
             _ => {
                 self.second.done += 1;
-                self.latencies_us.push(
-                    operation
-                        .end_us
-                        .unwrap_or(0)
-                        .saturating_sub(operation.start_us),
-                );
+                let end_us = operation.end_us.unwrap_or(0);
+                let latency_us = end_us.saturating_sub(operation.start_us);
+                self.latencies_us.push(latency_us);
             }
         }
     }
@@ -260,11 +263,10 @@ impl Tally {
     /// Returns the counts and latencies of a second that ends at `at_us`.
     pub fn second(mut self, at_us: u64) -> Second {
         self.latencies_us.sort_unstable();
-        let at = |percent| percentile(&self.latencies_us, percent);
         Second {
             at_us,
-            p50_us: at(50),
-            p99_us: at(99),
+            p50_us: percentile(&self.latencies_us, 50),
+            p99_us: percentile(&self.latencies_us, 99),
             ..self.second
         }
     }

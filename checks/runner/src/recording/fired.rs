@@ -66,21 +66,25 @@ impl FaultCounts {
 
     /// Counts a fault that the server cannot count itself, such as a kill.
     pub fn count(&mut self, server: NodeId, fault: &str) {
-        *self
-            .servers
-            .entry(server)
-            .or_default()
-            .before
-            .entry(fault.to_string())
-            .or_default() += 1;
+        let tally = self.servers.entry(server).or_default();
+        *tally.before.entry(fault.to_string()).or_default() += 1;
     }
 
     /// Returns how often a fault has fired at a server.
     pub fn fired(&self, server: NodeId, fault: &str) -> u64 {
-        let of = |counts: &Counts| counts.get(fault).copied().unwrap_or(0);
-        self.servers
-            .get(&server)
-            .map_or(0, |tally| of(&tally.before) + of(&tally.last))
+        let Some(tally) = self.servers.get(&server) else {
+            return 0;
+        };
+        let count_in = |counts: &Counts| counts.get(fault).copied().unwrap_or(0);
+        count_in(&tally.before) + count_in(&tally.last)
+    }
+
+    /// Returns how often a fault has fired at these servers together.
+    fn fired_at(&self, servers: &[NodeId], fault: &str) -> u64 {
+        servers
+            .iter()
+            .map(|server| self.fired(*server, fault))
+            .sum()
     }
 
     /// Registers an injected fault. It has to fire from now on, at one of these servers at least.
@@ -89,10 +93,7 @@ impl FaultCounts {
     }
 
     fn declare(&mut self, text: Option<String>, servers: Vec<NodeId>, fault: &'static str) {
-        let before = servers
-            .iter()
-            .map(|server| self.fired(*server, fault))
-            .sum();
+        let before = self.fired_at(&servers, fault);
         self.declared.push(ExpectedFault {
             text,
             servers,
@@ -105,34 +106,31 @@ impl FaultCounts {
     /// faults, which may be injected too late to have an effect.
     pub fn expect_kind(&mut self, fault: &'static str, servers: &[NodeId]) {
         let is_kind = |declared: &ExpectedFault| declared.fault == fault && declared.text.is_none();
-        let Some(at) = self.declared.iter().position(is_kind) else {
+        let Some(position) = self.declared.iter().position(is_kind) else {
             return self.declare(None, servers.to_vec(), fault);
         };
+
+        // The kind is expected already. Let these servers count for it too, from now on.
         for server in servers {
-            if !self.declared[at].servers.contains(server) {
-                self.declared[at].before += self.fired(*server, fault);
-                self.declared[at].servers.push(*server);
+            let fired_before = self.fired(*server, fault);
+            let expected = &mut self.declared[position];
+            if !expected.servers.contains(server) {
+                expected.before += fired_before;
+                expected.servers.push(*server);
             }
         }
     }
 
     /// Returns each injected fault with its counter (`isolate n1 (link_cut)`), and how often it has fired since.
     pub fn declared(&self) -> Vec<FaultCount> {
-        let count = |declared: &ExpectedFault| {
-            let ExpectedFault {
-                text,
-                servers,
-                fault,
-                before,
-            } = declared;
-            let fired: u64 = servers
-                .iter()
-                .map(|server| self.fired(*server, fault))
-                .sum();
-            let text = text.as_deref().unwrap_or("all faults of this kind");
+        let count = |expected: &ExpectedFault| {
+            let text = expected
+                .text
+                .as_deref()
+                .unwrap_or("all faults of this kind");
             FaultCount {
-                fault: format!("{text} ({fault})"),
-                fired: fired - before,
+                fault: format!("{text} ({})", expected.fault),
+                fired: self.fired_at(&expected.servers, expected.fault) - expected.before,
             }
         };
         self.declared.iter().map(count).collect()
@@ -141,12 +139,10 @@ impl FaultCounts {
     /// Returns the counts of all servers together.
     pub fn totals(&self) -> Counts {
         let mut totals = Counts::new();
-        for (fault, fired) in self
-            .servers
-            .values()
-            .flat_map(|tally| tally.before.iter().chain(&tally.last))
-        {
-            *totals.entry(fault.clone()).or_default() += fired;
+        for tally in self.servers.values() {
+            for (fault, fired) in tally.before.iter().chain(&tally.last) {
+                *totals.entry(fault.clone()).or_default() += fired;
+            }
         }
         totals
     }

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::configurations::{Configuration, configurations};
 use super::failovers::{Failover, failovers};
 use crate::record::fault_windows::{FaultWindow, fault_windows};
-use crate::record::{Change, Record};
+use crate::record::Record;
 use crate::simulated::spec;
 
 /// Maximum number of single requests that are shown of a run without a scenario.
@@ -101,42 +101,53 @@ pub struct Clients {
 impl Analysis {
     /// Derives everything from a record.
     pub fn of(record: &Record) -> Analysis {
-        let timelines: Vec<_> = record
-            .server_names()
+        let names = record.server_names();
+        let timelines: Vec<_> = names
             .iter()
             .map(|server| timeline(record, server))
             .collect();
-        let (leaderships, fault_windows) = (leaderships(&timelines), fault_windows(record));
+        let leaderships = leaderships(&timelines);
+        let servers = timelines
+            .iter()
+            .map(|timeline| server_figures(record, timeline, &leaderships))
+            .collect();
+
+        let fault_windows = fault_windows(record);
+        let configurations = configurations(record);
         let election_timeout_us = spec::election_timeout_us(&record.setup.flags);
+        let failovers = failovers(
+            record,
+            &leaderships,
+            &fault_windows,
+            &configurations,
+            election_timeout_us,
+        );
+
+        // The time before the first leader counts neither as time with a leader nor as time without one.
         let gaps = leaderless(&leaderships, record.end_us);
-        let since_first = leaderships
-            .first()
-            .map_or(0, |first| record.end_us.saturating_sub(first.span.from_us));
-        let (configurations, mut requests) = (configurations(record), record.requests());
+        let leaderless_us = gaps.iter().map(|gap| gap.us()).sum();
+        let since_first_leader_us = match leaderships.first() {
+            Some(first) => record.end_us.saturating_sub(first.span.from_us),
+            None => 0,
+        };
+
+        let mut requests = record.requests();
         if record.setup.scenario.is_none() {
             requests.truncate(REQUESTS_MAX);
         }
+
         Analysis {
-            failovers: failovers(
-                record,
-                &leaderships,
-                &fault_windows,
-                &configurations,
-                election_timeout_us,
-            ),
-            servers: timelines
-                .iter()
-                .map(|timeline| server_figures(record, timeline, &leaderships))
-                .collect(),
-            clients: clients(record),
-            requests,
-            configurations,
-            led_us: since_first.saturating_sub(gaps.iter().map(|gap| gap.us()).sum()),
-            longest_leaderless_us: gaps.into_iter().map(Span::us).max().unwrap_or(0),
-            election_timeout_us,
             timelines,
             leaderships,
             fault_windows,
+            failovers,
+            servers,
+            clients: clients(record),
+            requests,
+            configurations,
+            led_us: since_first_leader_us.saturating_sub(leaderless_us),
+            longest_leaderless_us: gaps.into_iter().map(Span::us).max().unwrap_or(0),
+            election_timeout_us,
         }
     }
 
@@ -151,37 +162,22 @@ impl Analysis {
 
 /// Returns the roles of a server over time. Unlike a diagnosis, a report knows when its process was down.
 fn timeline(record: &Record, server: &str) -> Timeline {
-    let observe = |change: &Change| {
-        let started = change
-            .is_start()
-            .then_some(Observation::Started(change.at_us));
-        change
-            .is_down()
-            .then_some(Observation::Ended(change.at_us))
-            .or(started)
-    };
-    let changes = record
-        .changes
-        .iter()
-        .filter(|change| change.is_at(server))
-        .filter_map(observe);
-    let events = record
-        .monitoring
-        .events
-        .iter()
-        .filter(|line| line.event.server == server)
-        .filter_map(Observation::of_event);
-    let samples = record
-        .monitoring
-        .samples
-        .iter()
-        .filter(|sample| sample.server == server)
-        .map(Observation::Sample);
+    let mut observations = Vec::new();
+    for change in record.changes.iter().filter(|change| change.is_at(server)) {
+        if change.is_down() {
+            observations.push(Observation::Ended(change.at_us));
+        } else if change.is_start() {
+            observations.push(Observation::Started(change.at_us));
+        }
+    }
+    observations.extend(record.events_of(server).filter_map(Observation::of_event));
+    observations.extend(record.samples_of(server).map(Observation::Sample));
+
     let span = Span {
         from_us: record.start_us,
         until_us: record.end_us,
     };
-    Timeline::new(server, span, changes.chain(events).chain(samples).collect())
+    Timeline::new(server, span, observations)
 }
 
 fn server_figures(
@@ -189,69 +185,81 @@ fn server_figures(
     timeline: &Timeline,
     leaderships: &[Leadership],
 ) -> ServerFigures {
-    let samples: Vec<&Sample> = record
-        .monitoring
-        .samples
+    let server = &timeline.server;
+    let (answers, unanswered): (Vec<&Sample>, Vec<&Sample>) = record
+        .samples_of(server)
+        .partition(|sample| sample.reachable);
+    let led: Vec<_> = leaderships
         .iter()
-        .filter(|sample| sample.server == timeline.server)
+        .filter(|led| led.server == *server)
         .collect();
-    let answers: Vec<&&Sample> = samples.iter().filter(|sample| sample.reachable).collect();
-    let led = || {
-        leaderships
-            .iter()
-            .filter(|led| led.server == timeline.server)
+
+    let readings = |read: fn(&Sample) -> Option<u64>| -> Vec<u64> {
+        answers.iter().copied().filter_map(read).collect()
     };
-    let longest = timeline
-        .incarnations()
-        .into_iter()
-        .max_by_key(|span| span.us());
-    let in_longest = answers
-        .iter()
-        .filter(|sample| longest.is_some_and(|span| span.covers(sample.at_us)));
-    let memory: Vec<(f64, f64)> = in_longest
-        .filter_map(|sample| Some((record.seconds(sample.at_us), float(sample.rss_bytes?))))
-        .collect();
-    let all = |read: fn(&Sample) -> Option<u64>| {
-        answers
-            .iter()
-            .filter_map(|sample| read(sample))
-            .collect::<Vec<_>>()
-    };
-    // A server reports 0 until its first fsync.
-    let fsyncs = |read| {
-        all(read)
-            .into_iter()
-            .filter(|took| *took > 0)
-            .collect::<Vec<u64>>()
-    };
+    let fsync_p50s = readings(|sample| sample.fsync_p50_us);
+    let fsync_p99s = readings(|sample| sample.fsync_p99_us);
+    let memory = readings(|sample| sample.rss_bytes);
+
     ServerFigures {
-        server: timeline.server.clone(),
+        server: server.clone(),
         restarts: timeline.starts.len(),
-        terms_led: led().map(|led| led.term).collect(),
-        led_us: led().map(|led| led.span.us()).sum(),
-        fsync_p50_us: median(fsyncs(|sample| sample.fsync_p50_us)),
-        fsync_p99_us: median(fsyncs(|sample| sample.fsync_p99_us)),
-        fsync_max_us: all(|sample| sample.fsync_p99_us).into_iter().max(),
-        rss_first: all(|sample| sample.rss_bytes).first().copied(),
-        rss_last: all(|sample| sample.rss_bytes).last().copied(),
-        rss_slope: slope(&memory).map(|bytes_per_second| bytes_per_second * 3600.0),
+        terms_led: led.iter().map(|led| led.term).collect(),
+        led_us: led.iter().map(|led| led.span.us()).sum(),
+        fsync_p50_us: median_latency(&fsync_p50s),
+        fsync_p99_us: median_latency(&fsync_p99s),
+        fsync_max_us: fsync_p99s.into_iter().max(),
+        rss_first: memory.first().copied(),
+        rss_last: memory.last().copied(),
+        rss_slope: memory_growth_per_hour(record, timeline, &answers),
         cpu_seconds: total(answers.iter().filter_map(|sample| sample.cpu_seconds)),
         commit: answers.last().and_then(|sample| sample.commit),
-        unanswered: samples.len() - answers.len(),
+        unanswered: unanswered.len(),
     }
+}
+
+/// Returns the growth of a server's resident memory during its longest incarnation, in bytes per hour.
+fn memory_growth_per_hour(
+    record: &Record,
+    timeline: &Timeline,
+    answers: &[&Sample],
+) -> Option<f64> {
+    let incarnations = timeline.incarnations();
+    let longest = incarnations.into_iter().max_by_key(|span| span.us())?;
+
+    let mut points = Vec::new();
+    for sample in answers {
+        if let Some(bytes) = sample.rss_bytes
+            && longest.covers(sample.at_us)
+        {
+            points.push((record.seconds(sample.at_us), float(bytes)));
+        }
+    }
+    Some(slope(&points)? * 3600.0)
 }
 
 /// Returns the total of a counter that starts again from 0 with each incarnation.
 pub fn total(readings: impl Iterator<Item = f64>) -> f64 {
-    let (total, _) = readings.fold((0.0, 0.0), |(total, before), now| {
-        (total + if now < before { now } else { now - before }, now)
-    });
+    let mut total = 0.0;
+    let mut previous = 0.0;
+    for reading in readings {
+        let has_restarted = reading < previous;
+        total += if has_restarted {
+            reading
+        } else {
+            reading - previous
+        };
+        previous = reading;
+    }
     total
 }
 
-fn median(mut values: Vec<u64>) -> Option<u64> {
-    values.sort_unstable();
-    values.get(values.len() / 2).copied()
+/// Returns the median of these latencies. Zeros are left out: they mean that nothing was measured yet.
+fn median_latency(latencies: &[u64]) -> Option<u64> {
+    let mut measured = latencies.to_vec();
+    measured.retain(|latency| *latency > 0);
+    measured.sort_unstable();
+    measured.get(measured.len() / 2).copied()
 }
 
 /// Returns the slope of the linear regression; `None` for fewer than ten points.
@@ -260,35 +268,33 @@ pub fn slope(points: &[(f64, f64)]) -> Option<f64> {
         return None;
     }
     let count = float(points.len() as u64);
-    let (x, y) = points
-        .iter()
-        .fold((0.0, 0.0), |sum, point| (sum.0 + point.0, sum.1 + point.1));
-    let (x, y) = (x / count, y / count);
-    let (over, under) = points.iter().fold((0.0, 0.0), |(over, under), point| {
-        (
-            over + (point.0 - x) * (point.1 - y),
-            under + (point.0 - x).powi(2),
-        )
-    });
-    (under > 0.0).then(|| over / under)
+    let mean_x = points.iter().map(|(x, _)| x).sum::<f64>() / count;
+    let mean_y = points.iter().map(|(_, y)| y).sum::<f64>() / count;
+
+    let mut covariance = 0.0;
+    let mut variance = 0.0;
+    for (x, y) in points {
+        covariance += (x - mean_x) * (y - mean_y);
+        variance += (x - mean_x).powi(2);
+    }
+    (variance > 0.0).then(|| covariance / variance)
 }
 
 fn clients(record: &Record) -> Clients {
     let load = &record.monitoring.load;
+    let sum = |read: fn(&Second) -> u64| load.iter().map(read).sum();
+
+    let busy = || load.iter().filter(|second| second.done > 0);
+    let p50s: Vec<_> = busy().map(|second| second.p50_us).collect();
+    let p99s: Vec<_> = busy().map(|second| second.p99_us).collect();
+
     let done = record
         .history
         .iter()
         .filter(|operation| operation.is_done());
     let mut ends: Vec<u64> = done.filter_map(|operation| operation.end_us).collect();
     ends.sort_unstable();
-    let sum = |read: fn(&Second) -> u64| load.iter().map(read).sum();
-    let latencies = |read: fn(&Second) -> u64| {
-        load.iter()
-            .filter(|second| second.done > 0)
-            .map(read)
-            .filter(|took| *took > 0)
-            .collect::<Vec<_>>()
-    };
+
     Clients {
         seconds: load.len(),
         done: sum(|second| second.done),
@@ -296,9 +302,9 @@ fn clients(record: &Record) -> Clients {
         unknown: sum(|second| second.unknown),
         done_max: load.iter().map(|second| second.done).max().unwrap_or(0),
         idle: load.iter().filter(|second| second.done == 0).count(),
-        p50_us: median(latencies(|second| second.p50_us)),
-        p99_us: median(latencies(|second| second.p99_us)),
-        p99_max_us: latencies(|second| second.p99_us).into_iter().max(),
-        longest_pause_us: ends.windows(2).map(|two| two[1] - two[0]).max(),
+        p50_us: median_latency(&p50s),
+        p99_us: median_latency(&p99s),
+        p99_max_us: p99s.into_iter().filter(|latency| *latency > 0).max(),
+        longest_pause_us: ends.windows(2).map(|pair| pair[1] - pair[0]).max(),
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use raftlab_judge::history::HistoryReport;
 use raftlab_judge::journals::brief;
 use raftlab_node::role::Role;
-use raftlab_observe::Sample;
+use raftlab_observe::{Monitoring, Sample};
 use raftlab_units::format::{grouped, seconds};
 use raftlab_units::micros;
 use raftlab_viewer::Verdict;
@@ -21,30 +21,47 @@ pub fn all(
     replay: Option<&Replay>,
     history: Option<&HistoryReport>,
 ) -> Vec<CheckResult> {
-    let mut results = vec![shutdown(record)];
-    match replay {
-        Some(replay) => results.extend(replay.checks.iter().cloned()),
-        None => results
-            .push(Check::Replay.result(Verdict::Incomplete, "the servers recorded no journals")),
-    }
-    results.extend(violations(record));
     // A session of the web lab may have no clients.
     let has_clients = record.has_clients();
-    results.extend(has_clients.then(|| {
-        match history {
-            Some(history) => Check::Linearizability.result(history.verdict, &history.summary),
-            None => Check::Linearizability
-                .result(Verdict::Incomplete, "the clients' history was not checked"),
-        }
-    }));
+    let mut results = vec![shutdown(record)];
+
+    // Safety, by the journals and by the clients' history.
+    if let Some(replay) = replay {
+        results.extend(replay.checks.iter().cloned());
+    } else {
+        let message = "the servers recorded no journals";
+        results.push(Check::Replay.result(Verdict::Incomplete, message));
+    }
+    results.extend(violations(record));
+    if has_clients {
+        results.push(linearizability(history));
+    }
     results.extend(clusters::backups(record));
-    results.extend([leaders(record), terms(record)]);
-    results.extend((record.setup.samples != Samples::None).then(|| commits(record)));
+
+    // Safety, by what monitoring has seen.
+    results.push(leaders(record));
+    results.push(terms(record));
+    if record.setup.samples != Samples::None {
+        results.push(commits(record));
+    }
+
+    // Whether the run has tested anything, and whether its processes behaved.
     results.push(faults(record));
-    results.extend(has_clients.then(|| acknowledged(analysis, history)));
+    if has_clients {
+        results.push(acknowledged(analysis, history));
+    }
     results.extend(answers(record));
-    results.extend([processes(record, analysis), panics(record)]);
+    results.push(processes(record, analysis));
+    results.push(panics(record));
     results
+}
+
+fn linearizability(history: Option<&HistoryReport>) -> CheckResult {
+    let check = Check::Linearizability;
+    match history {
+        Some(history) => check.result(history.verdict, &history.summary),
+        None => check.result(Verdict::Incomplete, "the clients' history was not checked"),
+    }
 }
 
 fn shutdown(record: &Record) -> CheckResult {
@@ -73,161 +90,208 @@ fn violations(record: &Record) -> impl Iterator<Item = CheckResult> {
     })
 }
 
+/// Evidence that a server led a term.
+struct Sighting<'a> {
+    term: u64,
+    leader: &'a str,
+    at_us: u64,
+    /// Follower that has said so. `None` if the leader itself has.
+    witness: Option<&'a str>,
+}
+
+/// Returns all evidence of leaders: first that in the servers' events, and then that in their samples.
+fn sightings(record: &Record) -> Vec<Sighting<'_>> {
+    let mut sightings = Vec::new();
+    for line in &record.monitoring.events {
+        let server = line.event.server.as_str();
+        let (leader, witness) = match line.leader() {
+            _ if line.role() == Some(Role::Leader) => (server, None),
+            Some(leader) => (leader, Some(server)),
+            None => continue,
+        };
+        sightings.push(Sighting {
+            term: line.event.term,
+            leader,
+            at_us: line.at_us,
+            witness,
+        });
+    }
+
+    for sample in &record.monitoring.samples {
+        if sample.is_leader() {
+            sightings.push(Sighting {
+                term: sample.term.unwrap_or(0),
+                leader: &sample.server,
+                at_us: sample.at_us,
+                witness: None,
+            });
+        }
+    }
+    sightings
+}
+
 /// Checks that each term has at most one leader, by the servers' events and samples.
 fn leaders(record: &Record) -> CheckResult {
     let check = Check::Property("one leader per term");
+
+    // Keep the first sighting of each leader. Every cluster of a run counts its own terms.
     let clusters = record.clusters();
-    // For each cluster, term and leader: when it was first seen, and by which other server.
-    let mut seen: BTreeMap<_, BTreeMap<&str, (u64, Option<&str>)>> = BTreeMap::new();
-    let mut see = |term: u64, leader, (at_us, witness)| {
+    let mut terms: BTreeMap<_, BTreeMap<&str, Sighting<'_>>> = BTreeMap::new();
+    for sighting in sightings(record) {
         let cluster = clusters
             .iter()
-            .position(|cluster| cluster.period_us.contains(&at_us));
-        seen.entry((cluster, term))
-            .or_default()
-            .entry(leader)
-            .or_insert((at_us, witness));
-    };
-    for line in &record.monitoring.events {
-        let event = &line.event;
-        if line.role() == Some(Role::Leader) {
-            see(event.term, &event.server, (line.at_us, None));
-        } else if let Some(leader) = line.leader() {
-            see(event.term, leader, (line.at_us, Some(&event.server)));
+            .position(|cluster| cluster.period_us.contains(&sighting.at_us));
+        let leaders = terms.entry((cluster, sighting.term)).or_default();
+        leaders.entry(sighting.leader).or_insert(sighting);
+    }
+
+    if let Some(((_, term), leaders)) = terms.iter().find(|(_, leaders)| leaders.len() > 1) {
+        let mut claims = Vec::new();
+        for (leader, sighting) in leaders {
+            let time = time(record, sighting.at_us);
+            claims.push(match sighting.witness {
+                Some(witness) => format!("{leader} led according to {witness} at {time}"),
+                None => format!("{leader} led at {time}"),
+            });
         }
-    }
-    for sample in record
-        .monitoring
-        .samples
-        .iter()
-        .filter(|sample| sample.role == Some(Role::Leader))
-    {
-        see(
-            sample.term.unwrap_or(0),
-            &sample.server,
-            (sample.at_us, None),
+        let message = format!(
+            "term {term} has {} leaders: {}",
+            claims.len(),
+            claims.join(", ")
         );
+        return check.result(Verdict::Violated, message);
     }
-    if let Some(((_, term), leaders)) = seen.iter().find(|(_, leaders)| leaders.len() > 1) {
-        let led = leaders.iter().map(|(leader, (at_us, witness))| {
-            let witness =
-                witness.map_or(String::new(), |witness| format!(" according to {witness}"));
-            format!("{leader} led{witness} at {}", time(record, *at_us))
-        });
-        let led: Vec<_> = led.collect();
-        return check.result(
-            Verdict::Violated,
-            format!("term {term} has {} leaders: {}", led.len(), led.join(", ")),
-        );
-    }
-    match seen.len() {
+
+    match terms.len() {
         0 => check.result(Verdict::Vacuous, "no leader was ever elected"),
-        terms => check.passed(format!("{terms} terms with a leader")),
+        count => check.passed(format!("{count} terms with a leader")),
     }
+}
+
+/// The term that a server was seen in.
+struct TermReading<'a> {
+    server: &'a str,
+    at_us: u64,
+    term: u64,
 }
 
 /// Checks that the term of a server never decreases, not even by a restart, unless its disk was replaced.
 fn terms(record: &Record) -> CheckResult {
     let check = Check::Property("terms never decrease");
-    let (events, samples) = (&record.monitoring.events, &record.monitoring.samples);
-    // Our servers report a term before it is durable, so the end of a process may take it back. The replay of the journals
-    // knows which term was durable, and without journals the run is incomplete.
-    let may_lose_term = |change: &&Change| {
-        change.replaces_disk()
-            || change.begins_cluster()
-            || (record.setup.system.is_none() && (change.crashed.is_some() || change.is_stop()))
-    };
-    let losses: Vec<_> = record.changes.iter().filter(may_lose_term).collect();
-    let on_disk = |(server, at_us, term)| {
-        let affects_server = |change: &Change| change.is_at(server) || change.begins_cluster();
-        let mut before = losses
-            .iter()
-            .filter(|change| change.at_us <= at_us && affects_server(change));
-        let count = before.clone().count();
-        // A reading at the very moment of a loss may be from either side of it.
-        before
-            .all(|change| change.at_us < at_us)
-            .then_some(((server, count), at_us, term))
-    };
-    let reported = events
-        .iter()
-        .map(|line| (line.event.server.as_str(), line.at_us, line.event.term));
-    let answered = samples
-        .iter()
-        .filter_map(|sample| Some((sample.server.as_str(), sample.at_us, sample.term?)));
-    // Events and samples arrive on different connections, and may overtake each other. So each list is checked by itself.
-    match decrease(reported.filter_map(on_disk)).or_else(|| decrease(answered.filter_map(on_disk)))
-    {
-        Some(((server, _), at_us, before, after)) => {
-            let message = format!(
-                "{server} went from term {before} to term {after} at {}",
-                time(record, at_us)
-            );
-            check.result(Verdict::Violated, message)
-        }
-        None if events.is_empty() && samples.is_empty() => unseen(check),
-        None => {
-            let [events, samples] =
-                [events.len(), samples.len()].map(|count| grouped(count as u64));
-            check.passed(format!("in {events} events and {samples} samples"))
-        }
+    let Monitoring {
+        events, samples, ..
+    } = &record.monitoring;
+    if events.is_empty() && samples.is_empty() {
+        return unseen(check);
     }
+
+    // Events and samples arrive on different connections, and may overtake each other. So each list is checked by itself.
+    let in_events = events.iter().map(|line| TermReading {
+        server: &line.event.server,
+        at_us: line.at_us,
+        term: line.event.term,
+    });
+    let in_samples = samples.iter().filter_map(|sample| {
+        Some(TermReading {
+            server: &sample.server,
+            at_us: sample.at_us,
+            term: sample.term?,
+        })
+    });
+    let decrease = term_decrease(record, in_events).or_else(|| term_decrease(record, in_samples));
+    if let Some(message) = decrease {
+        return check.result(Verdict::Violated, message);
+    }
+
+    let events = grouped(events.len() as u64);
+    let samples = grouped(samples.len() as u64);
+    check.passed(format!("in {events} events and {samples} samples"))
 }
 
-/// Returns the first value that is lower than the one before it: whose it is, its time, and both values.
-fn decrease<Whose: Ord + Copy>(
-    mut readings: impl Iterator<Item = (Whose, u64, u64)>,
-) -> Option<(Whose, u64, u64, u64)> {
-    let mut last = BTreeMap::new();
-    readings.find_map(|(whose, at_us, value)| {
-        last.insert(whose, value)
-            .filter(|before| value < *before)
-            .map(|before| (whose, at_us, before, value))
-    })
+/// Describes the first reading that is lower than its server's previous one, although no change between them explains it.
+fn term_decrease<'a>(
+    record: &Record,
+    readings: impl Iterator<Item = TermReading<'a>>,
+) -> Option<String> {
+    let losses: Vec<_> = record
+        .changes
+        .iter()
+        .filter(|change| may_lose_term(record, change))
+        .collect();
+
+    let mut previous_terms = BTreeMap::new();
+    for TermReading {
+        server,
+        at_us,
+        term,
+    } in readings
+    {
+        let mut earlier_losses = losses
+            .iter()
+            .filter(|loss| loss.at_us <= at_us && (loss.is_at(server) || loss.begins_cluster()));
+        let loss_count = earlier_losses.clone().count();
+        // A reading at the very moment of a loss may be from either side of it.
+        if earlier_losses.any(|loss| loss.at_us == at_us) {
+            continue;
+        }
+
+        // Only readings after the same number of losses can be compared.
+        if let Some(previous) = previous_terms.insert((server, loss_count), term)
+            && term < previous
+        {
+            let time = time(record, at_us);
+            return Some(format!(
+                "{server} went from term {previous} to term {term} at {time}"
+            ));
+        }
+    }
+    None
+}
+
+/// Returns whether a server may have a lower term after this change than it has reported before.
+fn may_lose_term(record: &Record, change: &Change) -> bool {
+    // Our servers report a term before it is durable, so the end of a process may take it back. The replay of the journals
+    // knows which term was durable, and without journals the run is incomplete.
+    let ends_our_server =
+        record.setup.system.is_none() && (change.crashed.is_some() || change.is_stop());
+    ends_our_server || change.replaces_disk() || change.begins_cluster()
 }
 
 /// Checks that commitIndex never decreases while a process runs. After a restart it starts from the snapshot.
 fn commits(record: &Record) -> CheckResult {
     let check = Check::Property("commitIndex never decreases");
-    let is_decrease = |(before, after): &(&Sample, &Sample)| {
-        after.commit < before.commit
+    let has_commit = |sample: &Sample| sample.commit.is_some();
+    if !record.monitoring.samples.iter().any(has_commit) {
+        return unseen(check);
+    }
+
+    for (before, after) in successive(record, has_commit) {
+        let from = before.commit.unwrap_or(0);
+        let to = after.commit.unwrap_or(0);
+        if to < from
             && !is_another_process(before, after)
             && !is_ended_between(record, before, after)
-    };
-    if let Some((before, after)) =
-        successive(record, |sample| sample.commit.is_some()).find(is_decrease)
-    {
-        let [from, to] = [before, after].map(|sample| sample.commit.unwrap_or(0));
-        let message = format!(
-            "{} went from {from} to {to} at {}",
-            after.server,
-            time(record, after.at_us)
-        );
-        return check.result(Verdict::Violated, message);
-    }
-    if record
-        .monitoring
-        .samples
-        .iter()
-        .all(|sample| sample.commit.is_none())
-    {
-        return unseen(check);
+        {
+            let time = time(record, after.at_us);
+            let message = format!("{} went from {from} to {to} at {time}", after.server);
+            return check.result(Verdict::Violated, message);
+        }
     }
     check.passed("in the samples of every incarnation")
 }
 
 /// Returns each sample that `counts` together with the previous one of its server.
-fn successive(
-    record: &Record,
-    counts: fn(&Sample) -> bool,
-) -> impl Iterator<Item = (&Sample, &Sample)> {
-    let mut last = BTreeMap::new();
-    let samples = record
-        .monitoring
-        .samples
-        .iter()
-        .filter(move |sample| counts(sample));
-    samples.filter_map(move |sample| Some((last.insert(&sample.server, sample)?, sample)))
+fn successive(record: &Record, counts: fn(&Sample) -> bool) -> Vec<(&Sample, &Sample)> {
+    let mut previous = BTreeMap::new();
+    let mut pairs = Vec::new();
+    for sample in &record.monitoring.samples {
+        if counts(sample)
+            && let Some(before) = previous.insert(&sample.server, sample)
+        {
+            pairs.push((before, sample));
+        }
+    }
+    pairs
 }
 
 /// Returns whether the server was restarted between two samples: a process's CPU time never decreases.
@@ -251,65 +315,56 @@ fn is_ended_between(record: &Record, before: &Sample, after: &Sample) -> bool {
 fn processes(record: &Record, analysis: &Analysis) -> CheckResult {
     let check = Check::Processes;
     if let Some(failure) = excuses::unexplained_failure(record, analysis) {
-        return check.result(
-            Verdict::Error,
-            format!("{failure}, at {}", time(record, failure.at_us)),
-        );
-    }
-    let mut answers = successive(record, |sample| sample.reachable);
-    if let Some((_, after)) = answers.find(|(before, after)| {
-        is_another_process(before, after) && !is_ended_between(record, before, after)
-    }) {
-        let message = format!(
-            "{} restarted before {} without a command",
-            after.server,
-            time(record, after.at_us)
-        );
+        let message = format!("{failure}, at {}", time(record, failure.at_us));
         return check.result(Verdict::Error, message);
+    }
+
+    // A restart that the run knows nothing of shows only in the samples.
+    for (before, after) in successive(record, |sample| sample.reachable) {
+        if is_another_process(before, after) && !is_ended_between(record, before, after) {
+            let time = time(record, after.at_us);
+            let message = format!("{} restarted before {time} without a command", after.server);
+            return check.result(Verdict::Error, message);
+        }
     }
     if record.monitoring.samples.is_empty() && record.setup.samples != Samples::None {
         return unseen(check);
     }
-    let has_ended = record
-        .changes
-        .iter()
-        .any(|change| change.failure() == Some(ServerFailure::Ended));
-    check.passed(if has_ended {
-        "only injected faults ended processes"
+
+    let is_end = |change: &Change| change.failure() == Some(ServerFailure::Ended);
+    if record.changes.iter().any(is_end) {
+        check.passed("only injected faults ended processes")
     } else {
-        "no process ended by itself"
-    })
+        check.passed("no process ended by itself")
+    }
 }
 
 /// Checks that every injected fault fired.
 fn faults(record: &Record) -> CheckResult {
-    if !record.is_ended()
-        && record
-            .changes
-            .iter()
-            .any(|change| change.fault_kind().is_some())
-    {
-        return Check::Faults.result(
-            Verdict::Incomplete,
-            "how often each fault fired is counted only at the end",
-        );
+    let check = Check::Faults;
+    let is_fault = |change: &Change| change.fault_kind().is_some();
+    if !record.is_ended() && record.changes.iter().any(is_fault) {
+        let message = "how often each fault fired is counted only at the end";
+        return check.result(Verdict::Incomplete, message);
     }
+
     let counts = record.fired.as_deref().unwrap_or_default();
     let idle: Vec<_> = counts
         .iter()
         .filter(|count| count.fired == 0)
         .map(|count| count.fault.as_str())
         .collect();
-    match (idle.as_slice(), counts.len()) {
-        ([], 0) => Check::Faults.passed("no faults injected"),
-        ([], all) => Check::Faults.passed(format!("all {all} fired")),
-        _ => Check::Faults.result(
-            Verdict::Vacuous,
-            format!("never fired: {}", idle.join(", ")),
-        ),
+    if counts.is_empty() {
+        check.passed("no faults injected")
+    } else if idle.is_empty() {
+        check.passed(format!("all {} fired", counts.len()))
+    } else {
+        let message = format!("never fired: {}", idle.join(", "));
+        check.result(Verdict::Vacuous, message)
     }
 }
 
+/// Checks that a write was acknowledged. Otherwise there was nothing to lose.
 fn acknowledged(analysis: &Analysis, history: Option<&HistoryReport>) -> CheckResult {
     // Single operations of a scenario are in the history, but not in the seconds of a load.
     let writes = history.map(|history| match history.writes {
@@ -323,6 +378,7 @@ fn acknowledged(analysis: &Analysis, history: Option<&HistoryReport>) -> CheckRe
             format!("no {missing} was acknowledged, so the run proves nothing about lost data");
         return Check::Acknowledged.result(Verdict::Vacuous, message);
     }
+
     let writes = writes.map_or(String::new(), |writes| {
         format!(", {} of them writes", grouped(writes))
     });
@@ -335,19 +391,17 @@ fn answers(record: &Record) -> Option<CheckResult> {
     // Clients stop retrying a little before their timeout.
     let patience_us = micros(REQUEST_TIMEOUT) * 9 / 10;
     let timeouts = record.history.iter().filter_map(|operation| {
-        operation
-            .gave_up_us
-            .filter(|at_us| at_us.saturating_sub(operation.start_us) >= patience_us)
+        let gave_up_us = operation.gave_up_us?;
+        let waited_us = gave_up_us.saturating_sub(operation.start_us);
+        (waited_us >= patience_us).then_some(gave_up_us)
     });
-    let is_changed = |at_us| {
-        record
-            .changes
-            .first()
-            .is_some_and(|change| change.at_us <= at_us)
-    };
-    let at_us = timeouts
-        .min()
-        .filter(|at_us| !is_changed(*at_us) && !excuses::has_faults(record, *at_us))?;
+    let at_us = timeouts.min()?;
+
+    let first_change = record.changes.first();
+    let is_changed = first_change.is_some_and(|change| change.at_us <= at_us);
+    if is_changed || excuses::has_faults(record, at_us) {
+        return None;
+    }
     let message = format!(
         "a write timed out at {}, before any fault was injected: see the servers' logs",
         time(record, at_us)

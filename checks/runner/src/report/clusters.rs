@@ -32,11 +32,11 @@ pub fn options(record: &Record, cluster: &ClusterLife, of_run: &Options) -> Opti
         keys: BTreeSet::new(),
         ..of_run.clone()
     };
-    for change in record
-        .changes
-        .iter()
-        .filter(|change| cluster.period_us.contains(&change.at_us))
-    {
+
+    for change in &record.changes {
+        if !cluster.period_us.contains(&change.at_us) {
+            continue;
+        }
         let Some(server) = change.server else {
             continue;
         };
@@ -136,29 +136,29 @@ pub fn backups(record: &Record) -> Option<CheckResult> {
 
 /// Describes the first key whose value in a backup from `taken_us` the history of its cluster does not admit.
 fn first_wrong_value(backup: &Backup, taken_us: u64, history: &[Operation]) -> Option<String> {
+    // Check every key that the backup has, and every key that was written. The history has no writes of measurements.
     let mut writes: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
-    for key in backup
-        .values
-        .keys()
-        .filter(|key| !key.starts_with(measure::KEY_PREFIX))
-    {
-        writes.insert(key, Vec::new());
+    for key in backup.values.keys() {
+        if !key.starts_with(measure::KEY_PREFIX) {
+            writes.insert(key, Vec::new());
+        }
     }
-    for write in history
-        .iter()
-        .filter(|write| write.action != Action::Get && write.start_us <= taken_us)
-    {
-        writes.entry(&write.key).or_default().push(write);
+    for operation in history {
+        if operation.action != Action::Get && operation.start_us <= taken_us {
+            writes.entry(&operation.key).or_default().push(operation);
+        }
     }
 
     for (key, writes) in writes {
         let found = backup.values.get(key);
+
+        // The backup must have the last write that was acknowledged while its server was up to date, or a later one.
         let is_required = |write: &&&Operation| {
             let has_effect = matches!(write.outcome, Outcome::Done | Outcome::Swapped);
-            has_effect
-                && write
-                    .end_us
-                    .is_some_and(|end_us| end_us <= backup.complete_until_us)
+            let is_in_time = write
+                .end_us
+                .is_some_and(|end_us| end_us <= backup.complete_until_us);
+            has_effect && is_in_time
         };
         let last_required = writes
             .iter()
@@ -200,14 +200,17 @@ fn value_written(write: &Operation) -> Option<&String> {
 
 /// Returns the operations that may have reached a cluster, after a put for each value of its backup.
 fn history_of(record: &Record, cluster: &ClusterLife) -> Vec<Operation> {
-    let (from_us, until_us) = (cluster.period_us.start, cluster.period_us.end);
+    let from_us = cluster.period_us.start;
+    let until_us = cluster.period_us.end;
+    let is_first_cluster = from_us == 0;
+
+    // The values of the backup count as the writes of one more client.
     let operator = record
         .history
         .iter()
         .map(|operation| operation.client + 1)
         .max()
         .unwrap_or(0);
-
     let mut history = Vec::new();
     for (key, value) in cluster.backup.iter().flat_map(|backup| &backup.values) {
         let put = Action::Put(value.clone());
@@ -227,15 +230,17 @@ fn history_of(record: &Record, cluster: &ClusterLife) -> Vec<Operation> {
             .gave_up_us
             .map(|gave_up_us| gave_up_us.max(timeout_us));
         let end_us = operation.end_us.or(last_attempt_us).unwrap_or(u64::MAX);
-        if operation.start_us > until_us || end_us <= from_us && from_us > 0 {
+        if operation.start_us > until_us || (end_us <= from_us && !is_first_cluster) {
             continue;
         }
 
+        // An operation that began in an earlier cluster reaches this one only after the restore.
         let mut operation = operation.clone();
-        if from_us > 0 {
+        if !is_first_cluster {
             operation.start_us = operation.start_us.max(from_us + 1);
             operation.gave_up_us = last_attempt_us;
         }
+
         // A later cluster gave the response. An earlier attempt may have taken effect in this one, too.
         if end_us > until_us && operation.is_done() {
             let outcome = if operation.action == Action::Get {

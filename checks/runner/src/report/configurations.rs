@@ -112,32 +112,29 @@ impl fmt::Display for Members {
 
 /// Returns all configurations, ordered by index. The initial one comes from samples, the others from events.
 pub fn configurations(record: &Record) -> Vec<Configuration> {
-    // A sample lists only voters, so it cannot describe a later configuration, which may have learners.
-    let samples = record
-        .monitoring
-        .samples
-        .iter()
-        .filter(|sample| sample.config_index == Some(0));
-    let initial = samples.filter_map(|sample| {
-        Some((
-            sample.at_us,
-            Members {
-                since: Some(0),
-                ..Members::initial(sample.voters.as_ref()?)
-            },
-        ))
-    });
-    let later = record
-        .monitoring
-        .events
-        .iter()
-        .filter_map(|line| Some((line.at_us, Members::of(&line.event)?)));
     let mut all: Vec<Configuration> = Vec::new();
-    for (at_us, members) in initial.chain(later) {
+    let mut add_if_new = |members: Members, at_us| {
         if all.iter().all(|known| known.members != members) {
             all.push(Configuration { members, at_us });
         }
+    };
+
+    // A sample lists only voters, so it cannot describe a later configuration, which may have learners.
+    for sample in &record.monitoring.samples {
+        if sample.config_index == Some(0)
+            && let Some(voters) = &sample.voters
+        {
+            let mut members = Members::initial(voters);
+            members.since = Some(0);
+            add_if_new(members, sample.at_us);
+        }
     }
+    for line in &record.monitoring.events {
+        if let Some(members) = Members::of(&line.event) {
+            add_if_new(members, line.at_us);
+        }
+    }
+
     all.sort_by_key(|configuration| (configuration.members.since, configuration.at_us));
     all
 }

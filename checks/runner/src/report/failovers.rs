@@ -51,41 +51,40 @@ pub fn failovers(
     configurations: &[Configuration],
     timeout_us: u64,
 ) -> Vec<Failover> {
-    let failover = |next: &Leadership| {
-        let last = leaderships
-            .iter()
-            .filter(|led| led.term < next.term)
-            .max_by_key(|led| led.term)?;
-        let election = Election::new(record, last, next, timeout_us);
-        Some(election.failover(next, windows, configurations))
-    };
-    let lost = || {
-        let last = leaderships.iter().max_by_key(|led| led.term)?;
-        let is_end = |window: &&FaultWindow| {
-            window.kind == FaultKind::Down
-                && window.change.is_at(&last.server)
-                && window.span.from_us == last.span.until_us
-        };
-        // An orderly stop of the last leader is not a failover.
-        let window = windows
-            .iter()
-            .find(is_end)
-            .filter(|window| !window.change.is_stop())?;
-        Some(Failover {
-            server: last.server.clone(),
-            term: last.term,
-            at_us: window.span.from_us,
-            fault: Some(window.index),
-            is_direct: true,
-            cause: format!("`{}`", window.change),
-            next: None,
-        })
-    };
-    leaderships
-        .iter()
-        .filter_map(failover)
-        .chain(lost())
-        .collect()
+    let mut failovers = Vec::new();
+    for next in leaderships {
+        let earlier = leaderships.iter().filter(|led| led.term < next.term);
+        if let Some(previous) = earlier.max_by_key(|led| led.term) {
+            let election = Election::new(record, previous, next, timeout_us);
+            failovers.push(election.failover(next, windows, configurations));
+        }
+    }
+    failovers.extend(loss_of_last_leader(leaderships, windows));
+    failovers
+}
+
+/// Returns the failover without a successor, if the last leader of the run has crashed.
+fn loss_of_last_leader(leaderships: &[Leadership], windows: &[FaultWindow]) -> Option<Failover> {
+    let last = leaderships.iter().max_by_key(|led| led.term)?;
+    let window = windows.iter().find(|window| {
+        window.kind == FaultKind::Down
+            && window.change.is_at(&last.server)
+            && window.span.from_us == last.span.until_us
+    })?;
+    // An orderly stop of the last leader is not a failover.
+    if window.change.is_stop() {
+        return None;
+    }
+
+    Some(Failover {
+        server: last.server.clone(),
+        term: last.term,
+        at_us: window.span.from_us,
+        fault: Some(window.index),
+        is_direct: true,
+        cause: format!("`{}`", window.change),
+        next: None,
+    })
 }
 
 /// An election that ended a leadership.
@@ -103,6 +102,7 @@ struct Election<'a> {
     at_us: u64,
     /// True if the old leader asked for this election.
     is_transfer: bool,
+    /// Minimum election timeout.
     timeout_us: u64,
 }
 
@@ -124,29 +124,25 @@ impl<'a> Election<'a> {
         next: &'a Leadership,
         timeout_us: u64,
     ) -> Election<'a> {
-        let (from_us, until_us) = (leader.span.from_us, next.span.from_us);
-        let events = &record.monitoring.events;
-        let resigned = events.iter().find(|line| {
-            line.event.server == leader.server
-                && line.at_us > from_us
-                && line.at_us <= until_us
-                && line.role().is_some()
+        let elected_us = next.span.from_us;
+        let resignation = record.events_of(&leader.server).find(|line| {
+            line.role().is_some() && leader.span.from_us < line.at_us && line.at_us <= elected_us
         });
-        // A newer term ends a leadership, even if its candidate does not win.
-        // hashicorp/raft steps down first, and adopts that term afterwards.
-        let adopted = resigned
-            .filter(|line| line.event.role_reason() == Some(RoleReason::FollowerHasNewerTerm))
-            .and_then(|_| {
-                events.iter().find(|line| {
-                    line.event.server == leader.server && line.event.term > leader.term
-                })
-            });
-        let newer = adopted
-            .or(resigned)
-            .map(|line| line.event.term)
-            .filter(|term| *term > leader.term);
-        let term = newer.unwrap_or(next.term);
-        let candidacy = events.iter().find(|line| {
+        let reason = resignation.and_then(|line| line.event.role_reason());
+
+        // A newer term ends a leadership, even if its candidate does not win. So the election that counts is the one in
+        // the term that the old leader adopted. hashicorp/raft steps down first, and adopts that term afterwards.
+        let mut adoption = resignation;
+        if reason == Some(RoleReason::FollowerHasNewerTerm) {
+            let mut events = record.events_of(&leader.server);
+            adoption = events.find(|line| line.event.term > leader.term);
+        }
+        let term = match adoption {
+            Some(line) if line.event.term > leader.term => line.event.term,
+            _ => next.term,
+        };
+
+        let candidacy = record.monitoring.events.iter().find(|line| {
             line.event.term == term
                 && (term != next.term || line.event.server == next.server)
                 && line.role() == Some(Role::Candidate)
@@ -154,12 +150,10 @@ impl<'a> Election<'a> {
         Election {
             record,
             leader,
-            ended_us: leader.span.until_us.min(until_us),
-            resigned: resigned
-                .and_then(|line| line.event.role_reason())
-                .filter(|reason| *reason != RoleReason::Unknown),
+            ended_us: leader.span.until_us.min(elected_us),
+            resigned: reason.filter(|reason| *reason != RoleReason::Unknown),
             candidate: candidacy.map_or(&next.server, |line| &line.event.server),
-            at_us: candidacy.map_or(until_us, |line| line.at_us),
+            at_us: candidacy.map_or(elected_us, |line| line.at_us),
             is_transfer: candidacy.is_some_and(EventLine::is_transfer),
             timeout_us,
         }
@@ -171,34 +165,52 @@ impl<'a> Election<'a> {
         windows: &[FaultWindow],
         configurations: &[Configuration],
     ) -> Failover {
-        let is_removed = self.resigned == Some(RoleReason::Removed);
-        let explained = windows.iter().filter(|window| self.is_in_time(window));
-        let explained =
-            explained.filter_map(|window| Some((self.explain(window, configurations)?, window)));
-        let fault = explained
-            .min_by_key(|(how, window)| (*how, window.span.from_us))
-            .filter(|_| !self.is_transfer && !is_removed);
-        let hit = fault.filter(|(how, _)| *how != Explains::Candidate);
+        // Without a fault, the servers' own reason is the cause.
         let reason = match self.resigned {
             _ if self.is_transfer => format!("it transfers leadership to {}", self.candidate),
             Some(reason) => reason.to_string(),
             None => format!("{} hears from no leader (§5.2)", self.candidate),
         };
-        Failover {
+        let mut failover = Failover {
             server: self.leader.server.clone(),
             term: self.leader.term,
-            at_us: hit
-                .filter(|(_, window)| window.span.from_us >= self.leader.span.from_us)
-                .map_or(self.ended_us, |(how, window)| self.lost_us(how, window)),
-            fault: fault.map(|(_, window)| window.index),
-            is_direct: hit.is_some(),
-            cause: match (hit, fault) {
-                (Some((_, window)), _) => format!("`{}`", window.change),
-                (None, Some((_, window))) => format!("{reason}, after `{}`", window.change),
-                (None, None) => reason,
-            },
+            at_us: self.ended_us,
+            fault: None,
+            is_direct: false,
+            cause: reason,
             next: Some(next.clone()),
+        };
+        let Some((how, window)) = self.best_explanation(windows, configurations) else {
+            return failover;
+        };
+
+        failover.fault = Some(window.index);
+        if how == Explains::Candidate {
+            failover.cause = format!("{}, after `{}`", failover.cause, window.change);
+        } else {
+            failover.is_direct = true;
+            failover.cause = format!("`{}`", window.change);
+            if window.span.from_us >= self.leader.span.from_us {
+                failover.at_us = self.lost_us(how, window);
+            }
         }
+        failover
+    }
+
+    /// Returns the fault that explains the election best, or the earliest of several. A planned change of leader has none.
+    fn best_explanation<'w>(
+        &self,
+        windows: &'w [FaultWindow],
+        configurations: &[Configuration],
+    ) -> Option<(Explains, &'w FaultWindow)> {
+        if self.is_transfer || self.resigned == Some(RoleReason::Removed) {
+            return None;
+        }
+        windows
+            .iter()
+            .filter(|window| self.is_in_time(window))
+            .filter_map(|window| Some((self.explain(window, configurations)?, window)))
+            .min_by_key(|(how, window)| (*how, window.span.from_us))
     }
 
     /// Returns when the old leader lost its followers because of a fault that began during its leadership.
@@ -222,61 +234,69 @@ impl<'a> Election<'a> {
             .ended_us
             .min(self.at_us.saturating_sub(self.timeout_us));
         let slack_us = self.timeout_us / 4;
+
         // A clock fault can fire the election timer at once, so it may begin as late as the election.
         let latest_us = if window.kind == FaultKind::Clock {
             self.at_us
         } else {
             silent_us + slack_us
         };
-        let delay_us = window
-            .change
-            .fault()
-            .map_or(0.0, |fault| self.delay_us(fault));
+
         // Delayed messages are still in flight when the fault ends, so its effect lasts longer by the delay.
+        let fault = window.change.fault();
+        let delay_us = fault.map_or(0.0, |fault| self.delay_us(fault));
         let late_us = if delay_us.is_finite() { delay_us } else { 0.0 };
-        window.span.from_us <= latest_us
-            && float(window.span.until_us) + late_us + float(slack_us) >= float(silent_us)
+        let effect_ends_us = float(window.span.until_us) + late_us + float(slack_us);
+
+        window.span.from_us <= latest_us && effect_ends_us >= float(silent_us)
     }
 
+    /// Returns how a fault kept the candidate from hearing the leader, if it did.
     fn explain(&self, window: &FaultWindow, configurations: &[Configuration]) -> Option<Explains> {
         let change = &window.change;
         let leader = &self.leader.server;
-        let hits = |server: &str| change.is_at(server);
-        if matches!(window.kind, FaultKind::Down | FaultKind::Pause) {
-            let is_paused = window.kind == FaultKind::Pause && hits(self.candidate);
-            return if hits(leader) {
-                Some(Explains::Silence)
-            } else {
-                is_paused.then_some(Explains::Candidate)
-            };
+
+        // A server that is down or paused.
+        match window.kind {
+            FaultKind::Down | FaultKind::Pause if change.is_at(leader) => {
+                return Some(Explains::Silence);
+            }
+            FaultKind::Pause if change.is_at(self.candidate) => return Some(Explains::Candidate),
+            FaultKind::Down | FaultKind::Pause => return None,
+            FaultKind::Link | FaultKind::Disk | FaultKind::Clock => {}
         }
-        let (fault, cut) = (change.fault()?, window.cut_links(self.record));
-        let lost = cut.iter().filter(|(from, _)| from == leader).count();
-        let unheard = cut.iter().filter(|(_, to)| to == leader).count();
+        let fault = change.fault()?;
+
+        // Links that are cut: more of the leader's than its majority can spare, or the one to the candidate.
+        let cut = window.cut_links(self.record);
+        let cut_from_leader = cut.iter().filter(|(from, _)| from == leader).count();
+        let cut_to_leader = cut.iter().filter(|(_, to)| to == leader).count();
         let configuration = configurations
             .iter()
             .rfind(|configuration| configuration.at_us <= window.span.from_us);
-        if configuration
-            .is_none_or(|configuration| lost.max(unheard) > configuration.members.tolerates())
-        {
+        let tolerated = configuration.map(|configuration| configuration.members.tolerates());
+        if tolerated.is_none_or(|tolerated| cut_from_leader.max(cut_to_leader) > tolerated) {
             return Some(Explains::Silence);
         }
         if cut
             .iter()
-            .any(|(from, to)| (from, &**to) == (leader, self.candidate))
+            .any(|(from, to)| from == leader && to == self.candidate)
         {
             return Some(Explains::Candidate);
         }
-        // Two late heartbeats in a row can be enough.
+
+        // Delays. Two late heartbeats in a row can be enough.
         if 2.0 * self.delay_us(fault) < float(self.timeout_us) {
             return None;
         }
-        match fault {
-            Fault::Link { .. } => (change.names(leader) && change.names(self.candidate))
-                .then_some(Explains::Candidate),
-            _ if hits(leader) => Some(Explains::Delay),
-            _ => hits(self.candidate).then_some(Explains::Candidate),
-        }
+        let affects_candidate = if matches!(fault, Fault::Link { .. }) {
+            change.names(leader) && change.names(self.candidate)
+        } else if change.is_at(leader) {
+            return Some(Explains::Delay);
+        } else {
+            change.is_at(self.candidate)
+        };
+        affects_candidate.then_some(Explains::Candidate)
     }
 
     /// Returns by how much a fault can delay the leader's messages, or the candidate that waits for them, in
@@ -298,7 +318,22 @@ impl<'a> Election<'a> {
                 // There are ten heartbeats in an election timeout.
                 return factor * float(self.timeout_us) / 10.0;
             }
-            _ => 0.0,
+            Fault::Kill(_)
+            | Fault::Stop(_)
+            | Fault::Start(_)
+            | Fault::CutPower(_)
+            | Fault::Pause { .. }
+            | Fault::Partition { .. }
+            | Fault::Isolate(_)
+            | Fault::FailWrite(_)
+            | Fault::MoveLog { .. }
+            | Fault::Data(..)
+            | Fault::EditCluster { .. }
+            | Fault::Deliver { .. }
+            | Fault::Drop { .. }
+            | Fault::Timeout(_)
+            | Fault::Propose(_)
+            | Fault::Heal => 0.0,
         };
         delay_ms * 1000.0
     }

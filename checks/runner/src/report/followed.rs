@@ -10,6 +10,7 @@ use raftlab_viewer::stream::Kind;
 
 use super::failovers::Failover;
 use super::{Analysis, Replay};
+use crate::record::fault_windows::FaultWindow;
 use crate::record::measured::{Row, whole};
 use crate::record::{Change, ChangeKind, Record};
 
@@ -20,124 +21,143 @@ const MEMBERS_WITHIN_US: u64 = 5_000_000;
 /// Returns the most important results of a run, as at most two sentences without a full stop. What the scenario expected
 /// comes first, because that is its subject.
 pub fn results(record: &Record, analysis: &Analysis, replay: Option<&Replay>) -> Vec<String> {
-    let mut events = replay.iter().flat_map(|replay| &replay.events.list);
-    let truncated = events
-        .find(|event| event.kind == Kind::Truncate)
-        .map(|event| event.label.clone());
-    let failovers: Vec<_> = analysis
-        .failovers
-        .iter()
-        .filter(|failover| failover.fault.is_some())
-        .collect();
-    let failover = failovers.first().map(|failover| {
-        let next = failover.next.as_ref().zip(failover.took_us());
-        let next = next.map_or(String::new(), |(next, took)| {
-            format!("; {} leads {} later", next.server, duration(took))
-        });
-        let all = failovers.len();
-        let all = if all > 1 {
-            format!(", the first of {all} failovers")
-        } else {
-            String::new()
-        };
-        format!(
-            "{} loses leadership: {}{next}{all}",
-            failover.server, failover.cause
-        )
-    });
-    let installed = record
-        .monitoring
-        .events
-        .iter()
-        .rfind(|line| matches!(line.event.kind, EventKind::Restored { .. }));
-    let installed = installed.map(|line| format!("{} {}", line.event.server, line.event));
-    let configuration = match &analysis.configurations[..] {
-        [first, .., last]
-            if (&first.members.voters, &first.members.learners)
-                != (&last.members.voters, &last.members.learners) =>
-        {
-            Some(format!("{} becomes {}", first.members, last.members))
-        }
-        _ => None,
-    };
-    let median = |row: &Row| {
-        Some(latency(
-            row.interval(|sample| Some(sample.read_p50_ms))?.mean * 1000.0,
-        ))
-    };
-    let rate = |row: &Row| {
-        Some(whole(
-            row.interval(|sample| Some(sample.operations_per_second))?
-                .mean,
-        ))
-    };
+    let truncation = replay.and_then(first_truncation);
     let expects_truncation =
         expected(record).any(|(_, expect)| matches!(expect.what, Expected::Truncated(_)));
-    let (truncated, side_effect) = if expects_truncation {
-        (truncated, None)
-    } else {
-        (None, truncated)
-    };
-    let (steady, is_remedy) = steady(record).unzip();
-    let all = [
-        measured(record, "Median of reads", |clients| clients == 1, median),
-        measured(
-            record,
-            "Reads per second of several clients",
-            |clients| clients > 1,
-            rate,
-        ),
-        failed(record, analysis),
-        halted(record, analysis),
-        truncated,
-        value(record, analysis),
-        steady.clone().filter(|_| is_remedy == Some(true)),
-        failover,
-        side_effect,
-        installed,
-        configuration,
-    ];
-    let mut results: Vec<_> = all.into_iter().flatten().collect();
+    let steady = steady_leader(record);
+
+    // What the scenario is about.
+    let mut results = Vec::new();
+    results.extend(read_latencies(record));
+    results.extend(read_rates(record));
+    results.extend(failed(record, analysis));
+    results.extend(halted(record, analysis));
+    if expects_truncation {
+        results.extend(truncation.clone());
+    }
+    results.extend(value(record, analysis));
+    if let Some(steady) = &steady
+        && steady.is_remedy
+    {
+        results.push(steady.text.clone());
+    }
+
+    // What else has happened to the cluster.
+    results.extend(first_failover(analysis));
+    if !expects_truncation {
+        results.extend(truncation);
+    }
+    results.extend(last_installed_snapshot(record));
+    results.extend(change_of_members(analysis));
+
+    // What can be said of almost any run.
     if results.is_empty()
         && let Some(window) = analysis.fault_windows.first()
     {
-        results.push(format!(
-            "`{}`: {}",
-            window.change,
-            followed(record, analysis, window.index)
-        ));
+        let consequence = followed(record, analysis, window.index);
+        results.push(format!("`{}`: {consequence}", window.change));
     }
-    results.extend(steady.filter(|_| is_remedy == Some(false)));
+    if let Some(steady) = steady
+        && !steady.is_remedy
+    {
+        results.push(steady.text);
+    }
     results.extend(replay.and_then(applied));
+
     results.truncate(2);
     results
 }
 
-/// Formats `figure` for each read-only measurement whose number of clients satisfies `has`.
-fn measured(
-    record: &Record,
-    what: &str,
-    has: fn(u32) -> bool,
-    figure: fn(&Row) -> Option<String>,
-) -> Option<String> {
-    let rows = record
-        .measured
-        .rows
-        .iter()
-        .filter(|row| row.load.reads.1 == 0 && has(row.load.clients));
-    let figures: Vec<_> = rows
-        .filter_map(|row| Some(format!("{} {}", row.name, figure(row)?)))
-        .collect();
-    (!figures.is_empty()).then(|| format!("{what}: {}", figures.join(", ")))
+fn first_truncation(replay: &Replay) -> Option<String> {
+    let mut events = replay.events.list.iter();
+    let truncation = events.find(|event| event.kind == Kind::Truncate)?;
+    Some(truncation.label.clone())
 }
 
-/// Returns the expectations of the scenario, in order. There are none if the run did not meet all of them.
+/// Describes the first change of leader that a fault has caused.
+fn first_failover(analysis: &Analysis) -> Option<String> {
+    let all = analysis.failovers.iter();
+    let caused: Vec<_> = all.filter(|failover| failover.fault.is_some()).collect();
+    let first = caused.first()?;
+
+    let successor = match (&first.next, first.took_us()) {
+        (Some(next), Some(took_us)) => {
+            format!("; {} leads {} later", next.server, duration(took_us))
+        }
+        _ => String::new(),
+    };
+    let others = match caused.len() {
+        1 => String::new(),
+        count => format!(", the first of {count} failovers"),
+    };
+    Some(format!(
+        "{} loses leadership: {}{successor}{others}",
+        first.server, first.cause
+    ))
+}
+
+fn last_installed_snapshot(record: &Record) -> Option<String> {
+    let mut events = record.monitoring.events.iter();
+    let line = events.rfind(|line| matches!(line.event.kind, EventKind::Restored { .. }))?;
+    Some(format!("{} {}", line.event.server, line.event))
+}
+
+/// Describes the first configuration and the last, if their members differ.
+fn change_of_members(analysis: &Analysis) -> Option<String> {
+    let first = &analysis.configurations.first()?.members;
+    let last = &analysis.configurations.last()?.members;
+    let differs = first.voters != last.voters || first.learners != last.learners;
+    differs.then(|| format!("{first} becomes {last}"))
+}
+
+/// Lists the median latency of each read-only measurement with one client.
+fn read_latencies(record: &Record) -> Option<String> {
+    let median = |row: &Row| {
+        let interval = row.interval(|sample| Some(sample.read_p50_ms))?;
+        Some(latency(interval.mean * 1000.0))
+    };
+    measured(record, "Median of reads", |clients| clients == 1, median)
+}
+
+/// Lists the throughput of each read-only measurement with several clients.
+fn read_rates(record: &Record) -> Option<String> {
+    let rate = |row: &Row| {
+        let interval = row.interval(|sample| Some(sample.operations_per_second))?;
+        Some(whole(interval.mean))
+    };
+    let title = "Reads per second of several clients";
+    measured(record, title, |clients| clients > 1, rate)
+}
+
+/// Formats `figure` for each read-only measurement whose number of clients `is_wanted`.
+fn measured(
+    record: &Record,
+    title: &str,
+    is_wanted: fn(u32) -> bool,
+    figure: fn(&Row) -> Option<String>,
+) -> Option<String> {
+    let mut figures = Vec::new();
+    for row in &record.measured.rows {
+        let (_, writes) = row.load.reads;
+        if writes == 0
+            && is_wanted(row.load.clients)
+            && let Some(figure) = figure(row)
+        {
+            figures.push(format!("{} {figure}", row.name));
+        }
+    }
+    (!figures.is_empty()).then(|| format!("{title}: {}", figures.join(", ")))
+}
+
+/// Returns the expectations of the scenario, each with its position among the commands.
+///
+/// There are none if the run did not meet all of them.
 fn expected(record: &Record) -> impl Iterator<Item = (usize, &Expect)> {
     let is_met =
         record.stopped.is_none() && record.expectations.iter().all(|checked| checked.holds);
-    let steps = record.setup.commands().enumerate().filter(move |_| is_met);
-    steps.filter_map(|(at, step)| match step {
-        Command::Expect(expect) => Some((at, expect)),
+    let commands = record.setup.commands().enumerate();
+    commands.filter_map(move |(position, command)| match command {
+        Command::Expect(expect) if is_met => Some((position, expect)),
         _ => None,
     })
 }
@@ -164,14 +184,17 @@ fn failed(record: &Record, analysis: &Analysis) -> Option<String> {
 
 /// Names a write that the scenario expected to get no answer because of a partition, and not because of a crash.
 fn halted(record: &Record, analysis: &Analysis) -> Option<String> {
-    let mut faults = analysis.fault_windows.iter().map(|window| &window.change);
-    let is_partition = |change: &Change| {
+    let is_partition = |window: &FaultWindow| {
         matches!(
-            change.fault(),
+            window.change.fault(),
             Some(Fault::Partition { .. } | Fault::Isolate(_))
         )
     };
-    let cut = faults.clone().next().filter(|_| faults.all(is_partition))?;
+    if !analysis.fault_windows.iter().all(is_partition) {
+        return None;
+    }
+    let cut = &analysis.fault_windows.first()?.change;
+
     expected(record).find_map(|(_, expect)| {
         let Expected::Outcome {
             name,
@@ -207,43 +230,56 @@ fn value(record: &Record, analysis: &Analysis) -> Option<String> {
         _ => None,
     });
     let (key, value, is_everywhere) = values.last()?;
+
     let put = Action::Put(value.clone());
-    let written = analysis
-        .requests
-        .iter()
-        .find(|(_, request)| request.key == *key && request.action == put);
-    let confirmed_us = written
-        .filter(|(_, request)| request.is_done())
-        .and_then(|(_, request)| request.end_us)?;
-    let crashes = analysis
+    let mut requests = analysis.requests.iter().map(|(_, request)| request);
+    let write = requests.find(|request| request.key == *key && request.action == put)?;
+    if !write.is_done() {
+        return None;
+    }
+    let confirmed_us = write.end_us?;
+
+    let mut causes = analysis
         .failovers
         .iter()
         .filter_map(|failover| record.changes.get(failover.fault?));
-    let mut crashes = crashes.filter(|fault| fault.is_down());
-    let crash = crashes.find(|fault| fault.at_us > confirmed_us);
-    let survives = crash.map(|crash| format!("survives `{crash}`"));
-    let result = survives.or_else(|| is_everywhere.then(|| "on all servers".to_string()))?;
-    Some(format!("{key} = {value} {result}"))
+    match causes.find(|cause| cause.is_down() && cause.at_us > confirmed_us) {
+        Some(crash) => Some(format!("{key} = {value} survives `{crash}`")),
+        None if is_everywhere => Some(format!("{key} = {value} on all servers")),
+        None => None,
+    }
 }
 
-/// Describes the longest time for which the scenario expected one leader, and the change before it. Also returns whether
-/// that change is a remedy: it is the last one, and does not simply heal the cluster.
-fn steady(record: &Record) -> Option<(String, bool)> {
+/// A time for which the scenario expected one leader.
+struct SteadyLeader {
+    /// Description of that time, and of the change before it.
+    text: String,
+    /// True if that change is a remedy: it is the last one, and does not simply heal the cluster.
+    is_remedy: bool,
+}
+
+/// Returns the longest time for which the scenario expected one leader after a change.
+fn steady_leader(record: &Record) -> Option<SteadyLeader> {
     let steady = expected(record).filter(|(_, expect)| expect.what == Expected::SameLeader);
-    let (at, Expect { within, .. }) = steady.max_by_key(|(_, expect)| expect.within)?;
-    let steps: Vec<_> = record.setup.commands().collect();
-    let change = steps[..at]
+    let (position, expect) = steady.max_by_key(|(_, expect)| expect.within)?;
+    let commands: Vec<_> = record.setup.commands().collect();
+    let (earlier, later) = commands.split_at(position);
+
+    let change = earlier
         .iter()
-        .copied()
-        .rfind(|step| matches!(step, Command::Fault(_) | Command::Member(_)));
-    // Leave out a kill: a stable new leader after a crash is not worth a headline.
-    let change = change.filter(|step| !matches!(step, Command::Fault(Fault::Kill(_))))?;
-    let is_change = |step: &Command| matches!(step, Command::Fault(fault) if *fault != Fault::Heal);
-    let is_remedy = is_change(change) && !steps[at..].iter().copied().any(is_change);
-    Some((
-        format!("One leader for {} s after `{change}`", within.as_secs_f64()),
-        is_remedy,
-    ))
+        .rfind(|command| matches!(command, Command::Fault(_) | Command::Member(_)))?;
+    // A stable new leader after a crash is not worth a headline.
+    if matches!(change, Command::Fault(Fault::Kill(_))) {
+        return None;
+    }
+
+    let is_intervention =
+        |command: &&Command| matches!(command, Command::Fault(fault) if *fault != Fault::Heal);
+    let seconds = expect.within.as_secs_f64();
+    Some(SteadyLeader {
+        text: format!("One leader for {seconds} s after `{change}`"),
+        is_remedy: is_intervention(change) && !later.iter().any(is_intervention),
+    })
 }
 
 /// Describes how many servers have applied the same entries.
@@ -261,143 +297,153 @@ fn applied(replay: &Replay) -> Option<String> {
 }
 
 /// Describes the consequence of a fault or change, by its index in [`Record::changes`]. May be empty.
-pub fn followed(record: &Record, analysis: &Analysis, at: usize) -> String {
-    let Some(fault) = record.changes.get(at) else {
+pub fn followed(record: &Record, analysis: &Analysis, index: usize) -> String {
+    let Some(change) = record.changes.get(index) else {
         return String::new();
     };
-    match fault {
-        _ if fault.is_start() => started(record, fault),
-        _ if fault.is_reconfiguration() => changed(record, analysis, fault),
-        _ if fault.is_repair() => healed(analysis, at, fault),
-        _ if fault.fault_kind().is_some() => hit(record, analysis, at, fault),
-        _ => String::new(),
+    if change.is_start() {
+        after_start(record, change)
+    } else if is_transfer(change) {
+        after_transfer(analysis, change)
+    } else if change.is_reconfiguration() {
+        after_membership_change(record, change)
+    } else if change.is_repair() {
+        after_repair(analysis, index, change)
+    } else if change.fault_kind().is_some() {
+        after_fault(record, analysis, index, change)
+    } else {
+        String::new()
     }
 }
 
-fn hit(record: &Record, analysis: &Analysis, at: usize, fault: &Change) -> String {
+fn is_transfer(change: &Change) -> bool {
+    change.kind == ChangeKind::Transferred
+        || matches!(
+            change.fault(),
+            Some(Fault::Propose(Proposal::MoveLeader(_)))
+        )
+}
+
+/// Describes what a fault did to the leader.
+fn after_fault(record: &Record, analysis: &Analysis, index: usize, fault: &Change) -> String {
     let Some(leader) = leader_at(&analysis.leaderships, fault.at_us) else {
         return "no leader then".into();
     };
+
     let is_caused = |failover: &&Failover| {
-        failover.fault == Some(at) && failover.is_direct && failover.term == leader.term
+        failover.fault == Some(index) && failover.is_direct && failover.term == leader.term
     };
     if let Some(failover) = analysis.failovers.iter().find(is_caused) {
-        let next = failover
-            .next
-            .as_ref()
-            .map_or("no new leader".to_string(), |next| {
+        let successor = match &failover.next {
+            Some(next) => {
                 let took = duration(next.span.from_us.saturating_sub(fault.at_us));
                 format!("{} leads term {} after {took}", next.server, next.term)
-            });
-        return format!("{} led term {}; {next}", leader.server, leader.term);
+            }
+            None => "no new leader".to_string(),
+        };
+        return format!("{} led term {}; {successor}", leader.server, leader.term);
     }
+
+    // The fault did not depose the leader. But something else may have, while the fault was in force.
     let window = analysis
         .fault_windows
         .iter()
-        .find(|window| window.index == at);
-    let until = window.map_or(record.end_us, |window| window.span.until_us);
+        .find(|window| window.index == index);
+    let healed_us = window.map_or(record.end_us, |window| window.span.until_us);
+    let outlasts_fault = leader.span.until_us > fault.at_us && leader.span.until_us >= healed_us;
     let is_replaced = analysis
         .leaderships
         .iter()
-        .any(|led| led.term > leader.term && led.span.from_us <= until);
-    let stayed =
-        leader.span.until_us > fault.at_us && leader.span.until_us >= until && !is_replaced;
-    let word = if stayed {
-        "stayed leader"
+        .any(|led| led.term > leader.term && led.span.from_us <= healed_us);
+    let verb = if outlasts_fault && !is_replaced {
+        "stayed"
     } else {
-        "was leader"
+        "was"
     };
-    format!("{} {word} in term {}", leader.server, leader.term)
+    format!("{} {verb} leader in term {}", leader.server, leader.term)
 }
 
 /// Describes when a started server answered, and when it had every entry that was committed at its start.
-fn started(record: &Record, fault: &Change) -> String {
-    let after = || {
-        record
-            .monitoring
-            .samples
+fn after_start(record: &Record, start: &Change) -> String {
+    let samples = &record.monitoring.samples;
+    let since_start = || {
+        samples
             .iter()
-            .filter(|sample| sample.at_us >= fault.at_us)
+            .filter(|sample| sample.at_us >= start.at_us && start.is_at(&sample.server))
     };
-    let samples = || after().filter(|sample| fault.is_at(&sample.server));
-    let Some(first) = samples().find(|sample| sample.reachable) else {
+    let Some(first_answer) = since_start().find(|sample| sample.reachable) else {
         return "never answered".into();
     };
-    let answered = format!("answers after {}", duration(first.at_us - fault.at_us));
-    let before = record
-        .monitoring
-        .samples
-        .iter()
-        .filter(|sample| sample.at_us <= fault.at_us);
+    let answered = format!(
+        "answers after {}",
+        duration(first_answer.at_us - start.at_us)
+    );
+
+    let before = samples.iter().filter(|sample| sample.at_us <= start.at_us);
     let committed = before.filter_map(|sample| sample.commit).max().unwrap_or(0);
-    let next = record
-        .changes
-        .iter()
-        .find(|next| next.at_us > fault.at_us && next.server == fault.server && next.is_down());
-    let until = next.map_or(u64::MAX, |next| next.at_us);
+
+    // Only this incarnation counts.
+    let end = record.changes.iter().find(|change| {
+        change.at_us > start.at_us && change.server == start.server && change.is_down()
+    });
+    let end_us = end.map_or(u64::MAX, |end| end.at_us);
     let caught_up =
-        samples().find(|sample| sample.commit >= Some(committed) && sample.at_us < until);
+        since_start().find(|sample| sample.commit >= Some(committed) && sample.at_us < end_us);
+
     let committed = grouped(committed);
     match caught_up {
-        Some(there) => {
-            format!(
-                "{answered}, catches up to index {committed} after {}",
-                duration(there.at_us - fault.at_us)
-            )
+        Some(sample) => {
+            let took = duration(sample.at_us - start.at_us);
+            format!("{answered}, catches up to index {committed} after {took}")
         }
         None => format!("{answered}, never catches up to index {committed}"),
     }
 }
 
-fn changed(record: &Record, analysis: &Analysis, fault: &Change) -> String {
-    if matches!(
-        fault.kind,
-        ChangeKind::Transferred | ChangeKind::Injected(Fault::Propose(Proposal::MoveLeader(_)), _)
-    ) {
-        let mut later = analysis
-            .leaderships
-            .iter()
-            .filter(|led| led.span.from_us >= fault.at_us);
-        let next = later.find(|led| fault.is_at(&led.server));
-        return next.map_or("was not elected".into(), |led| {
-            format!(
-                "{} leads term {} after {}",
-                led.server,
-                led.term,
-                duration(led.span.from_us - fault.at_us)
-            )
-        });
-    }
-    let events = || {
-        record
-            .monitoring
-            .events
-            .iter()
-            .filter(|line| matches!(line.event.kind, EventKind::Members { .. }))
+/// Describes when the target of a leadership transfer was elected.
+fn after_transfer(analysis: &Analysis, transfer: &Change) -> String {
+    let mut leaderships = analysis.leaderships.iter();
+    let elected =
+        leaderships.find(|led| led.span.from_us >= transfer.at_us && transfer.is_at(&led.server));
+    let Some(led) = elected else {
+        return "was not elected".into();
     };
-    let before = events()
-        .rfind(|line| line.at_us <= fault.at_us && line.at_us + MEMBERS_WITHIN_US >= fault.at_us);
-    let after = || {
-        events()
-            .find(|line| line.at_us > fault.at_us && line.at_us <= fault.at_us + MEMBERS_WITHIN_US)
-    };
-    match before.or_else(after) {
-        Some(line) => format!(
-            "{}, at {}",
-            line.event,
-            seconds(record.since_start(line.at_us))
-        ),
-        None => "no server reported a new configuration".into(),
-    }
+    let took = duration(led.span.from_us - transfer.at_us);
+    format!("{} leads term {} after {took}", led.server, led.term)
 }
 
-fn healed(analysis: &Analysis, at: usize, fault: &Change) -> String {
-    let ended = analysis.fault_windows.iter().filter(|window| {
-        window.index < at && window.span.until_us == fault.at_us && window.is_ended_by(fault)
-    });
-    let ended: Vec<String> = ended
-        .map(|window| format!("`{}` after {}", window.change, duration(window.span.us())))
-        .collect();
+/// Describes the configuration that a server reported shortly before a membership change was recorded, or else after it.
+fn after_membership_change(record: &Record, change: &Change) -> String {
+    let reports = || {
+        record.monitoring.events.iter().filter(|line| {
+            matches!(line.event.kind, EventKind::Members { .. })
+                && line.at_us.abs_diff(change.at_us) <= MEMBERS_WITHIN_US
+        })
+    };
+    let last_before = reports().rfind(|line| line.at_us <= change.at_us);
+    let Some(line) = last_before.or_else(|| reports().next()) else {
+        return "no server reported a new configuration".into();
+    };
+    format!(
+        "{}, at {}",
+        line.event,
+        seconds(record.since_start(line.at_us))
+    )
+}
+
+/// Lists the faults that a repair has ended.
+fn after_repair(analysis: &Analysis, index: usize, repair: &Change) -> String {
+    let mut ended = Vec::new();
+    for window in &analysis.fault_windows {
+        if window.index < index
+            && window.span.until_us == repair.at_us
+            && window.is_ended_by(repair)
+        {
+            let lasted = duration(window.span.us());
+            ended.push(format!("`{}` after {lasted}", window.change));
+        }
+    }
+
     if ended.is_empty() {
         "there was nothing to heal".into()
     } else {

@@ -1,9 +1,10 @@
 //! Checks the journals of a run by replaying them through the core, and the clients' history for linearizability.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use raftlab_core::NodeId;
 use raftlab_judge::history::{self, HistoryReport, LoggedWrite, OtherClients};
-use raftlab_judge::journals::{self, Events, Figures, FindingKind, Options};
+use raftlab_judge::journals::{self, Events, Figures, FindingKind, Options, Outages};
 use raftlab_judge::linearizable::Limits;
 use raftlab_node::operation::{Action, Operation};
 use raftlab_scenario::{Fault, KEY_PREFIX};
@@ -64,38 +65,10 @@ impl Replay {
             "{}: {servers} servers, {incarnations} incarnations, {steps} steps",
             report.summary()
         );
-        let first = |kind| report.findings.iter().find(|finding| finding.kind == kind);
-        // The first violation is the cause of the others.
-        let told = report
-            .events
-            .list
-            .iter()
-            .find_map(|event| Some(&event.violation.as_ref()?.text));
-        let mut checks = Vec::new();
-        match first(FindingKind::Violated) {
-            Some(finding) => {
-                checks.push(
-                    Check::Replay.result(Verdict::Violated, told.unwrap_or(&finding.message)),
-                );
-            }
-            None if report.findings.is_empty() => {
-                checks.push(Check::Replay.result(report.verdict, &summary))
-            }
-            None => {}
-        }
-        // An expected violation does not excuse these.
-        for (kind, verdict) in [
-            (FindingKind::Diverged, Verdict::Violated),
-            (FindingKind::Refused, Verdict::Error),
-        ] {
-            checks.extend(
-                first(kind).map(|finding| Check::Journals.result(verdict, finding.to_string())),
-            );
-        }
-        let mut details: Vec<_> = [summary]
-            .into_iter()
-            .chain(report.findings.iter().map(ToString::to_string))
-            .collect();
+        let mut checks = overall_checks(&report, &summary);
+        let mut details = vec![summary];
+        details.extend(report.findings.iter().map(ToString::to_string));
+
         for checked in &report.properties {
             let check = Check::Property(checked.property.name);
             match checked.holds() {
@@ -104,6 +77,7 @@ impl Replay {
                 None => details.push(format!("· {check}: not judged, {}", checked.details())),
             }
         }
+
         Replay {
             checks,
             details,
@@ -118,6 +92,31 @@ impl Replay {
         let has = |verdict| self.checks.iter().any(|result| result.verdict == verdict);
         has(Verdict::Error) && !has(Verdict::Violated)
     }
+}
+
+/// Returns the results of the checks that are about the journals as a whole.
+fn overall_checks(report: &journals::Report, summary: &str) -> Vec<CheckResult> {
+    let first_finding = |kind| report.findings.iter().find(|finding| finding.kind == kind);
+    let mut checks = Vec::new();
+
+    // The first violation is the cause of the others. If an event shows it, that has the better description.
+    if let Some(finding) = first_finding(FindingKind::Violated) {
+        let mut events = report.events.list.iter();
+        let shown = events.find_map(|event| event.violation.as_ref());
+        let message = shown.map_or(&finding.message, |violation| &violation.text);
+        checks.push(Check::Replay.result(Verdict::Violated, message));
+    } else if report.findings.is_empty() {
+        checks.push(Check::Replay.result(report.verdict, summary));
+    }
+
+    // These have a check of their own, so that an expected violation does not excuse them.
+    if let Some(finding) = first_finding(FindingKind::Diverged) {
+        checks.push(Check::Journals.result(Verdict::Violated, finding.to_string()));
+    }
+    if let Some(finding) = first_finding(FindingKind::Refused) {
+        checks.push(Check::Journals.result(Verdict::Error, finding.to_string()));
+    }
+    checks
 }
 
 /// Replays the inputs of raftlab's cores. Returns a report for each cluster of the run, or none for other journals.
@@ -137,62 +136,81 @@ pub fn judge(record: &Record, journals: &Journals, options: &Options) -> Vec<jou
 /// Returns what the replay must know besides the journals: the faults, which incarnations were started or killed, and
 /// which servers were started with other initial voters.
 pub fn options(record: &Record) -> Options {
-    let mut options = Options {
-        keys: shared_keys(record),
-        ..Options::weakened(spec::weakening(&record.setup.flags))
-    };
-    options.sessions_max = spec::sessions_max(&record.setup.flags);
-    options.has_host_bugs |= spec::procedure_bug(&record.setup.flags).is_some();
-    let mut started = BTreeSet::new();
+    let flags = &record.setup.flags;
+    let mut options = Options::weakened(spec::weakening(flags));
+    options.has_host_bugs |= spec::procedure_bug(flags).is_some();
+    options.sessions_max = spec::sessions_max(flags);
+    options.keys = shared_keys(record);
+    options.is_running = !record.is_ended();
+    options.starts = certain_starts(record);
+    options.outages = outages(record);
+
     for change in &record.changes {
-        options
-            .faults
-            .extend(change.fault_kind().map(|_| change.at_us));
+        if change.fault_kind().is_some() {
+            options.faults.insert(change.at_us);
+        }
         let Some(server) = change.server else {
             continue;
         };
-        options
-            .killed
-            .extend(change.crashed.map(|incarnation| (server, incarnation)));
-        options
-            .edited
-            .extend(matches!(change.fault(), Some(Fault::EditCluster { .. })).then_some(server));
-        options
-            .replaced_disks
-            .extend(change.replaces_disk().then_some(server));
+        if let Some(incarnation) = change.crashed {
+            options.killed.insert((server, incarnation));
+        }
+        if matches!(change.fault(), Some(Fault::EditCluster { .. })) {
+            options.edited.insert(server);
+        }
+        if change.replaces_disk() {
+            options.replaced_disks.insert(server);
+        }
+    }
+    options
+}
+
+/// Counts the starts of each server that must have left a journal: those of processes that ran until the run ended them.
+fn certain_starts(record: &Record) -> BTreeMap<NodeId, u64> {
+    let mut starts = BTreeMap::new();
+    let mut running = BTreeSet::new();
+    for change in &record.changes {
+        let Some(server) = change.server else {
+            continue;
+        };
         if change.is_start() {
-            started.insert(server);
+            running.insert(server);
         } else if matches!(
             change.failure(),
             Some(ServerFailure::Ended | ServerFailure::NoStart)
         ) {
             // The process may have ended before it opened a journal.
-            started.remove(&server);
+            running.remove(&server);
         } else if change.is_stop() || change.crashed.is_some() {
-            started.remove(&server);
-            *options.starts.entry(server).or_default() += 1;
+            running.remove(&server);
+            *starts.entry(server).or_default() += 1;
         }
     }
+
+    if record.is_ended() {
+        for server in running {
+            *starts.entry(server).or_default() += 1;
+        }
+    }
+    starts
+}
+
+/// Returns when each link lost its messages, because it was cut or its receiver was down.
+fn outages(record: &Record) -> Outages {
+    let mut outages = Outages::default();
     for window in fault_windows(record) {
-        let down = window.change.server.filter(|_| window.change.is_down());
-        let to_down = record
-            .servers
-            .keys()
-            .filter_map(|from| Some((*from, down?)));
-        for link in to_down.chain(window.cut_ids(record)) {
-            options
-                .outages
-                .0
-                .entry(link)
-                .or_default()
-                .push(window.span.from_us..window.span.until_us);
+        let mut links = window.cut_ids(record);
+        if let Some(receiver) = window.change.server
+            && window.change.is_down()
+        {
+            links.extend(record.servers.keys().map(|sender| (*sender, receiver)));
+        }
+        for link in links {
+            let periods = outages.0.entry(link).or_default();
+            periods.push(window.span.from_us..window.span.until_us);
         }
     }
-    options.is_running = !record.is_ended();
-    for server in started.into_iter().filter(|_| record.is_ended()) {
-        *options.starts.entry(server).or_default() += 1;
-    }
-    options
+    outages
 }
 
 /// Returns the keys of a run's history that other clients may have written. Any program can reach real servers; the only
@@ -210,27 +228,24 @@ fn shared_keys(record: &Record) -> BTreeSet<String> {
 pub fn history(record: &Record, replay: Option<&Replay>) -> HistoryReport {
     // A person may repeat a failed write with another program, but does not guess the values of a scenario or a load.
     let is_unique = |operation: &Operation| {
-        matches!(
+        let writes_value = matches!(
             operation.action,
             Action::Put(_) | Action::Cas { value: Some(_), .. }
-        ) && (record.setup.scenario.is_some() || operation.key.starts_with(KEY_PREFIX))
+        );
+        writes_value && (record.setup.scenario.is_some() || operation.key.starts_with(KEY_PREFIX))
     };
-    let (keys, log) = (
-        shared_keys(record),
-        replay.and_then(|replay| replay.writes.as_deref()),
-    );
+    let keys = shared_keys(record);
     let others = OtherClients {
         keys: &keys,
-        log,
+        log: replay.and_then(|replay| replay.writes.as_deref()),
         is_unique: &is_unique,
     };
     let judge = |operations| history::judge(operations, &others, Limits::default());
 
-    let has_one_cluster = record.clusters().len() == 1;
-    let joined = if has_one_cluster {
-        None
-    } else {
-        clusters::judge_histories(record, judge)
-    };
-    joined.unwrap_or_else(|| judge(record.history.clone()))
+    if record.clusters().len() > 1
+        && let Some(joined) = clusters::judge_histories(record, judge)
+    {
+        return joined;
+    }
+    judge(record.history.clone())
 }

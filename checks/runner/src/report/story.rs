@@ -7,9 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_judge::journals::Outages;
 use raftlab_node::operation::{Action, Operation, Outcome};
-use raftlab_node::role::Role;
 use raftlab_observe::{Sample, Second};
-use raftlab_scenario::Fault;
+use raftlab_scenario::{Fault, Target};
 use raftlab_units::format::float;
 use raftlab_viewer::Verdict;
 use raftlab_viewer::stream::{
@@ -19,8 +18,8 @@ use raftlab_viewer::stream::{
 use super::followed::{followed, results};
 use super::text::Section;
 use super::{Replay, Report};
-use crate::record::Change;
 use crate::record::fault_windows::{FaultKind, FaultWindow};
+use crate::record::{Change, Record};
 
 /// Maximum number of events. In a longer list, only elections, faults, truncations and requests stay.
 const EVENTS_MAX: usize = 2000;
@@ -34,143 +33,189 @@ const LINES_MAX: usize = 1000;
 impl Report {
     /// Returns the events of the run as the viewer shows them. The run need not be finished.
     pub fn stream(&self) -> Stream {
-        let (record, verdict) = (&self.record, &self.verdict);
-        let mut events = events(self);
         // A server that was proposed, but never started, is not part of the story.
-        let has_run = |server: &String| events.iter().any(|event| event.after.contains_key(server));
-        let servers: Vec<String> = record.server_names().into_iter().filter(has_run).collect();
-        let down = ServerState {
-            status: Status::Down,
-            ..ServerState::default()
-        };
-        let mut initial: BTreeMap<_, _> = servers
-            .iter()
-            .map(|server| (server.clone(), down.clone()))
-            .collect();
-        // The story begins when the first servers are running.
-        let starts = events
-            .iter()
-            .take_while(|event| event.kind == Kind::Restart)
-            .count();
-        initial.extend(events.drain(..starts).flat_map(|event| event.after));
-        let scenario = record.setup.scenario.as_ref();
-        let title = scenario
-            .map_or("a live cluster", |scenario| &scenario.name)
-            .to_string();
-        let mut paragraphs = scenario
-            .iter()
-            .flat_map(|scenario| scenario.about.split("\n\n"))
-            .map(|text| text.replace('\n', " "));
-        // The headline is that of the scenario, or else the first violation.
-        let (headline, badge) = match paragraphs.next().filter(|text| !text.is_empty()) {
-            None if verdict.verdict == Verdict::Violated => {
-                (verdict.headline.clone(), verdict.also_failed.join(", "))
-            }
-            headline => (headline.unwrap_or_else(|| title.clone()), verdict.summary()),
-        };
-        // The verdict of a good run names the results itself.
-        let results = results(record, &self.analysis, self.replay.as_ref()).into_iter();
-        let results = results
-            .filter(|_| verdict.verdict != Verdict::Verified)
-            .map(|text| text + ".");
+        let mut events = events(self);
+        let mut servers = self.record.server_names();
+        servers.retain(|server| events.iter().any(|event| event.after.contains_key(server)));
+        let initial = take_initial_states(&servers, &mut events);
+
+        let heading = Heading::of(self);
+        let windows = self.analysis.fault_windows.iter();
         let mut stream = Stream {
             loop_start: None,
             schema: stream::SCHEMA.to_string(),
-            title,
+            title: heading.title,
             verdict: Some(Badge {
-                name: verdict.verdict,
-                text: badge,
+                name: self.verdict.verdict,
+                text: heading.badge,
             }),
-            summary: [headline].into_iter().chain(results).collect(),
-            about: paragraphs.collect::<Vec<_>>().join(" "),
+            summary: heading.summary,
+            about: heading.about,
             unit: Unit::Us,
             focus: focus(self, &events),
             initial,
             servers,
             in_flight: Vec::new(),
             events,
-            faults: self
-                .analysis
-                .fault_windows
-                .iter()
-                .map(|window| fault(self, window))
-                .collect(),
-            curves: curves(self),
+            faults: windows.map(|window| fault(&self.record, window)).collect(),
+            curves: curves(&self.record),
             notes: notes(self),
             details: details(self),
             ending: None,
         };
-        set_status(&mut stream);
-        if stream.events.len() > EVENTS_MAX
-            && self
-                .replay
-                .as_ref()
-                .is_none_or(|replay| replay.events.all_from.is_none())
-        {
+        mark_crashed_servers(&mut stream);
+
+        // Keep the page small, unless the replay was asked for all events.
+        let wants_all = self
+            .replay
+            .as_ref()
+            .is_some_and(|replay| replay.events.all_from.is_some());
+        if stream.events.len() > EVENTS_MAX && !wants_all {
             shorten(&mut stream.events);
-            let left = "Only elections, faults, the commits around them, deleted entries and single requests of \
+            let note = "Only elections, faults, the commits around them, deleted entries and single requests of \
                         clients are shown.";
-            stream.notes.push(left.to_string());
+            stream.notes.push(note.to_string());
         }
-        stream.curves.iter_mut().for_each(thin);
+        for curve in &mut stream.curves {
+            thin(curve);
+        }
         stream
     }
 }
 
+/// The texts at the top of the page.
+struct Heading {
+    title: String,
+    /// Text beside the verdict.
+    badge: String,
+    /// The headline, and the results of the run.
+    summary: Vec<String>,
+    /// Description of the scenario, after its first paragraph.
+    about: String,
+}
+
+impl Heading {
+    fn of(report: &Report) -> Heading {
+        let Report {
+            record,
+            analysis,
+            replay,
+            verdict,
+            ..
+        } = report;
+        let (title, description) = match &record.setup.scenario {
+            Some(scenario) => (scenario.name.as_str(), scenario.about.as_str()),
+            None => ("a live cluster", ""),
+        };
+        let mut paragraphs = description
+            .split("\n\n")
+            .map(|paragraph| paragraph.replace('\n', " "));
+
+        // The headline is the first paragraph of the scenario, or else the first violation, or else the title.
+        let mut headline = paragraphs.next().unwrap_or_default();
+        let mut badge = verdict.summary();
+        if headline.is_empty() && verdict.verdict == Verdict::Violated {
+            headline.clone_from(&verdict.headline);
+            badge = verdict.also_failed.join(", ");
+        } else if headline.is_empty() {
+            headline = title.to_string();
+        }
+
+        // The badge of a good run names the results already.
+        let mut summary = vec![headline];
+        if verdict.verdict != Verdict::Verified {
+            for result in results(record, analysis, replay.as_ref()) {
+                summary.push(result + ".");
+            }
+        }
+
+        Heading {
+            title: title.to_string(),
+            badge,
+            summary,
+            about: paragraphs.collect::<Vec<_>>().join(" "),
+        }
+    }
+}
+
+/// Removes the starts at the beginning of `events`, and returns the states after them: the story begins when the first
+/// servers are running. All other servers are down then.
+fn take_initial_states(
+    servers: &[String],
+    events: &mut Vec<Event>,
+) -> BTreeMap<String, ServerState> {
+    let mut states = BTreeMap::new();
+    for server in servers {
+        let down = ServerState {
+            status: Status::Down,
+            ..ServerState::default()
+        };
+        states.insert(server.clone(), down);
+    }
+
+    let starts = events
+        .iter()
+        .take_while(|event| event.kind == Kind::Restart)
+        .count();
+    for start in events.drain(..starts) {
+        states.extend(start.after);
+    }
+    states
+}
+
 /// Returns faults, requests and the steps of the servers, in order, with times since the start of the run.
 fn events(report: &Report) -> Vec<Event> {
-    let (record, replayed) = (
-        &report.record,
-        report.replay.as_ref().map(|replay| &replay.events),
-    );
-    // Starts already have events. Faults come first in the list, so that at equal times they precede their effects.
-    let changes = record
-        .changes
-        .iter()
-        .enumerate()
-        .filter(|(_, change)| !change.is_start());
-    let mut events: Vec<_> = changes
-        .map(|(at, change)| (change.fault(), change_event(report, at, change)))
-        .collect();
-    let requests = report
-        .analysis
-        .requests
-        .iter()
-        .flat_map(|(_, request)| request_events(report, request));
-    let steps = replayed
-        .iter()
-        .flat_map(|events| events.list.iter().cloned());
-    events.extend(requests.chain(steps).map(|event| (None, event)));
+    let record = &report.record;
+    let replayed = report.replay.as_ref().map(|replay| &replay.events);
+
+    // Faults come first in the list, so that at equal times they precede their effects. Starts have events already.
+    let mut events = Vec::new();
+    for (index, change) in record.changes.iter().enumerate() {
+        if !change.is_start() {
+            events.push((change.fault(), change_event(report, index, change)));
+        }
+    }
+    for (_, request) in &report.analysis.requests {
+        for event in request_events(report, request) {
+            events.push((None, event));
+        }
+    }
+    if let Some(replayed) = replayed {
+        events.extend(replayed.list.iter().map(|event| (None, event.clone())));
+    }
     events.sort_by_key(|(_, event)| event.at);
-    link_faults(
-        &mut events,
-        replayed.map_or(&Outages::default(), |replayed| &replayed.outages),
-    );
+
+    explain_forced_timeouts(&mut events);
+    if let Some(replayed) = replayed {
+        find_dropped_messages(&mut events, &replayed.outages);
+    }
     let mut events: Vec<_> = events.into_iter().map(|(_, event)| event).collect();
+
     // Add no end event while the cluster runs: the page appends later events to those that it has.
-    let end = replayed
-        .and_then(|events| events.end.clone())
-        .filter(|_| record.is_ended());
-    events.extend(end.map(|end| Event {
-        at: record.end_us,
-        ..end
-    }));
+    if record.is_ended()
+        && let Some(end) = replayed.and_then(|events| events.end.clone())
+    {
+        events.push(Event {
+            at: record.end_us,
+            ..end
+        });
+    }
     for event in &mut events {
         event.at = record.since_start(event.at);
     }
+
+    // Faults and requests continue after a replay that has ended early, but the servers would stay in their old states.
     if report.replay.as_ref().is_some_and(Replay::is_cut_short) {
-        // Faults and requests continue after the replay has ended, but the servers would stay in their old states.
-        let replayed_us = events
-            .iter()
-            .rfind(|event| !event.after.is_empty())
-            .map_or(0, |event| event.at);
+        let last_step = events.iter().rfind(|event| !event.after.is_empty());
+        let replayed_us = last_step.map_or(0, |event| event.at);
         events.retain(|event| event.at <= replayed_us);
     }
     events
 }
 
 /// Returns remarks on what the story leaves out, and on where it comes from.
-fn notes(Report { record, replay, .. }: &Report) -> Vec<String> {
+fn notes(report: &Report) -> Vec<String> {
+    let Report { record, replay, .. } = report;
     let mut notes = Vec::new();
     if replay.as_ref().is_some_and(|replay| replay.events.is_brief) {
         notes.push("Heartbeats and most of the clients' writes are left out.".to_string());
@@ -191,41 +236,41 @@ fn notes(Report { record, replay, .. }: &Report) -> Vec<String> {
 /// Keeps the most important events, and the last one. Each one also shows the changes of the events that were removed
 /// before it.
 fn shorten(events: &mut Vec<Event>) {
+    // Some events matter because of their position: the commits just before and after a fault, and the last event.
     let is_commit = |event: &Event| event.mark == Some(Mark::Commit);
-    let faults = events
-        .iter()
-        .enumerate()
-        .filter(|(_, event)| event.mark == Some(Mark::Fault));
-    let kept: BTreeSet<_> = faults
-        .flat_map(|(fault, _)| {
-            let (before, after) = events.split_at(fault);
-            [
-                before.iter().rposition(is_commit),
-                after.iter().position(is_commit).map(|at| fault + at),
-            ]
-        })
-        .flatten()
-        .chain(events.len().checked_sub(1))
-        .collect();
-    let (mut changed, mut places) = (BTreeMap::new(), 0..);
-    events.retain_mut(|event| {
-        changed.append(&mut event.after);
-        let is_kept = places.next().is_some_and(|place| kept.contains(&place))
-            || matches!(
-                event.mark,
-                Some(Mark::Election | Mark::Fault | Mark::Violation)
-            )
-            || matches!(
-                event.kind,
-                Kind::Truncate | Kind::Role | Kind::Crash | Kind::Restart | Kind::Fault
-            )
-            || event.request.is_some();
-        if is_kept {
-            event.after = std::mem::take(&mut changed);
-            event.sent.clear();
+    let mut kept_positions = BTreeSet::new();
+    for (position, event) in events.iter().enumerate() {
+        if event.mark == Some(Mark::Fault) {
+            let (before, after) = events.split_at(position);
+            kept_positions.extend(before.iter().rposition(is_commit));
+            if let Some(distance) = after.iter().position(is_commit) {
+                kept_positions.insert(position + distance);
+            }
         }
-        is_kept
-    });
+    }
+    kept_positions.extend(events.len().checked_sub(1));
+
+    let mut changed_states = BTreeMap::new();
+    for (position, mut event) in std::mem::take(events).into_iter().enumerate() {
+        changed_states.append(&mut event.after);
+        if kept_positions.contains(&position) || is_important(&event) {
+            event.after = std::mem::take(&mut changed_states);
+            event.sent.clear();
+            events.push(event);
+        }
+    }
+}
+
+fn is_important(event: &Event) -> bool {
+    let by_mark = matches!(
+        event.mark,
+        Some(Mark::Election | Mark::Fault | Mark::Violation)
+    );
+    let by_kind = matches!(
+        event.kind,
+        Kind::Truncate | Kind::Role | Kind::Crash | Kind::Restart | Kind::Fault
+    );
+    by_mark || by_kind || event.request.is_some()
 }
 
 /// Reduces the number of points in a curve, by keeping the highest value of each group.
@@ -241,31 +286,27 @@ fn thin(curve: &mut Curve) {
 /// Returns the time that the viewer shows first: the first violation, the first truncation, the first election after a
 /// fault, the first fault, or the first confirmed write. If the run has measurements, its faults only prepare them.
 fn focus(report: &Report, events: &[Event]) -> Option<u64> {
-    let violated = events.iter().find(|event| event.violation.is_some());
-    let truncated = events.iter().find(|event| event.kind == Kind::Truncate);
-    let mut after_fault = events
+    let violation = events.iter().find(|event| event.violation.is_some());
+    let truncation = events.iter().find(|event| event.kind == Kind::Truncate);
+    if let Some(event) = violation.or(truncation) {
+        return Some(event.at);
+    }
+
+    let first_fault = events
         .iter()
-        .skip_while(|event| event.mark != Some(Mark::Fault))
-        .peekable();
-    let fault = after_fault.peek().copied();
-    let elected = after_fault.find(|event| event.mark == Some(Mark::Election));
-    let failed = elected
-        .or(fault)
-        .filter(|_| report.record.measured.rows.is_empty());
-    let writes = report
-        .analysis
-        .requests
-        .iter()
-        .filter(|(_, request)| request.outcome == Outcome::Done);
-    let written = writes
-        .filter_map(|(_, write)| write.end_us)
-        .min()
-        .map(|at_us| report.record.since_start(at_us));
-    violated
-        .or(truncated)
-        .or(failed)
-        .map(|event| event.at)
-        .or(written)
+        .position(|event| event.mark == Some(Mark::Fault));
+    if let Some(position) = first_fault
+        && report.record.measured.rows.is_empty()
+    {
+        let mut later = events[position..].iter();
+        let election = later.find(|event| event.mark == Some(Mark::Election));
+        return Some(election.unwrap_or(&events[position]).at);
+    }
+
+    let requests = report.analysis.requests.iter().map(|(_, request)| request);
+    let writes = requests.filter(|request| request.outcome == Outcome::Done);
+    let confirmed_us = writes.filter_map(|write| write.end_us).min()?;
+    Some(report.record.since_start(confirmed_us))
 }
 
 fn event(at: u64, kind: Kind, server: Option<String>, label: String) -> Event {
@@ -284,86 +325,96 @@ fn change_event(report: &Report, index: usize, change: &Change) -> Event {
     } else {
         Kind::Fault
     };
+    let server = change.server.map(|server| server.to_string());
+    let mut event = event(change.at_us, kind, server, label(change));
+
+    if change.fault_kind().is_some() {
+        event.mark = Some(Mark::Fault);
+    }
     let consequence = followed(&report.record, &report.analysis, index);
-    let label = match change.fault() {
-        Some(Fault::Partition { .. }) => format!("the network splits: {change}"),
-        Some(Fault::Isolate(server)) => format!("{server} is cut off from all other servers"),
-        Some(Fault::Timeout(server)) => {
-            format!("the election timer of {server} is made to fire now")
-        }
-        Some(Fault::Heal) => "all links, disks and clocks work again".into(),
-        _ => change.to_string(),
+    if !consequence.is_empty() {
+        event.because.push(consequence);
+    }
+    event
+}
+
+/// Describes a change. Most commands speak for themselves.
+fn label(change: &Change) -> String {
+    let Some(fault) = change.fault() else {
+        return change.to_string();
     };
-    Event {
-        because: Some(consequence)
-            .filter(|text| !text.is_empty())
-            .into_iter()
-            .collect(),
-        mark: change.fault_kind().map(|_| Mark::Fault),
-        ..event(
-            change.at_us,
-            kind,
-            change.server.map(|server| server.to_string()),
-            label,
-        )
+    match fault {
+        Fault::Partition { .. } => format!("the network splits: {change}"),
+        Fault::Isolate(server) => format!("{server} is cut off from all other servers"),
+        Fault::Timeout(server) => format!("the election timer of {server} is made to fire now"),
+        Fault::Heal => "all links, disks and clocks work again".into(),
+        Fault::Kill(_)
+        | Fault::Stop(_)
+        | Fault::Start(_)
+        | Fault::CutPower(_)
+        | Fault::Pause { .. }
+        | Fault::Link { .. }
+        | Fault::Disk { .. }
+        | Fault::FailWrite(_)
+        | Fault::Skew { .. }
+        | Fault::Jump { .. }
+        | Fault::MoveLog { .. }
+        | Fault::Data(..)
+        | Fault::EditCluster { .. }
+        | Fault::Deliver { .. }
+        | Fault::Drop { .. }
+        | Fault::Propose(_) => change.to_string(),
     }
 }
 
 /// Returns the events of a client's request: its start, and its end if it ended.
 fn request_events(report: &Report, request: &Operation) -> Vec<Event> {
     let key = &request.key;
-    let asks = match &request.action {
+    let text = match &request.action {
         Action::Put(value) => format!("write {key} = {value}"),
         Action::Get => format!("read {key}"),
         Action::Delete => format!("delete {key}"),
         Action::Cas { .. } => format!("compare-and-swap {key}"),
     };
-    // Clients get their numbers in the order of the scenario's lines. Names can repeat.
-    let earlier = report.record.request_names.range(..request.client).count();
-    let to = report
-        .record
-        .setup
-        .requests()
-        .nth(earlier)
-        .and_then(|line| line.to);
-    let client_event = |at: u64, label, answer: Option<String>| Event {
+
+    // Clients get their numbers in the order of the scenario's lines. Names would not do, because they can repeat.
+    let position = report.record.request_names.range(..request.client).count();
+    let line = report.record.setup.requests().nth(position);
+    let server = line.and_then(|line| line.to);
+
+    let client_event = |at_us: u64, label, answer: Option<String>| Event {
         request: Some(Request {
             client: request.client,
-            text: asks.clone(),
-            server: to.map(|server| server.to_string()),
+            text: text.clone(),
+            server: server.map(|server| server.to_string()),
             is_write: request.action != Action::Get,
-            took_us: at.saturating_sub(request.start_us),
+            took_us: at_us.saturating_sub(request.start_us),
             is_done: answer.is_some() && request.is_done(),
             answer,
         }),
-        ..event(at, Kind::Client, None, label)
+        ..event(at_us, Kind::Client, None, label)
     };
-    let mut events = vec![client_event(
-        request.start_us,
-        format!("client: {asks}"),
-        None,
-    )];
-    if let Some(end) = request.end_us.or(request.gave_up_us) {
-        let answer = match &request.outcome {
-            Outcome::Read(Some(value)) => format!("{key} is {value}"),
-            Outcome::Read(None) => format!("{key} has no value"),
-            other => format!("{other:?}").to_lowercase(),
-        };
-        let label = match (&request.outcome, &request.reason) {
-            (Outcome::Unknown, _) => {
-                format!("client: {asks}: no answer, so the outcome is unknown")
-            }
-            (Outcome::Failed, Some(reason)) => format!("client: {asks}: failed: {reason}"),
-            _ => format!("client: {asks}: {answer}"),
-        };
-        let violation = stale_read(report, request);
-        events.push(Event {
-            mark: violation.as_ref().map(|_| Mark::Violation),
-            violation,
-            ..client_event(end, label, Some(answer))
-        });
+    let start = client_event(request.start_us, format!("client: {text}"), None);
+    let Some(end_us) = request.end_us.or(request.gave_up_us) else {
+        return vec![start];
+    };
+
+    let answer = match &request.outcome {
+        Outcome::Read(Some(value)) => format!("{key} is {value}"),
+        Outcome::Read(None) => format!("{key} has no value"),
+        other => format!("{other:?}").to_lowercase(),
+    };
+    let label = match (&request.outcome, &request.reason) {
+        (Outcome::Unknown, _) => format!("client: {text}: no answer, so the outcome is unknown"),
+        (Outcome::Failed, Some(reason)) => format!("client: {text}: failed: {reason}"),
+        _ => format!("client: {text}: {answer}"),
+    };
+    let mut end = client_event(end_us, label, Some(answer));
+    end.violation = stale_read(report, request);
+    if end.violation.is_some() {
+        end.mark = Some(Mark::Violation);
     }
-    events
+    vec![start, end]
 }
 
 /// Returns the violation if a read returned an old value: a newer one was acknowledged before the read started. All servers
@@ -372,46 +423,40 @@ fn stale_read(report: &Report, read: &Operation) -> Option<stream::Violation> {
     let Outcome::Read(value) = &read.outcome else {
         return None;
     };
+    // The requests on the page are only a part of the history. So the check of the whole one has the last word.
     let judged = report.history.as_ref();
     if judged.is_some_and(|judged| judged.verdict != Verdict::Violated) {
-        // The requests on the page are only a part of the history.
         return None;
     }
-    let requests = report.analysis.requests.iter().map(|(_, other)| other);
-    let same_key = requests
-        .chain(judged.iter().flat_map(|judged| &judged.added))
-        .filter(|other| other.key == read.key);
-    let writes = same_key.filter_map(|other| match (&other.action, &other.outcome) {
-        (Action::Put(value), _) => Some((Some(value), other)),
-        (Action::Delete, _) => Some((None, other)),
-        (Action::Cas { value, .. }, Outcome::Swapped) => Some((value.as_ref(), other)),
-        _ => None,
+
+    // The read may have seen any write of its value that started before the read ended. Initially, a key has no value.
+    let writes = writes_to(report, &read.key);
+    let possible_sources = writes.iter().filter(|(written, write)| {
+        *written == value.as_ref() && Some(write.start_us) <= read.end_us
     });
-    // The read may have seen any write of this value that started before the read ended. Initially, a key has no value.
-    let seen = writes.clone().filter(|(written, other)| {
-        *written == value.as_ref() && Some(other.start_us) <= read.end_us
-    });
-    let written_us = seen
-        .map(|(_, other)| other.end_us.unwrap_or(u64::MAX))
-        .max();
-    let replaceable_us = written_us.or(value.is_none().then_some(0))?;
-    let (newer, _) = writes.clone().find(|(_, other)| {
-        other.is_done()
-            && other.start_us >= replaceable_us
-            && other.end_us.is_some_and(|end| end < read.start_us)
+    let source_ends = possible_sources.map(|(_, write)| write.end_us.unwrap_or(u64::MAX));
+    let written_by_us = match source_ends.max() {
+        Some(end_us) => end_us,
+        None if value.is_none() => 0,
+        None => return None,
+    };
+
+    // The value is stale if another write began after all of those, and was confirmed before the read.
+    let (newer, _) = writes.iter().find(|(_, write)| {
+        let ends_before_read = write.end_us.is_some_and(|end_us| end_us < read.start_us);
+        write.is_done() && write.start_us >= written_by_us && ends_before_read
     })?;
-    let [value, newer] =
-        [value.as_ref(), newer].map(|value| value.map_or("nothing", String::as_str));
+
     let key = &read.key;
+    let value = value.as_deref().unwrap_or("nothing");
+    let newer = newer.map_or("nothing", String::as_str);
     let text =
         format!("the client reads {key} = {value}, but {key} = {newer} was confirmed before");
-    let leaders = report
-        .analysis
-        .leaderships
-        .iter()
-        .filter(|led| led.span.covers(read.start_us));
     let mut servers = report.record.server_names();
-    servers.retain(|server| leaders.clone().any(|led| led.server == *server));
+    servers.retain(|server| {
+        let mut leaderships = report.analysis.leaderships.iter();
+        leaderships.any(|led| led.server == *server && led.span.covers(read.start_us))
+    });
     Some(stream::Violation {
         property: "linearizability".to_string(),
         text,
@@ -419,19 +464,43 @@ fn stale_read(report: &Report, read: &Operation) -> Option<stream::Violation> {
     })
 }
 
-fn fault(Report { record, .. }: &Report, window: &FaultWindow) -> stream::Fault {
+/// Returns the single requests that may have written a key, and the writes of other clients. Each comes after its value.
+fn writes_to<'a>(report: &'a Report, key: &str) -> Vec<(Option<&'a String>, &'a Operation)> {
+    let requests = report.analysis.requests.iter().map(|(_, request)| request);
+    let of_others = report.history.iter().flat_map(|judged| &judged.added);
+
+    let mut writes = Vec::new();
+    for operation in requests.chain(of_others) {
+        let value = match (&operation.action, &operation.outcome) {
+            (Action::Put(value), _) => Some(value),
+            (Action::Delete, _) => None,
+            (Action::Cas { value, .. }, Outcome::Swapped) => value.as_ref(),
+            _ => continue,
+        };
+        if operation.key == key {
+            writes.push((value, operation));
+        }
+    }
+    writes
+}
+
+/// Returns a fault window as the viewer shows it.
+fn fault(record: &Record, window: &FaultWindow) -> stream::Fault {
     let FaultWindow {
         kind, span, change, ..
     } = window;
-    let servers = change.server.map_or_else(
-        || change.fault().map_or(Vec::new(), Fault::servers),
-        |server| vec![server],
-    );
+    let servers = match change.server {
+        Some(server) => vec![server],
+        None => change.fault().map(Fault::servers).unwrap_or_default(),
+    };
+
+    // The page offers this command to end the fault.
     let repair = match kind {
-        FaultKind::Down => change.fault().map(|_| Fault::Start(change.server)),
-        FaultKind::Pause => None,
+        FaultKind::Down if change.fault().is_some() => Some(Fault::Start(change.server)),
+        FaultKind::Down | FaultKind::Pause => None,
         FaultKind::Link | FaultKind::Disk | FaultKind::Clock => Some(Fault::Heal),
     };
+
     stream::Fault {
         kind: kind.to_string(),
         from: record.since_start(span.from_us),
@@ -448,38 +517,48 @@ fn fault(Report { record, .. }: &Report, window: &FaultWindow) -> stream::Fault 
 fn tag(fault: &Fault) -> Option<String> {
     Some(match fault {
         Fault::Isolate(_) => "isolated".into(),
-        Fault::Disk { fault, .. } => if fault.stall {
-            "disk stalled"
-        } else {
-            "slow disk"
-        }
-        .into(),
+        Fault::Disk { fault, .. } if fault.stall => "disk stalled".into(),
+        Fault::Disk { .. } => "slow disk".into(),
         Fault::Skew { percent, .. } => format!("clock {percent}%"),
         Fault::Link { fault, .. } if fault.drop > 0.0 => {
             format!("loses {:.0}%", fault.drop * 100.0)
         }
         Fault::Link { fault, .. } if fault.duplicate > 0.0 => "duplicates".into(),
         Fault::Link { fault, .. } => format!("delay {:.0}ms", fault.delay_ms + fault.jitter_ms),
-        _ => return None,
+        Fault::Kill(_)
+        | Fault::Stop(_)
+        | Fault::Start(_)
+        | Fault::CutPower(_)
+        | Fault::Pause { .. }
+        | Fault::Partition { .. }
+        | Fault::FailWrite(_)
+        | Fault::Jump { .. }
+        | Fault::MoveLog { .. }
+        | Fault::Data(..)
+        | Fault::EditCluster { .. }
+        | Fault::Deliver { .. }
+        | Fault::Drop { .. }
+        | Fault::Timeout(_)
+        | Fault::Propose(_)
+        | Fault::Heal => return None,
     })
 }
 
 /// Marks crashed servers as down in the states that the events show, until they restart.
-fn set_status(
-    Stream {
+fn mark_crashed_servers(stream: &mut Stream) {
+    let Stream {
         initial, events, ..
-    }: &mut Stream,
-) {
+    } = stream;
     let mut down = BTreeSet::new();
-    for at in 0..events.len() {
-        let (earlier, later) = events.split_at_mut(at);
+    for position in 0..events.len() {
+        let (earlier, later) = events.split_at_mut(position);
         let event = &mut later[0];
         let server = event.server.clone().unwrap_or_default();
+
         if event.kind == Kind::Crash {
-            let last = earlier
-                .iter()
-                .rev()
-                .find_map(|event| event.after.get(&server));
+            // The crash needs a state to mark, so it repeats the last one of its server.
+            let mut newest_first = earlier.iter().rev();
+            let last = newest_first.find_map(|event| event.after.get(&server));
             if let Some(state) = last.or(initial.get(&server)) {
                 event
                     .after
@@ -490,101 +569,112 @@ fn set_status(
         } else if event.kind == Kind::Restart {
             down.remove(&server);
         }
+
         // A server's last steps may be listed after its crash. They must not show it as running again.
-        let is_down = |(name, _): &(&String, &mut ServerState)| down.contains(*name);
-        event
-            .after
-            .iter_mut()
-            .filter(is_down)
-            .for_each(|(_, state)| state.status = Status::Down);
+        for (name, state) in &mut event.after {
+            if down.contains(name) {
+                state.status = Status::Down;
+            }
+        }
     }
 }
 
-/// Shows the effects of faults that a scenario causes by hand: which message `drop n1 n2 2` drops (the second on its way
-/// from n1 to n2), and why a timer fires after `timeout n1`.
-fn link_faults(events: &mut [(Option<&Fault>, Event)], outages: &Outages) {
-    let has_drops = events
-        .iter()
-        .any(|(fault, _)| matches!(fault, Some(Fault::Drop { .. })));
-    let (mut in_flight, mut fired) = (Vec::<(u64, stream::Message)>::new(), None);
+/// Says why a timer fires right after `timeout n1`. Each event comes after the fault that it shows, if any.
+fn explain_forced_timeouts(events: &mut [(Option<&Fault>, Event)]) {
+    let mut forced_server = None;
     for (fault, event) in events {
-        if event.kind == Kind::Timeout && event.server == fired {
+        if event.kind == Kind::Timeout && event.server == forced_server {
             event.because = vec!["the scenario fires it now".to_string()];
             event.sections.clear();
         }
-        fired = event
-            .server
-            .clone()
-            .filter(|_| matches!(fault, Some(Fault::Timeout(_))));
-        if let Some(Fault::Drop { from, to, place }) = fault {
-            let is_lost = |at| {
-                from.server()
-                    .zip(to.server())
-                    .is_some_and(|(from, to)| outages.has_lost(from, to, at..event.at))
-            };
-            let (from, to) = (from.to_string(), to.to_string());
-            let mut on_link = in_flight
-                .iter()
-                .filter(|(at, message)| message.from == from && message.to == to && !is_lost(*at));
-            event.dropped = on_link
-                .nth(place.saturating_sub(1))
-                .map(|(_, message)| message.id);
-        }
-        in_flight
-            .retain(|(_, message)| ![event.delivered, event.dropped].contains(&Some(message.id)));
-        in_flight.extend(
-            event
-                .sent
-                .iter()
-                .filter(|_| has_drops)
-                .map(|message| (event.at, message.clone())),
-        );
+        let forces_timeout = matches!(fault, Some(Fault::Timeout(_)));
+        forced_server = if forces_timeout {
+            event.server.clone()
+        } else {
+            None
+        };
     }
 }
 
-fn curves(Report { record, .. }: &Report) -> Vec<Curve> {
-    let (load, samples) = (&record.monitoring.load, &record.monitoring.samples);
-    let (mut curves, ms) = (Vec::new(), |us| float(us) / 1000.0);
-    if load.iter().all(Second::is_empty) {
-        return curves;
+/// Finds the message that a fault such as `drop n1 n2 2` drops: the second one on its way from n1 to n2.
+fn find_dropped_messages(events: &mut [(Option<&Fault>, Event)], outages: &Outages) {
+    let has_drops = events
+        .iter()
+        .any(|(fault, _)| matches!(fault, Some(Fault::Drop { .. })));
+    if !has_drops {
+        return;
     }
-    let mut add = |chart: &str, name: &str, unit: &str, read: &dyn Fn(&Second) -> Option<f64>| {
-        let points = load
-            .iter()
-            .map(|second| (record.since_start(second.at_us), read(second)))
-            .collect();
-        curves.push(Curve {
+
+    // The messages on their way, each with the time at which it was sent.
+    let mut in_flight: Vec<(u64, stream::Message)> = Vec::new();
+    for (fault, event) in events {
+        if let Some(Fault::Drop {
+            from: Target::Server(from),
+            to: Target::Server(to),
+            place,
+        }) = fault
+        {
+            let mut on_link = in_flight.iter().filter(|(sent_us, message)| {
+                message.from == from.to_string()
+                    && message.to == to.to_string()
+                    && !outages.has_lost(*from, *to, *sent_us..event.at)
+            });
+            let dropped = on_link.nth(place.saturating_sub(1));
+            event.dropped = dropped.map(|(_, message)| message.id);
+        }
+
+        let ended = [event.delivered, event.dropped];
+        in_flight.retain(|(_, message)| !ended.contains(&Some(message.id)));
+        for message in &event.sent {
+            in_flight.push((event.at, message.clone()));
+        }
+    }
+}
+
+/// Returns the charts of a run. Only a run with a load has any.
+fn curves(record: &Record) -> Vec<Curve> {
+    if record.monitoring.load.iter().all(Second::is_empty) {
+        return Vec::new();
+    }
+    let mut curves = client_curves(record);
+    curves.extend(server_curves(record));
+    curves
+}
+
+fn client_curves(record: &Record) -> Vec<Curve> {
+    const RATE: &str = "Requests per second";
+    const LATENCY: &str = "Latency of requests";
+    let curve = |chart: &str, name: &str, unit: &str, read: fn(&Second) -> Option<f64>| {
+        let point = |second: &Second| (record.since_start(second.at_us), read(second));
+        Curve {
             chart: chart.into(),
             name: name.into(),
             unit: unit.into(),
-            points,
-        });
+            points: record.monitoring.load.iter().map(point).collect(),
+        }
     };
-    add("Requests per second", "done", "", &|second| {
-        Some(float(second.done))
-    });
-    add("Requests per second", "failed", "", &|second| {
-        Some(float(second.failed))
-    });
-    add("Requests per second", "unknown", "", &|second| {
-        Some(float(second.unknown))
-    });
-    add("Latency of requests", "median", "ms", &|second| {
-        (second.done > 0).then(|| ms(second.p50_us))
-    });
-    add("Latency of requests", "99th percentile", "ms", &|second| {
-        (second.done > 0).then(|| ms(second.p99_us))
-    });
-    let mut gauge = |chart: &str, unit: &str, read: &dyn Fn(&Sample) -> Option<f64>| {
+
+    vec![
+        curve(RATE, "done", "", |second| Some(float(second.done))),
+        curve(RATE, "failed", "", |second| Some(float(second.failed))),
+        curve(RATE, "unknown", "", |second| Some(float(second.unknown))),
+        curve(LATENCY, "median", "ms", |second| {
+            (second.done > 0).then(|| ms(second.p50_us))
+        }),
+        curve(LATENCY, "99th percentile", "ms", |second| {
+            (second.done > 0).then(|| ms(second.p99_us))
+        }),
+    ]
+}
+
+/// Returns a curve for each server in each chart, unless it never rises above 0.
+fn server_curves(record: &Record) -> Vec<Curve> {
+    let mut curves = Vec::new();
+    let mut add_chart = |chart: &str, unit: &str, read: fn(&Sample) -> Option<f64>| {
         for server in record.server_names() {
-            let samples = samples.iter().filter(|sample| sample.server == server);
-            let points: Vec<_> = samples
-                .map(|sample| (record.since_start(sample.at_us), read(sample)))
-                .collect();
-            if points
-                .iter()
-                .any(|(_, value)| value.is_some_and(|value| value > 0.0))
-            {
+            let point = |sample: &Sample| (record.since_start(sample.at_us), read(sample));
+            let points: Vec<_> = record.samples_of(&server).map(point).collect();
+            if points.iter().any(|(_, value)| *value > Some(0.0)) {
                 curves.push(Curve {
                     chart: chart.into(),
                     name: server,
@@ -594,46 +684,45 @@ fn curves(Report { record, .. }: &Report) -> Vec<Curve> {
             }
         }
     };
-    gauge("Slowest fsyncs (99th percentile)", "ms", &|sample| {
+
+    add_chart("Slowest fsyncs (99th percentile)", "ms", |sample| {
         sample.fsync_p99_us.map(ms)
     });
-    gauge("Proposals that wait", "", &|sample| {
+    add_chart("Proposals that wait", "", |sample| {
         sample.pending.map(float)
     });
-    gauge("Term", "", &|sample| sample.term.map(float));
-    let is_leader = |sample: &Sample| sample.role == Some(Role::Leader);
-    gauge("Term of the leader", "", &|sample| {
-        sample.term.filter(|_| is_leader(sample)).map(float)
+    add_chart("Term", "", |sample| sample.term.map(float));
+    add_chart("Term of the leader", "", |sample| {
+        sample.term.filter(|_| sample.is_leader()).map(float)
     });
     curves
 }
 
+fn ms(micros: u64) -> f64 {
+    float(micros) / 1000.0
+}
+
+/// Returns the sections that the reader can unfold below the story.
 fn details(report: &Report) -> Vec<Detail> {
-    let text = report.text();
-    let more = text
-        .lines()
-        .nth(LINES_MAX)
-        .map(|_| "… `raftlab report` prints the rest");
-    let replay = report
-        .replay
-        .as_ref()
-        .map_or(Vec::new(), |replay| replay.details.clone());
+    let mut evidence: Vec<_> = report.text().lines().map(String::from).collect();
+    if evidence.len() > LINES_MAX {
+        evidence.truncate(LINES_MAX);
+        evidence.push("… `raftlab report` prints the rest".into());
+    }
+    let replay = match &report.replay {
+        Some(replay) => replay.details.clone(),
+        None => Vec::new(),
+    };
+
+    // A run that has measurements is about them.
+    let mut measurements = Detail::new("Measurements", report.section(Section::Measurements));
+    measurements.is_open = true;
+
     let mut details = vec![
-        // A run that has measurements is about them.
-        Detail {
-            is_open: true,
-            ..Detail::new("Measurements", report.section(Section::Measurements))
-        },
+        measurements,
         Detail::new("Checks of this run", report.section(Section::Checks)),
         Detail::new("Replay of the servers' journals", replay),
-        Detail::new(
-            "Evidence",
-            text.lines()
-                .take(LINES_MAX)
-                .chain(more)
-                .map(String::from)
-                .collect(),
-        ),
+        Detail::new("Evidence", evidence),
         Detail::new("Repeat it", vec![report.record.setup.rerun()]),
     ];
     details.retain(|detail| !detail.lines.is_empty());

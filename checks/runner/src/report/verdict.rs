@@ -7,14 +7,14 @@
 use std::fmt;
 
 use raftlab_judge::history::HistoryReport;
-use raftlab_scenario::{Expected, Scenario, Violation};
+use raftlab_scenario::{Expected, Violation};
 use raftlab_units::exit;
 use raftlab_viewer::Verdict;
 use serde::Serialize;
 
 use super::followed::results;
 use super::{Analysis, Replay, checks, excuses};
-use crate::record::Record;
+use crate::record::{Checked, Record};
 
 /// Maximum number of faults that are named with an expected violation.
 const CAUSES_MAX: usize = 3;
@@ -120,6 +120,16 @@ impl CheckResult {
         )
     }
 
+    /// Returns the sentence that heads a run which has failed this check.
+    fn headline(&self) -> String {
+        // The replay's text needs no prefix: it is a whole sentence about the first violation.
+        if self.check.is_of_all_properties() {
+            self.message.clone()
+        } else {
+            format!("{}: {}", self.check, self.message)
+        }
+    }
+
     /// Returns whether the check found this kind of violation.
     fn shows(&self, violation: Violation) -> bool {
         let is_about = match violation {
@@ -153,66 +163,38 @@ impl RunVerdict {
         history: Option<&HistoryReport>,
     ) -> RunVerdict {
         let mut checks = checks::all(record, analysis, replay, history);
-        let expected = record
-            .setup
-            .scenario
-            .as_ref()
-            .map_or(Vec::new(), Scenario::violations);
-        if record.setup.scenario.is_some() {
-            let result = scenario(record, &expected, &checks);
-            if result.verdict == Verdict::Incomplete {
-                // An interrupted run is not `VACUOUS` for what it had no time to reach.
-                checks.retain(|result| result.verdict != Verdict::Vacuous);
-            }
-            checks.push(result);
+        if let Some(played) = &record.setup.scenario {
+            add_scenario(record, &played.violations(), &mut checks);
         }
-        // Without a fault, a violation is a bug, whatever the scenario says.
-        if excuses::has_faults(record, u64::MAX) {
-            let shown = checks
-                .iter_mut()
-                .filter(|result| expected.iter().any(|violation| result.shows(*violation)));
-            shown.for_each(|result| result.verdict = Verdict::ViolatedAsExpected);
-        }
-        let verdict = checks.iter().fold(Verdict::Verified, |worst, result| {
-            worst.worse(result.verdict)
-        });
-        let is_stale_read = history
-            .and_then(|history| history.evidence.as_ref())
-            .is_some_and(|why| why.is_stale_read);
-        let name = |result: &CheckResult| match result.check {
+        let verdicts = checks.iter().map(|result| result.verdict);
+        let verdict = verdicts.fold(Verdict::Verified, Verdict::worse);
+
+        let evidence = history.and_then(|history| history.evidence.as_ref());
+        let is_stale_read = evidence.is_some_and(|evidence| evidence.is_stale_read);
+        let name = |result: &CheckResult| match &result.check {
             Check::Linearizability if is_stale_read => "stale read".to_string(),
-            ref check => check.to_string(),
+            check => check.to_string(),
         };
-        let mut worst = checks.iter().filter(|result| result.verdict == verdict);
-        let (headline, also_failed) = match (verdict, worst.clone().next()) {
-            (Verdict::Verified, _) | (_, None) => {
-                let results = results(record, analysis, replay);
-                (
-                    if results.is_empty() {
-                        "every check passed".into()
-                    } else {
-                        results.join(". ")
-                    },
-                    Vec::new(),
-                )
-            }
-            (Verdict::ViolatedAsExpected, _) => {
-                let names: Vec<_> = worst
-                    .filter(|result| !result.check.is_of_all_properties())
-                    .map(name)
-                    .collect();
-                (names.join(", ") + &after_faults(analysis), Vec::new())
-            }
-            (_, Some(CheckResult { check, message, .. })) => {
-                // The replay's text needs no prefix: it is a whole sentence about the first violation.
-                let text = if check.is_of_all_properties() {
-                    message.clone()
-                } else {
-                    format!("{check}: {message}")
-                };
-                (text, worst.by_ref().skip(1).map(name).collect())
+
+        // The headline comes from the checks that decide the verdict.
+        let mut deciding = checks.iter().filter(|result| result.verdict == verdict);
+        let mut also_failed = Vec::new();
+        let headline = if verdict == Verdict::ViolatedAsExpected {
+            let specific = deciding.filter(|result| !result.check.is_of_all_properties());
+            let names: Vec<_> = specific.map(name).collect();
+            names.join(", ") + &after_faults(analysis)
+        } else if verdict != Verdict::Verified
+            && let Some(first) = deciding.next()
+        {
+            also_failed.extend(deciding.map(name));
+            first.headline()
+        } else {
+            match &results(record, analysis, replay)[..] {
+                [] => "every check passed".into(),
+                sentences => sentences.join(". "),
             }
         };
+
         RunVerdict {
             verdict,
             headline,
@@ -237,14 +219,32 @@ impl RunVerdict {
 
 /// Names the first faults of a run, for the end of a sentence.
 fn after_faults(analysis: &Analysis) -> String {
-    let faults = analysis
-        .fault_windows
-        .iter()
-        .take(CAUSES_MAX)
-        .map(|window| format!("`{}`", window.change));
-    faults
-        .reduce(|all, fault| format!("{all}, {fault}"))
-        .map_or(String::new(), |faults| format!(", after {faults}"))
+    let first = analysis.fault_windows.iter().take(CAUSES_MAX);
+    let faults: Vec<_> = first.map(|window| format!("`{}`", window.change)).collect();
+    if faults.is_empty() {
+        return String::new();
+    }
+    format!(", after {}", faults.join(", "))
+}
+
+/// Adds the check of the scenario to the others, and marks the violations that the scenario has declared as `expected`.
+fn add_scenario(record: &Record, expected: &[Violation], checks: &mut Vec<CheckResult>) {
+    let result = scenario(record, expected, checks);
+    if result.verdict == Verdict::Incomplete {
+        // An interrupted run is not `VACUOUS` for what it had no time to reach.
+        checks.retain(|result| result.verdict != Verdict::Vacuous);
+    }
+    checks.push(result);
+
+    // Without a fault, a violation is a bug, whatever the scenario says.
+    if !excuses::has_faults(record, u64::MAX) {
+        return;
+    }
+    for result in checks {
+        if expected.iter().any(|violation| result.shows(*violation)) {
+            result.verdict = Verdict::ViolatedAsExpected;
+        }
+    }
 }
 
 /// Checks that the scenario was carried out, and that its expectations were met.
@@ -258,45 +258,40 @@ fn scenario(record: &Record, expected: &[Violation], checks: &[CheckResult]) -> 
         };
         return check.result(verdict, format!("stopped: {failure}"));
     }
+
     let all = &record.expectations;
-    if let Some(failed) = all
-        .iter()
-        .find(|checked| !checked.holds && checked.differs.is_none())
-    {
-        let message = format!(
+    let is_failed = |checked: &&Checked| !checked.holds && checked.differs.is_none();
+    if let Some(failed) = all.iter().find(is_failed) {
+        let mut message = format!(
             "`{}` was not true after {} ms",
             failed.expect, failed.after_ms
         );
-        // The details of other expectations are the state of every server, which is no reason.
-        return match failed
-            .details
-            .first()
-            .filter(|_| failed.expect.what == Expected::MembersIdle)
+        // The details of other expectations are the state of every server, which is not a reason.
+        if failed.expect.what == Expected::MembersIdle
+            && let Some(reason) = failed.details.first()
         {
-            Some(reason) => check.result(Verdict::Unexpected, format!("{reason}; {message}")),
-            None => check.result(Verdict::Unexpected, message),
-        };
+            message = format!("{reason}; {message}");
+        }
+        return check.result(Verdict::Unexpected, message);
     }
     if !record.is_ended() {
         return check.result(Verdict::Incomplete, "it has not been played to its end");
     }
-    if let Some(violation) = expected
-        .iter()
-        .find(|violation| !checks.iter().any(|result| result.shows(**violation)))
-    {
-        return check.result(
-            Verdict::Unexpected,
-            format!(
-                "expected a violation of {}, but found none",
-                violation.name()
-            ),
-        );
+
+    for violation in expected {
+        if !checks.iter().any(|result| result.shows(*violation)) {
+            let name = violation.name();
+            let message = format!("expected a violation of {name}, but found none");
+            return check.result(Verdict::Unexpected, message);
+        }
     }
+
     let met = all.iter().filter(|checked| checked.holds).count();
-    check.passed(
-        match all.iter().find_map(|checked| checked.differs.as_ref()) {
-            Some(why) => format!("{met} of {} expectations were met: {why}", all.len()),
-            None => format!("all {met} expectations were met"),
-        },
-    )
+    match all.iter().find_map(|checked| checked.differs.as_ref()) {
+        Some(why) => check.passed(format!(
+            "{met} of {} expectations were met: {why}",
+            all.len()
+        )),
+        None => check.passed(format!("all {met} expectations were met")),
+    }
 }

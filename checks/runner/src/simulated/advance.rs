@@ -13,7 +13,7 @@ use raftlab_observe::{EventLine, Sample};
 use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, Simulation, Violation};
 
 use super::Limits;
-use super::clients::Crew;
+use super::clients::RunningLoad;
 use super::spec::Settings;
 use super::workers::{outcome, reason};
 use crate::backend::Request;
@@ -25,7 +25,7 @@ use crate::recording::{Recording, SAMPLES_EVERY_US};
 pub struct Inner {
     pub simulation: Simulation,
     /// Clients of the current load.
-    pub crew: Option<Crew>,
+    pub load: Option<RunningLoad>,
     /// Requests that a scenario sent one by one, with their numbers.
     pub requests: BTreeMap<ClientId, (u64, Request)>,
     /// Client that changes the membership.
@@ -49,16 +49,17 @@ pub struct Inner {
 impl Inner {
     /// Returns whether the simulation has reached its limit.
     pub fn is_exhausted(&self) -> bool {
-        let (Limits { steps_max, cancel }, size) = (&self.limits, self.recorder.size());
-        size.max(self.stops + self.simulation.work()) >= *steps_max
-            || size > self.settings.inputs_max
-            || cancel.load(Ordering::Relaxed)
+        let journal_size = self.recorder.size();
+        let steps = self.stops + self.simulation.work();
+        journal_size.max(steps) >= self.limits.steps_max
+            || journal_size > self.settings.inputs_max
+            || self.limits.cancel.load(Ordering::Relaxed)
     }
 
     /// Ends the current load at once, if there is one.
     pub fn end_load(&mut self, run: &Recording) {
-        if let Some(crew) = self.crew.take() {
-            crew.end(self.simulation.now().0, run);
+        if let Some(load) = self.load.take() {
+            load.end(self.simulation.now().0, run);
         }
     }
 
@@ -72,41 +73,55 @@ impl Inner {
         loop {
             self.stops += 1;
             if self.is_exhausted() {
-                return awaited.map(|_| {
-                    ClientResponse::Unknown("the simulation has reached its limit".into())
-                });
+                let reason = "the simulation has reached its limit";
+                return awaited.map(|_| ClientResponse::Unknown(reason.into()));
             }
-            let crew = self.crew.as_ref().map_or(u64::MAX, Crew::next_at);
-            let stop = until
-                .min(self.sample_at)
-                .min(crew)
-                .max(self.simulation.now().0);
-            if let Some(finished) = self.simulation.run(Time(stop)) {
-                self.record_events(run);
+
+            // The simulation runs until something is due here, or until a request ends.
+            let finished = self.simulation.run(self.next_stop(until));
+            self.record_events(run);
+            if let Some(finished) = finished {
                 if Some(finished.client) == awaited {
                     return Some(finished.response);
                 }
-                if let Some((number, request)) = self.requests.remove(&finished.client) {
-                    end_request(run, number, &request, &finished);
-                } else if let Some(crew) = &mut self.crew {
-                    crew.receive(&mut self.simulation, run, &finished);
-                }
+                self.record_response(run, &finished);
                 continue;
             }
-            self.record_events(run);
+
             let now = self.simulation.now().0;
-            if now >= self.sample_at {
-                self.sample_at = now + SAMPLES_EVERY_US;
-                self.sample(run);
-            }
-            if let Some(crew) = &mut self.crew {
-                crew.tick(&mut self.simulation, run);
-            }
-            if let Some(crew) = self.crew.take_if(|crew| crew.is_over()) {
-                crew.end(now, run);
-            }
+            self.do_what_is_due(run, now);
             if now >= until {
                 return None;
+            }
+        }
+    }
+
+    /// Returns when the next sample or the next work of the load is due, but at most `until`.
+    fn next_stop(&self, until: u64) -> Time {
+        let load_due = self.load.as_ref().map_or(u64::MAX, RunningLoad::next_at);
+        let earliest = until.min(self.sample_at).min(load_due);
+        Time(earliest).max(self.simulation.now())
+    }
+
+    /// Records the end of a single request, or of one of the load.
+    fn record_response(&mut self, run: &Recording, finished: &FinishedRequest) {
+        if let Some((number, request)) = self.requests.remove(&finished.client) {
+            end_request(run, number, &request, finished);
+        } else if let Some(load) = &mut self.load {
+            load.receive(&mut self.simulation, run, finished);
+        }
+    }
+
+    /// Takes samples if it is time for them, and lets the load go on or end.
+    fn do_what_is_due(&mut self, run: &Recording, now: u64) {
+        if now >= self.sample_at {
+            self.sample_at = now + SAMPLES_EVERY_US;
+            self.sample(run);
+        }
+        if let Some(load) = &mut self.load {
+            load.tick(&mut self.simulation, run);
+            if load.is_over() {
+                self.end_load(run);
             }
         }
     }
@@ -164,17 +179,17 @@ impl Inner {
         }
     }
 
+    /// Records what has happened at the servers since the last call.
     fn record_events(&mut self, run: &Recording) {
         self.record_violations(run);
         for event in self.simulation.take_events() {
-            if let (EventKind::Ended { .. }, Ok(server)) = (&event.kind, server_name(&event.server))
+            if let EventKind::Ended { .. } = event.kind
+                && let Ok(name) = server_name(&event.server)
             {
-                let incarnation = self
-                    .simulation
-                    .server(server)
-                    .map(|server| server.incarnations);
-                let text = format!("{server} ended by itself: {event}");
-                run.add_failure(run.now(), server, ServerFailure::Ended, text, incarnation);
+                let server = self.simulation.server(name);
+                let incarnation = server.map(|server| server.incarnations);
+                let text = format!("{name} ended by itself: {event}");
+                run.add_failure(run.now(), name, ServerFailure::Ended, text, incarnation);
             }
             run.add(Fact::Event(EventLine {
                 at_us: event.unix_us,

@@ -13,7 +13,7 @@ const SECOND_US: u64 = 1_000_000;
 
 /// The clients of a load, and the figures of the current second.
 #[derive(Debug)]
-pub struct Crew {
+pub struct RunningLoad {
     workers: Workers,
     tally: Tally,
     /// End of the current second.
@@ -26,18 +26,18 @@ pub struct Crew {
     pub is_ending: bool,
 }
 
-impl Crew {
+impl RunningLoad {
     /// Starts the clients. If `only` is not empty, each uses one of these servers and no other.
     pub fn begin(
         simulation: &mut Simulation,
         run: &Recording,
         load: &Load,
         only: &[NodeId],
-    ) -> Crew {
+    ) -> RunningLoad {
         let now = simulation.now().0;
         let mut workers = Workers::default();
         workers.add(simulation, &run.plan(load), only);
-        Crew {
+        RunningLoad {
             workers,
             tally: Tally::default(),
             second_at: now + SECOND_US,
@@ -47,16 +47,15 @@ impl Crew {
         }
     }
 
-    /// Returns the time of the next [`tick`](Crew::tick).
+    /// Returns the time of the next [`tick`](RunningLoad::tick).
     pub fn next_at(&self) -> u64 {
-        let begins = if self.is_ending {
+        let next_request_at = if self.is_ending {
             u64::MAX
         } else {
             self.workers.next_at()
         };
-        begins
-            .min(self.second_at)
-            .min(self.ends_at.unwrap_or(u64::MAX))
+        let ends_at = self.ends_at.unwrap_or(u64::MAX);
+        next_request_at.min(self.second_at).min(ends_at)
     }
 
     /// Sends the requests that are due, and records the second if it has ended.
@@ -66,8 +65,9 @@ impl Crew {
             self.second_at = now + SECOND_US;
             run.add_second(std::mem::take(&mut self.tally).second(now));
         }
-        if self.ends_at.is_some_and(|at| now >= at) {
-            (self.is_ending, self.ends_at) = (true, None);
+        if self.ends_at.is_some_and(|ends_at| now >= ends_at) {
+            self.is_ending = true;
+            self.ends_at = None;
         }
         if !self.is_ending {
             self.workers.tick(simulation);

@@ -55,19 +55,19 @@ pub fn why_impossible(weakening: Weakening) -> Option<&'static str> {
 /// # Errors
 ///
 /// If the simulator cannot reproduce the bug.
-pub fn simulated(
-    &Counterexample {
+pub fn simulated(counterexample: &Counterexample) -> Result<Weakening, Failure> {
+    let Counterexample {
         name, weakening, ..
-    }: &Counterexample,
-) -> Result<Weakening, Failure> {
-    why_impossible(weakening).map_or(Ok(weakening), |why| {
-        Err(Failure::usage(format!(
+    } = *counterexample;
+    match why_impossible(weakening) {
+        None => Ok(weakening),
+        Some(why) => Err(Failure::usage(format!(
             "{name} is not simulated: {why}; see `check weaken {name}`"
-        )))
-    })
+        ))),
+    }
 }
 
-/// Disables a rule in all servers of a simulation.
+/// Gives all servers of a simulation a defect.
 pub fn weaken(simulation: Simulation, defect: Option<Defect>) -> Simulation {
     match defect {
         Some(Defect::OfModel(Weakening::Rule(rule))) => {
@@ -87,15 +87,14 @@ impl HostBugs for BuggyHost {
     }
 
     fn writes_kept(&self, writes: &[Write]) -> Option<Vec<Write>> {
-        match self.0 {
-            HostBug::VoteNotPersisted | HostBug::TermNotPersisted => Some(
-                writes
-                    .iter()
-                    .filter_map(|write| self.0.disk_write(write))
-                    .collect(),
-            ),
-            _ => None,
+        if !matches!(
+            self.0,
+            HostBug::VoteNotPersisted | HostBug::TermNotPersisted
+        ) {
+            return None;
         }
+        let kept = writes.iter().filter_map(|write| self.0.disk_write(write));
+        Some(kept.collect())
     }
 
     fn ignores_write_errors(&self) -> bool {
@@ -127,11 +126,14 @@ impl HostBugs for BuggyHost {
         self.0 == HostBug::ClockStopsInPause
     }
 
-    fn corrupt_request(&self, ask: &mut Request) {
-        if let (HostBug::NoSessions, Request::Execute(Command::Execute { request, .. })) =
-            (self.0, ask)
+    fn corrupt_request(&self, request: &mut Request) {
+        if self.0 == HostBug::NoSessions
+            && let Request::Execute(Command::Execute {
+                request: in_session,
+                ..
+            }) = request
         {
-            *request = None;
+            *in_session = None;
         }
     }
 
@@ -151,9 +153,10 @@ impl HostBugs for BuggyHost {
         &self,
         before: &Raft,
         after: &Raft,
-        heard: (NodeId, &Message),
+        sender: NodeId,
+        message: &Message,
     ) -> Vec<(NodeId, Message)> {
-        also_hears(self.0, before, after, heard)
+        invented_replies(self.0, before, after, sender, message)
     }
 
     fn injects_messages(&self) -> bool {
@@ -185,34 +188,30 @@ fn syncs_later(bug: HostBug, raft: &Raft, writes: &[Write]) -> bool {
 
 /// Returns the replies that a host bug invents after a step. A new leader gets one from every server, any other leader
 /// only from the server whose message it has just received.
-fn also_hears(
+fn invented_replies(
     bug: HostBug,
     before: &Raft,
     after: &Raft,
-    (sender, message): (NodeId, &Message),
+    sender: NodeId,
+    message: &Message,
 ) -> Vec<(NodeId, Message)> {
     let Some(answer) = bug.injected_reply(before, after, Some(message)) else {
         return Vec::new();
     };
-    let replies = |peer: &NodeId| !before.is_leader() || sender == *peer;
-    let body = Body::AppendReply {
-        answer,
-        round: Round::default(),
-        promise: Span(0),
+    let reply = Message {
+        term: after.term(),
+        body: Body::AppendReply {
+            answer,
+            round: Round::default(),
+            promise: Span(0),
+        },
     };
-    after
+
+    let is_new_leader = !before.is_leader();
+    let senders = after
         .peers()
-        .filter(replies)
-        .map(|from| {
-            (
-                from,
-                Message {
-                    term: after.term(),
-                    body: body.clone(),
-                },
-            )
-        })
-        .collect()
+        .filter(|peer| is_new_leader || *peer == sender);
+    senders.map(|peer| (peer, reply.clone())).collect()
 }
 
 /// Raises the last log entry in a vote request to at least the voter's, so that it passes the up-to-date check.

@@ -16,9 +16,10 @@ impl Operator for Simulated {
         let inner = &mut *self.inner();
         let simulation = &mut inner.simulation;
         match procedure {
-            Procedure::SaveBackup(server) => self
-                .run
-                .add(Fact::Backup(save_backup(simulation, *server)?)),
+            Procedure::SaveBackup(server) => {
+                let backup = save_backup(simulation, *server)?;
+                self.run.add(Fact::Backup(backup));
+            }
             Procedure::Restore(servers) => {
                 if !simulation.restore(servers) {
                     return Err(Failure::data("there is no backup: `save-backup` first"));
@@ -35,6 +36,7 @@ impl Operator for Simulated {
             Procedure::Halt(server) => _ = simulation.stop(*server),
         }
 
+        // Each cluster has its own journals.
         if procedure.founders().is_some() {
             inner.earlier_journals.push(inner.recorder.take());
         }

@@ -30,21 +30,31 @@ pub const WITHOUT: &str = "--without";
 ///
 /// If there is no such rule, or simulated servers cannot run without it.
 pub fn without(flags: &[String]) -> Result<(Option<Defect>, Vec<String>), Failure> {
-    let Some(at) = flags.iter().position(|flag| flag == WITHOUT) else {
+    let Some(position) = flags.iter().position(|flag| flag == WITHOUT) else {
         return Ok((None, flags.to_vec()));
     };
-    let name = flags.get(at + 1).map_or("", String::as_str);
-    let defect = match (Rule::named(name), ProcedureBug::named(name)) {
-        (Some(rule), _) => Defect::OfModel(Weakening::Rule(rule)),
-        (_, Some(bug)) => Defect::OfProcedure(bug),
-        _ => Defect::OfModel(simulated(gallery::find(name)?)?),
+
+    let name = flags.get(position + 1).map_or("", String::as_str);
+    let defect = if let Some(rule) = Rule::named(name) {
+        Defect::OfModel(Weakening::Rule(rule))
+    } else if let Some(bug) = ProcedureBug::named(name) {
+        Defect::OfProcedure(bug)
+    } else {
+        Defect::OfModel(simulated(gallery::find(name)?)?)
     };
-    Ok((Some(defect), [&flags[..at], &flags[at + 2..]].concat()))
+    let other_flags = [&flags[..position], &flags[position + 2..]].concat();
+    Ok((Some(defect), other_flags))
+}
+
+/// Returns the defect that valid flags give to the servers, if any.
+fn defect(flags: &[String]) -> Option<Defect> {
+    let (defect, _) = without(flags).ok()?;
+    defect
 }
 
 /// Returns the rule that valid flags disable, if any.
 pub fn weakening(flags: &[String]) -> Option<Weakening> {
-    match without(flags).ok()?.0? {
+    match defect(flags)? {
         Defect::OfModel(weakening) => Some(weakening),
         Defect::OfProcedure(_) => None,
     }
@@ -52,7 +62,7 @@ pub fn weakening(flags: &[String]) -> Option<Weakening> {
 
 /// Returns the bug in an operator's procedures that valid flags inject, if any.
 pub fn procedure_bug(flags: &[String]) -> Option<ProcedureBug> {
-    match without(flags).ok()?.0? {
+    match defect(flags)? {
         Defect::OfProcedure(bug) => Some(bug),
         Defect::OfModel(_) => None,
     }
@@ -60,7 +70,8 @@ pub fn procedure_bug(flags: &[String]) -> Option<ProcedureBug> {
 
 /// Returns the maximum number of sessions in the flags of simulated servers. Returns `None` for the flags of others.
 pub fn sessions_max(flags: &[String]) -> Option<NonZeroUsize> {
-    Some(settings(&without(flags).ok()?.1).ok()?.spec.sessions_max)
+    let (_, flags) = without(flags).ok()?;
+    Some(settings(&flags).ok()?.spec.sessions_max)
 }
 
 /// Returns the election timeout in the flags of any system's servers, or the default, in microseconds.
@@ -99,90 +110,157 @@ pub struct Settings {
 ///
 /// If a flag is invalid, or only real servers have it.
 pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
-    const NUMBER: &str = "a whole number above 0";
-    const BOOL: &str = "true or false";
-    let (mut protocol, mut durations) = (Protocol::default(), Durations::default());
-    let (mut limits, mut chunk_bytes, mut segment_bytes) = (Limits::default(), None, SEGMENT_BYTES);
-    let (mut disregard_votes, mut pins_clients, mut inputs_max) = (false, false, u64::MAX);
-    let mut node_limits = NodeLimits::default();
-    let mut sessions_max = SESSIONS_MAX;
+    let mut values = FlagValues::new();
     let mut words = flags.iter().map(String::as_str);
     while let Some(word) = words.next() {
-        let (flag, value) = word
-            .split_once('=')
-            .unwrap_or_else(|| (word, words.next().unwrap_or_default()));
-        let set = match flag.strip_prefix("--").unwrap_or_default() {
-            "disregard-votes" => parse(value, BOOL).map(|value| disregard_votes = value),
-            "message-entries" => {
-                parse(value, NUMBER).map(|value| limits.message_entries = NonZero::get(value))
-            }
-            "chunk-bytes" => {
-                parse(value, NUMBER).map(|value| chunk_bytes = Some(NonZero::get(value)))
-            }
-            "window-bytes" => window(value)
-                .map(|range| (limits.window_bytes_min, limits.window_bytes_max) = range),
-            "max-uncommitted" => {
-                parse(value, NUMBER).map(|value| node_limits.uncommitted = NonZero::get(value))
-            }
-            "max-wait" => duration(value).map(|time| node_limits.wait = Span(micros(time))),
-            "applied-at-once" => {
-                parse(value, NUMBER).map(|value| node_limits.applied_at_once = NonZero::get(value))
-            }
-            "max-sessions" => parse(value, NUMBER).map(|value| sessions_max = value),
-            "kept-bytes" => size(value).map(|bytes| limits.kept_bytes = bytes),
-            "segment-bytes" => {
-                parse(value, NUMBER).map(|value| segment_bytes = NonZero::get(value))
-            }
-            "link-latency" => latency(value, durations.link).map(|value| durations.link = value),
-            "sync-latency" => latency(value, durations.sync).map(|value| durations.sync = value),
-            "link-bandwidth" => bandwidth(value).map(|value| durations.link_bandwidth = value),
-            "disk-bandwidth" => bandwidth(value).map(|value| durations.disk_bandwidth = value),
-            "reorder" => parse(value, BOOL).map(|value| durations.reorders = value),
-            "buggify" => duration(value).map(|time| durations.buggify.until = Time(micros(time))),
-            "pin-clients" => parse(value, BOOL).map(|value| pins_clients = value),
-            "max-inputs" => parse(value, NUMBER).map(|value| inputs_max = NonZero::get(value)),
-            name if FLAGS.iter().any(|(known, ..)| *known == name) => protocol.set(name, value),
-            _ => return Err(unknown_flag(flag)),
+        let (flag, value) = match word.split_once('=') {
+            Some(flag_and_value) => flag_and_value,
+            None => (word, words.next().unwrap_or_default()),
         };
-        set.map_err(|error| {
-            Failure::usage(format!("invalid value '{value}' for '{flag}': {error}"))
-        })?;
+
+        let name = flag.strip_prefix("--").unwrap_or_default();
+        match values.set(name, value) {
+            Ok(()) => {}
+            Err(FlagError::Unknown) => return Err(unknown_flag(flag)),
+            Err(FlagError::Invalid(why)) => {
+                let message = format!("invalid value '{value}' for '{flag}': {why}");
+                return Err(Failure::usage(message));
+            }
+        }
     }
-    let node = protocol
-        .settings(0)
-        .map_err(|error| Failure::usage(error.to_string()))?;
-    let (timing, disk_io, compaction) = (node.timing, node.disk_io, node.compaction);
-    let chunk_bytes_max = wire::limits(u16::MAX).chunk_bytes;
-    if let Some(bytes) = chunk_bytes.filter(|bytes| *bytes > chunk_bytes_max) {
-        return Err(Failure::usage(format!(
-            "invalid value '{bytes}' for '--chunk-bytes': a datagram holds at most {chunk_bytes_max}"
-        )));
-    }
-    let usual = wire::limits(protocol.mtu.unwrap_or(ETHERNET_MTU));
-    (limits.message_bytes, limits.chunk_bytes) = (
-        usual.message_bytes,
-        chunk_bytes.unwrap_or(usual.chunk_bytes),
-    );
-    let features = Features {
-        disregard_votes,
-        ..protocol.features()
-    };
-    let spec = Spec {
-        features,
-        timing,
-        disk_io,
-        compaction,
-        limits,
-        segment_bytes,
-        node_limits,
-        sessions_max,
-    };
+
     Ok(Settings {
-        spec,
-        durations,
-        pins_clients,
-        inputs_max,
+        spec: values.spec()?,
+        durations: values.durations,
+        pins_clients: values.pins_clients,
+        inputs_max: values.inputs_max,
     })
+}
+
+/// The values of all flags, before they are checked against each other.
+struct FlagValues {
+    protocol: Protocol,
+    disregard_votes: bool,
+    limits: Limits,
+    chunk_bytes: Option<u64>,
+    segment_bytes: u64,
+    node_limits: NodeLimits,
+    sessions_max: NonZeroUsize,
+    durations: Durations,
+    pins_clients: bool,
+    inputs_max: u64,
+}
+
+/// Reason why a flag cannot be set.
+enum FlagError {
+    Unknown,
+    /// The text says what is wrong with the value.
+    Invalid(String),
+}
+
+impl From<String> for FlagError {
+    fn from(why: String) -> FlagError {
+        FlagError::Invalid(why)
+    }
+}
+
+impl FlagValues {
+    /// Returns the defaults.
+    fn new() -> FlagValues {
+        FlagValues {
+            protocol: Protocol::default(),
+            disregard_votes: false,
+            limits: Limits::default(),
+            chunk_bytes: None,
+            segment_bytes: SEGMENT_BYTES,
+            node_limits: NodeLimits::default(),
+            sessions_max: SESSIONS_MAX,
+            durations: Durations::default(),
+            pins_clients: false,
+            inputs_max: u64::MAX,
+        }
+    }
+
+    /// Sets the flag with this name, which is given without its dashes.
+    fn set(&mut self, name: &str, value: &str) -> Result<(), FlagError> {
+        const NUMBER: &str = "a whole number above 0";
+        const BOOL: &str = "true or false";
+        let FlagValues {
+            limits,
+            node_limits,
+            durations,
+            ..
+        } = self;
+
+        match name {
+            // The core.
+            "disregard-votes" => self.disregard_votes = parse(value, BOOL)?,
+            "message-entries" => limits.message_entries = NonZero::get(parse(value, NUMBER)?),
+            "chunk-bytes" => self.chunk_bytes = Some(NonZero::get(parse(value, NUMBER)?)),
+            "window-bytes" => (limits.window_bytes_min, limits.window_bytes_max) = window(value)?,
+            "kept-bytes" => limits.kept_bytes = size(value)?,
+
+            // The node and its log.
+            "max-uncommitted" => node_limits.uncommitted = NonZero::get(parse(value, NUMBER)?),
+            "max-wait" => node_limits.wait = Span(micros(duration(value)?)),
+            "applied-at-once" => node_limits.applied_at_once = NonZero::get(parse(value, NUMBER)?),
+            "max-sessions" => self.sessions_max = parse(value, NUMBER)?,
+            "segment-bytes" => self.segment_bytes = NonZero::get(parse(value, NUMBER)?),
+
+            // The simulation around them.
+            "link-latency" => durations.link = latency(value, durations.link)?,
+            "sync-latency" => durations.sync = latency(value, durations.sync)?,
+            "link-bandwidth" => durations.link_bandwidth = bandwidth(value)?,
+            "disk-bandwidth" => durations.disk_bandwidth = bandwidth(value)?,
+            "reorder" => durations.reorders = parse(value, BOOL)?,
+            "buggify" => durations.buggify.until = Time(micros(duration(value)?)),
+            "pin-clients" => self.pins_clients = parse(value, BOOL)?,
+            "max-inputs" => self.inputs_max = NonZero::get(parse(value, NUMBER)?),
+
+            _ if FLAGS.iter().any(|(known, ..)| *known == name) => {
+                self.protocol.set(name, value)?
+            }
+            _ => return Err(FlagError::Unknown),
+        }
+        Ok(())
+    }
+
+    /// Returns the settings of the servers, or fails if the flags do not fit together.
+    fn spec(&self) -> Result<Spec, Failure> {
+        let node = self
+            .protocol
+            .settings(0)
+            .map_err(|error| Failure::usage(error.to_string()))?;
+
+        let chunk_bytes_max = wire::limits(u16::MAX).chunk_bytes;
+        if let Some(bytes) = self.chunk_bytes
+            && bytes > chunk_bytes_max
+        {
+            return Err(Failure::usage(format!(
+                "invalid value '{bytes}' for '--chunk-bytes': a datagram holds at most {chunk_bytes_max}"
+            )));
+        }
+
+        // The sizes of messages follow from the MTU, as they do on real servers.
+        let for_mtu = wire::limits(self.protocol.mtu.unwrap_or(ETHERNET_MTU));
+        let mut limits = self.limits;
+        limits.message_bytes = for_mtu.message_bytes;
+        limits.chunk_bytes = self.chunk_bytes.unwrap_or(for_mtu.chunk_bytes);
+
+        Ok(Spec {
+            features: Features {
+                disregard_votes: self.disregard_votes,
+                ..self.protocol.features()
+            },
+            timing: node.timing,
+            disk_io: node.disk_io,
+            compaction: node.compaction,
+            limits,
+            segment_bytes: self.segment_bytes,
+            node_limits: self.node_limits,
+            sessions_max: self.sessions_max,
+        })
+    }
 }
 
 fn unknown_flag(flag: &str) -> Failure {
@@ -201,17 +279,24 @@ fn window(text: &str) -> Result<(u64, u64), String> {
 /// Parses a size per second.
 fn bandwidth(text: &str) -> Result<Bandwidth, String> {
     let bytes = size(text)?;
-    (bytes >= 1000)
-        .then_some(Bandwidth(bytes))
-        .ok_or("it must be at least 1KB, per second".into())
+    if bytes < 1000 {
+        return Err("it must be at least 1KB, per second".into());
+    }
+    Ok(Bandwidth(bytes))
 }
 
-/// Parses the range of a latency. Outliers remain as rare as they `were`.
-fn latency(text: &str, were: Latency) -> Result<Latency, String> {
+/// Parses the range of a latency. Outliers remain as rare as they are in `previous`.
+fn latency(text: &str, previous: Latency) -> Result<Latency, String> {
     let (min, max) = text.split_once("..").unwrap_or((text, text));
-    let [min, max] = [duration(min)?, duration(max)?].map(|time| Span(micros(time)));
+    let min = Span(micros(duration(min)?));
+    let max = Span(micros(duration(max)?));
     let is_valid = Span(0) < min && min <= max && max <= Span(10_000_000);
-    is_valid
-        .then_some(Latency { min, max, ..were })
-        .ok_or("it must be a range within 1us..10s".into())
+    if !is_valid {
+        return Err("it must be a range within 1us..10s".into());
+    }
+    Ok(Latency {
+        min,
+        max,
+        ..previous
+    })
 }

@@ -2,14 +2,14 @@
 
 use raftlab_core::{NodeId, Span};
 use raftlab_judge::history::{Action, Operation, Outcome};
-use raftlab_node::kv::{Bytes, Operation as Done, Response};
+use raftlab_node::kv::{Bytes, Operation as Write, Response};
 use raftlab_node::load::{Plan, Worker};
 use raftlab_sim::{
     ClientId, ClientOptions, ClientRequest, ClientResponse, FinishedRequest, Simulation,
 };
 
 /// Timeout of a request from a client that uses only one server.
-const BOUND_TIMEOUT: Span = Span(200_000);
+const PINNED_TIMEOUT: Span = Span(200_000);
 
 /// Timeout of a request from a patient client: longer than most faults last.
 pub const PATIENT_TIMEOUT: Span = Span(10_000_000);
@@ -38,48 +38,38 @@ impl Workers {
     ///
     /// Otherwise, with `--buggify`, some clients have unusual options or values.
     pub fn add(&mut self, simulation: &mut Simulation, plan: &Plan, only: &[NodeId]) {
-        let clients = plan.clients.clone().count();
-        let mut servers = only.iter().copied().cycle().take(clients.saturating_sub(1));
-        let (now, (reads, writes)) = (simulation.now().0, plan.reads);
-        let (writing, reading) = (
-            Plan {
-                reads: (0, 1),
-                ..plan.clone()
-            },
-            Plan {
-                reads: (1, 0),
-                ..plan.clone()
-            },
-        );
-        let count = clients * writes as usize / (reads as usize + writes as usize);
-        let is_mixed = only.is_empty() && simulation.physics().buggify.until.0 > 0;
-        let mut workers: Vec<_> = match only {
-            [] => plan.workers(now).collect(),
-            _ => writing
-                .workers(now)
-                .take(count)
-                .chain(reading.workers(now).skip(count))
-                .collect(),
+        let now = simulation.now().0;
+        let mut workers: Vec<_> = if only.is_empty() {
+            plan.workers(now).collect()
+        } else {
+            writers_and_readers(plan, now)
         };
-        for (worker, bytes) in workers
-            .iter_mut()
-            .zip(UNUSUAL_VALUE_BYTES)
-            .filter(|_| is_mixed)
-        {
-            worker.set_value_bytes(bytes);
+
+        let is_buggified = only.is_empty() && simulation.physics().buggify.until.0 > 0;
+        if is_buggified {
+            for (worker, bytes) in workers.iter_mut().zip(UNUSUAL_VALUE_BYTES) {
+                worker.set_value_bytes(bytes);
+            }
         }
-        for (at, worker) in workers.into_iter().enumerate() {
-            let (only, is_patient) = (servers.next(), is_mixed && at % 4 == 3);
-            // A pinned client would miss the moment of its server in a backoff.
+
+        let pinned_count = plan.clients.clone().count().saturating_sub(1);
+        let mut servers = only.iter().copied().cycle().take(pinned_count);
+        for (index, worker) in workers.into_iter().enumerate() {
+            let pinned_to = servers.next();
             let options = ClientOptions {
-                only,
-                never_retries: only.is_some(),
-                is_patient,
-                swaps_commands: is_mixed && at % 4 == 2,
+                only: pinned_to,
+                // During a backoff, a pinned client would miss the moment in which its server leads.
+                never_retries: pinned_to.is_some(),
+                is_patient: is_buggified && index % 4 == 3,
+                swaps_commands: is_buggified && index % 4 == 2,
             };
-            let timeout_without_session = only
-                .map(|_| BOUND_TIMEOUT)
-                .or(is_patient.then_some(PATIENT_TIMEOUT));
+            let timeout_without_session = if pinned_to.is_some() {
+                Some(PINNED_TIMEOUT)
+            } else if options.is_patient {
+                Some(PATIENT_TIMEOUT)
+            } else {
+                None
+            };
             self.0.push(Connected {
                 worker,
                 client: simulation.client_with(options),
@@ -107,35 +97,30 @@ impl Workers {
     /// Sends the requests that are due.
     pub fn tick(&mut self, simulation: &mut Simulation) {
         let now = simulation.now().0;
-        for connected in self
-            .0
-            .iter_mut()
-            .filter(|connected| connected.worker.due_at_us().is_some_and(|due| due <= now))
-        {
-            let (key, action) = connected.worker.begin(now);
-            match (request(key, action), connected.timeout_without_session) {
-                (request, None) => simulation.request(connected.client, request),
-                (ClientRequest::Execute(operation), Some(timeout)) => {
-                    simulation.request_with_timeout(
-                        connected.client,
-                        ClientRequest::ExecuteOnce(operation),
-                        timeout,
-                    );
-                }
-                (request, Some(timeout)) => {
-                    simulation.request_with_timeout(connected.client, request, timeout);
-                }
+        for connected in &mut self.0 {
+            if connected.worker.due_at_us().is_none_or(|due| due > now) {
+                continue;
             }
+
+            let (key, action) = connected.worker.begin(now);
+            let request = request(key, action);
+            let Some(timeout) = connected.timeout_without_session else {
+                simulation.request(connected.client, request);
+                continue;
+            };
+
+            let without_session = match request {
+                ClientRequest::Execute(operation) => ClientRequest::ExecuteOnce(operation),
+                read => read,
+            };
+            simulation.request_with_timeout(connected.client, without_session, timeout);
         }
     }
 
     /// Returns the operation that has ended, if the response is for one of these clients.
     pub fn receive(&mut self, finished: &FinishedRequest) -> Option<Operation> {
-        let worker = &mut self
-            .0
-            .iter_mut()
-            .find(|connected| connected.client == finished.client)?
-            .worker;
+        let is_addressee = |connected: &&mut Connected| connected.client == finished.client;
+        let worker = &mut self.0.iter_mut().find(is_addressee)?.worker;
         let outcome = outcome(worker.action()?, &finished.response);
         worker.end(finished.at.0, outcome, reason(&finished.response))
     }
@@ -149,18 +134,37 @@ impl Workers {
     }
 }
 
+/// Returns workers that only write, and then workers that only read, in the ratio of the plan.
+fn writers_and_readers(plan: &Plan, now_us: u64) -> Vec<Worker> {
+    let (reads, writes) = plan.reads;
+    let clients = plan.clients.clone().count();
+    let writer_count = clients * writes as usize / (reads as usize + writes as usize);
+
+    let only_writes = Plan {
+        reads: (0, 1),
+        ..plan.clone()
+    };
+    let only_reads = Plan {
+        reads: (1, 0),
+        ..plan.clone()
+    };
+    let writers = only_writes.workers(now_us).take(writer_count);
+    let readers = only_reads.workers(now_us).skip(writer_count);
+    writers.chain(readers).collect()
+}
+
 /// Returns the request for an action.
 pub fn request(key: &str, action: &Action) -> ClientRequest {
     let key = || Bytes::from(key);
     let bytes = |text: &Option<String>| text.as_deref().map(Bytes::from);
     match action {
         Action::Get => ClientRequest::Get(key()),
-        Action::Put(value) => ClientRequest::Execute(Done::Put {
+        Action::Put(value) => ClientRequest::Execute(Write::Put {
             key: key(),
             value: value.as_str().into(),
         }),
-        Action::Delete => ClientRequest::Execute(Done::Delete { key: key() }),
-        Action::Cas { expected, value } => ClientRequest::Execute(Done::CompareAndSwap {
+        Action::Delete => ClientRequest::Execute(Write::Delete { key: key() }),
+        Action::Cas { expected, value } => ClientRequest::Execute(Write::CompareAndSwap {
             key: key(),
             expected: bytes(expected),
             value: bytes(value),

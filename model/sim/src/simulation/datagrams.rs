@@ -12,21 +12,36 @@ use raftlab_units::micros;
 
 use super::{Scheduled, Simulation};
 use crate::buggify::{ENCODED_MESSAGE, LATE_DUPLICATE};
-use crate::server::{CLUSTER, Server, address_of};
+use crate::server::{CLUSTER, SimulatedServer, address_of};
 
 /// Payload of one IPv4 packet on Ethernet, in bytes.
 const PACKET_BYTES: usize = 1480;
 
 /// Returns what the faults of a server's link do to a datagram of this many bytes. IP splits a long one into packets, and it
 /// is lost if any of them is.
-fn delivery(server: &Server, to: NodeId, bytes: usize) -> Delivery {
+fn delivery(server: &SimulatedServer, to: NodeId, bytes: usize) -> Delivery {
     let first = server.links.delivery(to, true, &server.fired);
-    let is_lost = |_| server.links.delivery(to, true, &FaultCounters::default()) == Delivery::Lost;
-    if first != Delivery::Lost && (1..bytes.div_ceil(PACKET_BYTES)).any(is_lost) {
-        server.fired.increment(Fault::LinkDrop);
-        return Delivery::Lost;
+    if first == Delivery::Lost {
+        return first;
+    }
+
+    // The first packet decides about delays and duplicates. The others can only be lost.
+    for _ in 1..bytes.div_ceil(PACKET_BYTES) {
+        if server.links.delivery(to, true, &FaultCounters::default()) == Delivery::Lost {
+            server.fired.increment(Fault::LinkDrop);
+            return Delivery::Lost;
+        }
     }
     first
+}
+
+/// Returns the [work](Simulation::work) for a message's contents: the number of its entries, or the KiB of its chunk.
+fn payload(message: &Message) -> u64 {
+    match &message.body {
+        Body::AppendEntries { entries, .. } => entries.len() as u64,
+        Body::InstallSnapshot(chunk) => chunk.data.len() as u64 / 1024,
+        _ => 0,
+    }
 }
 
 /// Asserts that `to` would decode what was sent.
@@ -45,11 +60,7 @@ fn assert_survives_encoding(sent: &Received, to: NodeId) {
 impl Simulation {
     /// Sends a message, subject to the faults of the sender's link.
     pub(super) fn send(&mut self, from: NodeId, to: NodeId, message: &Message) {
-        self.payload += match &message.body {
-            Body::AppendEntries { entries, .. } => entries.len() as u64,
-            Body::InstallSnapshot(chunk) => chunk.data.len() as u64 / 1024,
-            _ => 0,
-        };
+        self.payload += payload(message);
         let claims = self.claims(from, to);
         let Some(server) = self.servers.get(&from) else {
             return;
@@ -60,31 +71,27 @@ impl Simulation {
         if !self.reaches(server, to, &address.peer) {
             return;
         }
-        let (incarnation, header) = (
-            server.incarnations,
-            server.traffic.next(to, claims, self.now.0),
-        );
+
+        // A datagram has its real size, but is encoded only now and then, as a test.
+        let incarnation = server.incarnations;
+        let header = server.traffic.next(to, claims, self.now.0);
         let bytes = wire::length(incarnation, &header, message);
         if bytes > wire::DATAGRAM_BYTES_MAX {
             return server.traffic.unsent();
         }
-        if self
-            .physics
-            .buggify
-            .draw(ENCODED_MESSAGE, self.now, &mut self.rng)
-            .is_some()
-        {
-            assert_survives_encoding(
-                &Received {
-                    from,
-                    incarnation,
-                    header,
-                    message: Some(message.clone()),
-                    announcement: None,
-                },
-                to,
-            );
+        let datagram = || Received {
+            from,
+            incarnation,
+            header,
+            message: Some(message.clone()),
+            announcement: None,
+        };
+        let buggify = self.physics.buggify;
+        if buggify.happens(ENCODED_MESSAGE, self.now, &mut self.rng) {
+            assert_survives_encoding(&datagram(), to);
         }
+
+        // A faulty link may send several copies, each with its own delay.
         let delays = match delivery(server, to, bytes) {
             Delivery::Lost => return,
             Delivery::Immediate => vec![Duration::ZERO],
@@ -93,31 +100,20 @@ impl Simulation {
         for delay in delays {
             server.traffic.sent(Some(Kind::of(&message.body)), bytes);
             let wire = self.wires.entry((from, to)).or_default();
-            let Some(at) = wire.carry(bytes as u64, self.now, &self.physics, &mut self.rng) else {
+            let Some(arrival) = wire.carry(bytes as u64, self.now, &self.physics, &mut self.rng)
+            else {
                 continue;
             };
-            let received = Box::new(Received {
-                from,
-                incarnation,
-                header,
-                message: Some(message.clone()),
-                announcement: None,
-            });
-            let at = at.after(Span(micros(delay)));
-            if let Some(late) = self
-                .physics
-                .buggify
-                .draw(LATE_DUPLICATE, self.now, &mut self.rng)
-            {
-                self.queue.push(
-                    at.after(late),
-                    Scheduled::Datagram {
-                        to,
-                        received: received.clone(),
-                    },
-                );
+
+            let arrival = arrival.after(Span(micros(delay)));
+            let event = || Scheduled::Datagram {
+                to,
+                received: Box::new(datagram()),
+            };
+            if let Some(late) = buggify.draw(LATE_DUPLICATE, self.now, &mut self.rng) {
+                self.queue.push(arrival.after(late), event());
             }
-            self.queue.push(at, Scheduled::Datagram { to, received });
+            self.queue.push(arrival, event());
         }
     }
 
@@ -142,6 +138,8 @@ impl Simulation {
         if !address.is_some_and(|address| self.reaches(server, to, &address)) {
             return;
         }
+
+        // A greeting takes the shortest latency, and does not wait for the wire.
         let announcement = server.announcement();
         let delay = match server.links.delivery(to, true, &FaultCounters::default()) {
             Delivery::Lost => return,
@@ -155,39 +153,39 @@ impl Simulation {
             message: None,
             announcement,
         });
-        let at = self.now.after(self.physics.link.min).after(Span(delay));
-        self.queue.push(at, Scheduled::Datagram { to, received });
+        let arrival = self.now.after(self.physics.link.min).after(Span(delay));
+        self.queue
+            .push(arrival, Scheduled::Datagram { to, received });
     }
 
     /// Returns whether `to` still listens at `address`, and has the token of the sender.
-    fn reaches(&self, sender: &Server, to: NodeId, address: &HostPort) -> bool {
-        let accepts = |receiver: &Server| {
+    fn reaches(&self, sender: &SimulatedServer, to: NodeId, address: &HostPort) -> bool {
+        let accepts = |receiver: &SimulatedServer| {
             receiver.address.peer == *address && receiver.cluster.token == sender.cluster.token
         };
         self.servers.get(&to).is_none_or(accepts)
     }
 
+    /// Returns what the guard against lost data puts into the next datagram.
     fn claims(&mut self, from: NodeId, to: NodeId) -> Claims {
         let Some(server) = self.servers.get_mut(&from) else {
             return Claims::default();
         };
         let local = server.clock.now(self.now);
-        server
-            .incarnation
-            .as_mut()
-            .map(|running| running.host.amnesia.send(to, local))
-            .unwrap_or_default()
+        match &mut server.incarnation {
+            Some(running) => running.host.amnesia.send(to, local),
+            None => Claims::default(),
+        }
     }
 
     /// Delivers one of the messages in flight from `from` to `to` now. `place` selects it: 0 is the oldest. Returns
     /// whether there was one.
     pub fn deliver_early(&mut self, from: NodeId, to: NodeId, place: usize) -> bool {
-        let next = self.take_message(from, to, place);
-        let is_there = next.is_some();
-        if let Some(event) = next {
-            self.queue.push(self.now, event);
-        }
-        is_there
+        let Some(event) = self.take_message(from, to, place) else {
+            return false;
+        };
+        self.queue.push(self.now, event);
+        true
     }
 
     /// Drops one of the messages in flight from `from` to `to`. `place` selects it: 0 is the oldest. Returns whether
@@ -215,6 +213,8 @@ impl Simulation {
         let Some(server) = self.servers.get(&to).filter(|server| server.is_up()) else {
             return;
         };
+
+        // Greetings appear in no counter.
         let uncounted = FaultCounters::default();
         let fired = if received.message.is_some() {
             &server.fired
@@ -251,6 +251,7 @@ impl Simulation {
         let Some(running) = &mut server.incarnation else {
             return;
         };
+
         if received.message.is_some() {
             server.traffic.received(&received, 0, self.now.0);
         }

@@ -9,9 +9,10 @@ use raftlab_node::wal::Damage;
 use rand_chacha::rand_core::RngCore;
 
 use super::{Scheduled, Simulation};
+use crate::buggify::coin_flip;
 use crate::client::AttemptResult;
-use crate::incarnation::{Incarnation, Input};
-use crate::server::Server;
+use crate::incarnation::Input;
+use crate::server::SimulatedServer;
 
 /// Upper bound for the disk operations that take effect when a crash interrupts a write.
 const OPERATIONS_MAX: u32 = 8;
@@ -29,7 +30,7 @@ impl Simulation {
         let was_up = self.kill(id);
         if let Some(server) = self.servers.get_mut(&id) {
             // Each unsynced sector is kept or lost at random.
-            server.disk = server.disk.crash(|| self.rng.next_u32() & 1 == 0);
+            server.disk = server.disk.crash(|| coin_flip(&mut self.rng));
         }
         was_up
     }
@@ -46,10 +47,16 @@ impl Simulation {
         let Some(running) = server.incarnation.take() else {
             return false;
         };
-        let killed_after = (!is_orderly).then(|| u64::from(self.rng.next_u32() % OPERATIONS_MAX));
-        let (incarnation, (disk, clients)) =
-            (server.incarnations, running.end(self.now, killed_after));
+
+        let incarnation = server.incarnations;
+        let killed_after = if is_orderly {
+            None
+        } else {
+            Some(u64::from(self.rng.next_u32() % OPERATIONS_MAX))
+        };
+        let (disk, clients) = running.end(self.now, killed_after);
         server.disk = disk;
+
         for (client, attempt) in clients {
             self.answer(client, attempt, AttemptResult::Broken);
         }
@@ -68,11 +75,9 @@ impl Simulation {
         let Some(running) = &mut server.incarnation else {
             return false;
         };
-        running.paused_until = Some(
-            running
-                .paused_until
-                .map_or(until, |before| before.max(until)),
-        );
+
+        // A pause in progress is never shortened.
+        running.paused_until = running.paused_until.max(Some(until));
         server.fired.increment(Fault::Pause);
         server.stop_clock(self.now);
         self.queue.push(
@@ -87,17 +92,12 @@ impl Simulation {
 
     /// Lets the election timer of a server fire now. Returns whether the timer was running.
     pub fn fire_election_timer(&mut self, id: NodeId) -> bool {
-        let runs = self
-            .servers
-            .get(&id)
-            .and_then(Server::node)
-            .is_some_and(|node| node.raft().runs(Timer::Election));
-        runs && self.enqueue(
-            id,
-            Input::Node(NodeInput::Core(raftlab_core::Input::Timeout(
-                Timer::Election,
-            ))),
-        )
+        let node = self.servers.get(&id).and_then(SimulatedServer::node);
+        if !node.is_some_and(|node| node.raft().runs(Timer::Election)) {
+            return false;
+        }
+        let timeout = raftlab_core::Input::Timeout(Timer::Election);
+        self.enqueue(id, Input::Node(NodeInput::Core(timeout)))
     }
 
     /// Replaces the faults of the link from one server to another, in this direction.
@@ -114,11 +114,11 @@ impl Simulation {
         };
         let incarnation = server.incarnations;
         server.disk_fault = fault;
+
+        // If a write was stalled and the disk works again, that write finishes.
         if !fault.stall
-            && server
-                .incarnation
-                .as_mut()
-                .is_some_and(Incarnation::end_stall)
+            && let Some(running) = &mut server.incarnation
+            && running.end_stall()
         {
             let took = self.physics.sync.draw(&mut self.rng);
             self.queue.push(
@@ -134,9 +134,8 @@ impl Simulation {
     /// Makes the next write of a running server fail, or its sync. Without a host bug, the server then ends.
     pub fn fail_write(&mut self, id: NodeId) {
         if let Some(server) = self.servers.get(&id).filter(|server| server.is_up()) {
-            server
-                .disk
-                .inject_fault(1 + u64::from(self.rng.next_u32() % 2), disk::Fault::Error);
+            let operation = 1 + u64::from(self.rng.next_u32() % 2);
+            server.disk.inject_fault(operation, disk::Fault::Error);
         }
     }
 
@@ -204,10 +203,10 @@ impl Simulation {
             .servers
             .get(&id)
             .and_then(|server| server.copy.as_ref());
-        let Some((disk, log_is_damaged)) = copy else {
+        let Some(copy) = copy else {
             return false;
         };
-        self.replace_disk(id, disk.process_exit(), *log_is_damaged)
+        self.replace_disk(id, copy.disk.process_exit(), copy.log_is_damaged)
     }
 
     /// Replaces the disk of a stopped server with an empty one. Returns whether the server is stopped.
@@ -216,9 +215,12 @@ impl Simulation {
     }
 
     fn replace_disk(&mut self, id: NodeId, disk: MemoryDisk, log_is_damaged: bool) -> bool {
-        let server = self.servers.get_mut(&id).filter(|server| !server.is_up());
-        server
-            .map(|server| server.replace_disk(disk, log_is_damaged))
-            .is_some()
+        match self.servers.get_mut(&id) {
+            Some(server) if !server.is_up() => {
+                server.replace_disk(disk, log_is_damaged);
+                true
+            }
+            _ => false,
+        }
     }
 }

@@ -11,7 +11,7 @@ use raftlab_node::peers::Peers;
 
 use super::{Scheduled, Simulation};
 use crate::client::AttemptResult;
-use crate::server::{ClusterFlags, JoinMode, Server, address_at};
+use crate::server::{ClusterFlags, JoinMode, SimulatedServer, address_at};
 
 /// A backup, and what the simulation knows about it.
 #[derive(Clone, Debug)]
@@ -178,7 +178,7 @@ impl Simulation {
     }
 
     /// Makes a stopped server an initial member of the present cluster, with an empty disk.
-    fn install(&mut self, id: NodeId, members: &Peers) -> &mut Server {
+    fn install(&mut self, id: NodeId, members: &Peers) -> &mut SimulatedServer {
         let server = self.servers.get_mut(&id).expect("every founder was added");
         server.reinstall();
         server.cluster = self.operator.cluster.clone();
@@ -188,7 +188,7 @@ impl Simulation {
     }
 
     /// Returns the addresses of the servers for which `is_wanted` holds.
-    pub(super) fn addresses(&self, is_wanted: impl Fn(&Server) -> bool) -> Peers {
+    pub(super) fn addresses(&self, is_wanted: impl Fn(&SimulatedServer) -> bool) -> Peers {
         let wanted = self.servers.values().filter(|server| is_wanted(server));
         wanted
             .map(|server| (server.id, server.address.clone()))
@@ -196,7 +196,7 @@ impl Simulation {
     }
 
     /// Returns whether a server was set up for the cluster that clients use. It may have been removed since.
-    pub(super) fn is_in_cluster(&self, server: &Server) -> bool {
+    pub(super) fn is_in_cluster(&self, server: &SimulatedServer) -> bool {
         server.cluster.number == self.operator.cluster.number
     }
 
@@ -212,19 +212,17 @@ impl Simulation {
         };
         let wiped = servers().filter(|server| server.is_wiped).count();
         let voters = servers()
-            .filter_map(Server::node)
+            .filter_map(SimulatedServer::node)
             .map(|node| node.raft().membership().voters().len())
             .max();
         self.operator.has_lost_majority |=
             voters.is_some_and(|voters| 2 * wiped > voters && wiped < voters);
 
         if self.operator.has_lost_majority {
-            for running in self
-                .servers
-                .values_mut()
-                .filter_map(|server| server.incarnation.as_mut())
-            {
-                running.trusts_members = true;
+            for server in self.servers.values_mut() {
+                if let Some(running) = &mut server.incarnation {
+                    running.trusts_members = true;
+                }
             }
         }
     }
@@ -232,29 +230,23 @@ impl Simulation {
     /// Notes what a server has committed, and whether its log and its store have all that the cluster has.
     pub(super) fn note_progress(&mut self, id: NodeId) {
         let Operator {
-            is_enabled: true,
+            is_enabled,
             cluster,
             committed,
             ..
-        } = &mut self.operator
-        else {
+        } = &mut self.operator;
+        if !*is_enabled {
             return;
+        }
+        let server = match self.servers.get_mut(&id) {
+            Some(server) if server.cluster.number == cluster.number => server,
+            _ => return,
         };
-        let Some(server) = self
-            .servers
-            .get_mut(&id)
-            .filter(|server| server.cluster.number == cluster.number)
-        else {
-            return;
-        };
-        let Some(host) = server
-            .incarnation
-            .as_ref()
-            .map(|incarnation| &incarnation.host)
-        else {
+        let Some(incarnation) = &server.incarnation else {
             return;
         };
 
+        let host = &incarnation.host;
         let raft = host.node.raft();
         if raft.commit() > committed.index
             && let Some(term) = raft.log().term_at(raft.commit())

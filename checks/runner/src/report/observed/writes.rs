@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_judge::history::LoggedWrite;
-use raftlab_node::role::Role;
 
 use crate::record::Record;
 use crate::record::disk_log::{DiskWrite, KeyWrite, Logs};
@@ -11,90 +10,101 @@ use crate::recording::SAMPLES_EVERY_US;
 
 /// Returns the writes to `keys` that are or may be committed, in the order of the log.
 pub fn writes(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Vec<LoggedWrite> {
-    let (mut all, mut terms) = (BTreeSet::new(), BTreeMap::new());
-    for write in logs.values().flatten() {
-        match write {
-            DiskWrite::Key(write) => _ = all.insert(write),
-            // No leader of a later term replaces a committed entry (§5.4).
-            DiskWrite::Entry { index, term, .. } => {
-                terms
-                    .entry(*index)
-                    .and_modify(|highest: &mut u64| *highest = *term.max(highest))
-                    .or_insert(*term);
-            }
-            DiskWrite::State { .. } | DiskWrite::Snapshot { .. } => {}
+    let leaders_last = last_indexes_of_leaders(record);
+    let applied = applied(record);
+
+    let mut list = Vec::new();
+    let mut from_us = record.start_us;
+    for write in surviving_writes(logs) {
+        // The write came after the previous one, and after any moment at which its leader still had a shorter log.
+        let mut shorter_logs = leaders_last.range((write.term, 0)..(write.term, write.index));
+        if let Some((_, at_us)) = shorter_logs.next_back() {
+            from_us = from_us.max(*at_us);
         }
-    }
-    all.retain(|write| {
-        terms
-            .get(&write.index)
-            .is_none_or(|term| *term == write.term)
-    });
-    let (missing, applied) = (missing(record), applied(record));
-    let (mut list, mut from_us) = (Vec::new(), record.start_us);
-    for KeyWrite {
-        index,
-        term,
-        key,
-        until,
-        value,
-        is_conditional,
-        has_effect,
-    } in all
-    {
-        let before = missing.range((*term, 0)..(*term, *index)).next_back();
-        from_us = before.map_or(from_us, |(_, at_us)| from_us.max(*at_us));
+
         // A server may report an entry as applied while its state machine is still working on it.
-        let until_us = applied
-            .range(index..)
-            .next()
-            .map(|(_, at_us)| at_us + SAMPLES_EVERY_US);
-        let is_written = |other: &&String| match until.as_deref() {
-            None => *other == key,
-            Some(until) => *other >= key && (until == "\0" || other.as_str() < until),
+        let first_applied = applied.range(write.index..).next();
+        let applied_us = first_applied.map(|(_, at_us)| at_us + SAMPLES_EVERY_US);
+        let until_us = applied_us.unwrap_or(record.end_us).max(from_us);
+
+        // If no server was seen to apply the write, it may never have been committed.
+        let has_effect = match write.has_effect {
+            Some(true) if applied_us.is_none() => None,
+            has_effect => has_effect,
         };
-        list.extend(
-            keys.range::<String, _>(key..)
-                .take_while(is_written)
-                .map(|key| LoggedWrite {
-                    key: key.clone(),
-                    value: value.clone(),
-                    is_conditional: *is_conditional,
-                    has_effect: has_effect.filter(|has_effect| !has_effect || until_us.is_some()),
-                    between_us: (from_us, until_us.unwrap_or(record.end_us).max(from_us)),
-                }),
-        );
+
+        let candidates = keys.range::<String, _>(&write.key..);
+        for key in candidates.take_while(|key| covers(write, key)) {
+            list.push(LoggedWrite {
+                key: key.clone(),
+                value: write.value.clone(),
+                is_conditional: write.is_conditional,
+                has_effect,
+                between_us: (from_us, until_us),
+            });
+        }
     }
     list
 }
 
-/// Maps the term and last index of a leader to a time at which it had no later entry.
-fn missing(record: &Record) -> BTreeMap<(u64, u64), u64> {
-    let (mut missing, mut previous) = (BTreeMap::new(), BTreeMap::new());
-    for sample in &record.monitoring.samples {
-        // A sample has the time at which it was complete, but the status was read earlier: after the previous sample.
-        let asked_us = previous.insert(&sample.server, sample.at_us);
-        if sample.role == Some(Role::Leader) {
-            missing.extend(sample.term.zip(sample.last).zip(asked_us));
+/// Returns the writes in all logs, without those whose entries were replaced.
+fn surviving_writes(logs: &Logs) -> BTreeSet<&KeyWrite> {
+    let mut writes = BTreeSet::new();
+    let mut highest_terms = BTreeMap::new();
+    for write in logs.values().flatten() {
+        match write {
+            DiskWrite::Key(write) => _ = writes.insert(write),
+            DiskWrite::Entry { index, term, .. } => {
+                let highest = highest_terms.entry(*index).or_insert(*term);
+                *highest = (*highest).max(*term);
+            }
+            DiskWrite::State { .. } | DiskWrite::Snapshot { .. } => {}
         }
     }
-    missing
+
+    // No leader of a later term replaces a committed entry (§5.4). So only the highest term at an index can be committed.
+    writes.retain(|write| {
+        highest_terms
+            .get(&write.index)
+            .is_none_or(|term| *term == write.term)
+    });
+    writes
+}
+
+/// Returns whether a write is to this key, or to a range of keys that contains it.
+fn covers(write: &KeyWrite, key: &str) -> bool {
+    match write.until.as_deref() {
+        None => key == write.key,
+        Some(until) => key >= write.key.as_str() && (until == "\0" || key < until),
+    }
+}
+
+/// Maps the term and last index of a leader to a time at which it had no later entry.
+fn last_indexes_of_leaders(record: &Record) -> BTreeMap<(u64, u64), u64> {
+    let mut times = BTreeMap::new();
+    let mut previous_samples = BTreeMap::new();
+    for sample in &record.monitoring.samples {
+        // A sample has the time at which it was complete, but the status was read earlier: after the previous sample.
+        let asked_us = previous_samples.insert(&sample.server, sample.at_us);
+        if sample.is_leader()
+            && let (Some(term), Some(last), Some(asked_us)) = (sample.term, sample.last, asked_us)
+        {
+            times.insert((term, last), asked_us);
+        }
+    }
+    times
 }
 
 /// Maps an index to the first time at which a server had applied everything up to it.
 fn applied(record: &Record) -> BTreeMap<u64, u64> {
     let mut applied = BTreeMap::new();
-    for (index, at_us) in record
-        .monitoring
-        .samples
-        .iter()
-        .filter_map(|sample| Some((sample.applied?, sample.at_us)))
-    {
-        if applied
-            .last_key_value()
-            .is_none_or(|(highest, _)| index > *highest)
+    let mut highest = None;
+    for sample in &record.monitoring.samples {
+        if let Some(index) = sample.applied
+            && sample.applied > highest
         {
-            applied.insert(index, at_us);
+            applied.insert(index, sample.at_us);
+            highest = sample.applied;
         }
     }
     applied

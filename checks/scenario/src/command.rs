@@ -154,7 +154,7 @@ pub enum Member {
 pub const COMMANDS: &[Form<Command>] = &[
     Form::new(
         "up 3 [SERVER FLAGS…]",
-        "creates a cluster with this many servers; flags that name programs, paths or addresses belong on the command line",
+        "starts a cluster of this many servers; a flag that names a program, a path or an address must go on the command line",
         |words| {
             let servers = words.number("a number of servers", 1..=SERVERS_MAX)?;
             Ok(Command::Up {
@@ -165,19 +165,19 @@ pub const COMMANDS: &[Form<Command>] = &[
     ),
     Form::new(
         "seed 17",
-        "sets the seed of the whole run, unless the command line has one",
+        "sets the seed of the whole run, unless the command line gives one",
         |words| words.number("a seed", 0..=u64::MAX).map(Command::Seed),
     ),
     Form::new(
         "load 8 clients [for 10s] [reads 1:1] [keys 16] [rate 500] [values 4KB]",
-        "starts clients that send requests while the scenario continues; `rate` is the maximum per second, for all together",
+        "starts clients that send requests while the scenario continues; `rate` limits their total per second",
         |words| load(words).map(Command::Load),
     ),
     Form::new("stop-load", "stops the clients", |_| Ok(Command::StopLoad)),
-    Form::new("wait 3s", "waits", |words| words.time().map(Command::Wait)),
+    Form::new("wait 3s", "waits for this long", |words| words.time().map(Command::Wait)),
     Form::new(
         "put KEY VALUE [to SERVER] [as NAME]",
-        "writes a value, without waiting for the response; the request goes to SERVER only, or to the leader",
+        "writes a value, without waiting for the response; the request goes to the leader, or only to SERVER",
         |words| {
             operate(
                 words.word("a key")?,
@@ -188,8 +188,8 @@ pub const COMMANDS: &[Form<Command>] = &[
     ),
     Form::new(
         "get KEY [stale|lease] [to SERVER] [as NAME]",
-        "reads a value, without waiting for the response; `stale` accepts an old one from any server, and `lease` \
-         fails unless the servers read by lease",
+        "reads a value, without waiting for the response; `stale` accepts an old value from any server, and `lease` \
+         fails unless the servers have lease reads enabled",
         |words| operate(words.word("a key")?, Action::Get, words),
     ),
     Form::new(
@@ -199,7 +199,7 @@ pub const COMMANDS: &[Form<Command>] = &[
     ),
     Form::new(
         "cas KEY OLD NEW [to SERVER] [as NAME]",
-        "writes NEW if the value is OLD, without waiting for the response; either can be `nothing`",
+        "compare-and-swap: writes NEW if the value is OLD, without waiting for the response; either can be `nothing`",
         compare_and_swap,
     ),
     Form::new(
@@ -214,25 +214,25 @@ pub const COMMANDS: &[Form<Command>] = &[
     Form::new(
         "measure NAME: 8 clients for 1s [reads 1:1] [keys 16]",
         "runs a load to its end, and measures its throughput and latency. NAME is only a label: \
-         measurements with the same name, ratio and number of clients are samples of one row",
+         measurements with the same name, ratio and number of clients are averaged in one row",
         measure,
     ),
     Form::new(
         "restart all [SERVER FLAGS…]",
-        "stops all servers, starts them with these flags in place of those of the same names, and waits for a leader",
+        "restarts all servers and waits for a leader; each of these flags replaces the old one with the same name",
         restart,
     ),
     Form::new(
         "add n4",
-        "starts a server, adds it as a learner, and makes it a voter",
+        "starts a server, adds it as a learner, and promotes it to a voter",
         |words| Ok(Command::Member(Member::Add(words.name()?))),
     ),
     Form::new(
         "promote n4",
-        "makes a learner a voter when it has caught up",
+        "promotes a learner to a voter once it has caught up",
         |words| Ok(Command::Member(Member::Promote(words.name()?))),
     ),
-    Form::new("demote SERVER", "makes a voter a learner", |words| {
+    Form::new("demote SERVER", "demotes a voter to a learner", |words| {
         Ok(Command::Member(Member::Demote(words.target()?)))
     }),
     Form::new(
@@ -267,12 +267,12 @@ pub const COMMANDS: &[Form<Command>] = &[
     ),
     Form::new(
         "try FAULT",
-        "injects a fault if that is possible now, and continues in any case",
+        "injects a fault if that is possible now, and otherwise skips it",
         |words| words.form("fault", FAULTS).map(Command::Try),
     ),
     Form::new(
         "expect CONDITION within 4s",
-        "waits until the condition is true, or fails",
+        "waits until the condition is true; the run fails if that takes longer",
         |words| Expect::parse(words).map(Command::Expect),
     ),
     Form::new(

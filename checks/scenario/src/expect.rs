@@ -101,7 +101,7 @@ pub enum ExpectedOutcome {
 pub const CONDITIONS: &[Form<Expected>] = &[
     Form::new(
         "leader [n1]",
-        "a majority follows a leader; if a server is named, that one",
+        "a majority follows a leader, which must be n1 if that is named",
         |words| {
             let is_named = words.peek().is_some_and(|word| word.text != "within");
             let server = if is_named { Some(words.name()?) } else { None };
@@ -118,7 +118,7 @@ pub const CONDITIONS: &[Form<Expected>] = &[
     ),
     Form::new(
         "2 leader changes",
-        "another server becomes leader, twice",
+        "the leader changes twice",
         leader_changes,
     ),
     Form::new(
@@ -133,17 +133,17 @@ pub const CONDITIONS: &[Form<Expected>] = &[
     ),
     Form::new(
         "all caught up",
-        "all running servers follow one leader, and have applied all its commits",
+        "all running servers follow one leader, and have applied all it has committed",
         |_| Ok(Expected::AllCaughtUp),
     ),
     Form::new(
         "members caught up",
-        "the same for the leader's configuration",
+        "the same, but only for the members of the leader's configuration",
         |_| Ok(Expected::MembersCaughtUp),
     ),
     Form::new(
         "members idle",
-        "their queues and counts of pending work are at zero",
+        "no member has any queued or pending work",
         |_| Ok(Expected::MembersIdle),
     ),
     Form::new(
@@ -161,10 +161,10 @@ pub const CONDITIONS: &[Form<Expected>] = &[
         "the request with this name took effect",
         |words| outcome(words, ExpectedOutcome::Done),
     ),
-    Form::new("NAME failed", "it had no effect, and never will", |words| {
+    Form::new("NAME failed", "the request had no effect, and never will", |words| {
         outcome(words, ExpectedOutcome::Failed)
     }),
-    Form::new("NAME unknown", "it may still take effect", |words| {
+    Form::new("NAME unknown", "the request may still take effect", |words| {
         outcome(words, ExpectedOutcome::Unknown)
     }),
     Form::new(
@@ -202,7 +202,7 @@ pub const CONDITIONS: &[Form<Expected>] = &[
     ),
     Form::new(
         "n1 stays leader",
-        "as `same leader`, but other servers may be in higher terms",
+        "like `same leader`, but other servers may be in higher terms",
         |words| words.name().map(Expected::StaysLeader),
     ),
     Form::new(
@@ -222,7 +222,7 @@ pub const CONDITIONS: &[Form<Expected>] = &[
     ),
     Form::new(
         "n1 takes at most 3 snapshots",
-        "the server does not rewrite its store more often: `for 5s`",
+        "the server takes or installs no more snapshots than this: `for 5s`",
         |words| {
             Ok(Expected::FewSnapshots(
                 words.name()?,
@@ -235,7 +235,7 @@ pub const CONDITIONS: &[Form<Expected>] = &[
     }),
     Form::new(
         "n1 truncated",
-        "since its start, the server has removed entries in conflict with a leader's",
+        "since its start, the server has removed entries that conflicted with a leader's",
         |words| words.name().map(Expected::Truncated),
     ),
     Form::new(

@@ -225,7 +225,7 @@ pub const FAULTS: &[Form<Fault>] = &[
     ),
     Form::new(
         "cut-power SERVER|all",
-        "cuts the power: may lose unsynced writes",
+        "cuts the power, which may lose writes that are not synced yet",
         |words| {
             if words.take("all") {
                 return Ok(Fault::CutPower(None));
@@ -254,7 +254,7 @@ pub const FAULTS: &[Form<Fault>] = &[
     ),
     Form::new(
         "slow-disk SERVER 200ms [jitter 1s]",
-        "delays every fsync, by up to the jitter more",
+        "delays every fsync by this time, plus a random time of up to the jitter",
         |words| {
             let server = words.target()?;
             let sync_delay_ms = words.ms()?;
@@ -285,7 +285,7 @@ pub const FAULTS: &[Form<Fault>] = &[
     ),
     Form::new(
         "skew SERVER 110%",
-        "sets the speed of a clock; 100% is correct",
+        "sets the speed of a clock; 100% is normal",
         |words| {
             let speed = |text: &str| {
                 text.strip_suffix('%')?
@@ -301,7 +301,7 @@ pub const FAULTS: &[Form<Fault>] = &[
     ),
     Form::new(
         "jump SERVER +5s",
-        "makes a clock jump; with a minus, it stops for that long",
+        "makes a clock jump ahead; a negative time stops it for that long",
         |words| {
             let server = words.target()?;
             Ok(Fault::Jump {
@@ -312,7 +312,7 @@ pub const FAULTS: &[Form<Fault>] = &[
     ),
     Form::new(
         "move-log SERVER [DIR]",
-        "moves a log off a faulty disk; a file cannot name DIR",
+        "moves a log off a faulty disk; DIR is allowed only on the command line",
         |words| {
             let server = words.target()?;
             let to = words.optional(|words| words.word("a directory"))?;
@@ -352,7 +352,7 @@ pub const FAULTS: &[Form<Fault>] = &[
     ),
     Form::new(
         "edit-cluster n3 n1,n2,n3,n4",
-        "gives a server wrong initial voters at its next start; on other systems, also an empty disk",
+        "gives a server the wrong initial voters at its next start; on other systems, it also gets an empty disk",
         |words| {
             Ok(Fault::EditCluster {
                 server: words.name()?,
@@ -362,7 +362,7 @@ pub const FAULTS: &[Form<Fault>] = &[
     ),
     Form::new(
         "propose add|promote|demote|remove|move-leader n4",
-        "requests a change once, without waiting",
+        "requests a change once, without waiting for the result",
         |words| {
             let kind = words.choice("change to propose", &PROPOSALS)?;
             Ok(Fault::Propose(kind(words.name()?)))
@@ -370,7 +370,7 @@ pub const FAULTS: &[Form<Fault>] = &[
     ),
     Form::new(
         "deliver n1 n2 [PLACE]",
-        "lets the oldest message from n1 to n2 arrive now, or the one at PLACE; on real processes, the link needs a delay",
+        "delivers the oldest message from n1 to n2 now, or the PLACE-th oldest; on real processes, the link needs a delay",
         |words| {
             Ok(Fault::Deliver {
                 from: words.target()?,
@@ -381,7 +381,7 @@ pub const FAULTS: &[Form<Fault>] = &[
     ),
     Form::new(
         "drop n1 n2 [PLACE]",
-        "loses the message that `deliver` would let arrive",
+        "drops the message that `deliver` would deliver",
         |words| {
             Ok(Fault::Drop {
                 from: words.target()?,
@@ -392,7 +392,7 @@ pub const FAULTS: &[Form<Fault>] = &[
     ),
     Form::new(
         "timeout SERVER",
-        "lets an election timer fire now",
+        "fires a server's election timer now",
         |words| words.target().map(Fault::Timeout),
     ),
     Form::new(

@@ -44,7 +44,7 @@ pub const LINES: [(Line, &str, &str); 12] = [
     (
         Line::Rewind,
         "rewind",
-        "returns to the last mark, for another ending; the next caption starts there",
+        "returns to the last mark to try another ending; the next caption starts there",
     ),
     (
         Line::Conclude,
@@ -64,7 +64,7 @@ pub const LINES: [(Line, &str, &str); 12] = [
     (
         Line::Goal,
         "goal FACT, FACT",
-        "facts that must be true at one moment, after the goals above",
+        "facts that must be true at the same time, after the goals above are reached",
     ),
     (
         Line::Also,

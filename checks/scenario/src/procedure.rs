@@ -38,7 +38,7 @@ pub enum Procedure {
 pub const PROCEDURES: &[Form<Procedure>] = &[
     Form::new(
         "save-backup n1",
-        "saves a backup: of a running server's store, or of a stopped one's directory",
+        "saves a backup of a running server's store, or of a stopped server's directory",
         |words| words.name().map(Procedure::SaveBackup),
     ),
     Form::new(
@@ -57,12 +57,12 @@ pub const PROCEDURES: &[Form<Procedure>] = &[
     ),
     Form::new(
         "relocate n1,n2,n3",
-        "stops these servers, and gives them new addresses in all flags",
+        "stops these servers, gives them new addresses, and updates the flags of all servers",
         |words| words.list(&[], Word::name).map(Procedure::Relocate),
     ),
     Form::new(
         "boot n5",
-        "starts an old machine: a server that was removed, or is of an earlier cluster",
+        "starts an old machine: a server that was removed, or that belongs to an earlier cluster",
         |words| words.name().map(Procedure::Boot),
     ),
     Form::new("halt n5", "stops an old machine", |words| {

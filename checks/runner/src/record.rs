@@ -83,7 +83,7 @@ pub enum Samples {
     None,
     /// Only their status, once per second, which is enough for curves.
     Status,
-    /// Status and metrics. The metrics take most of the time of a simulation.
+    /// Status and metrics.
     All,
     /// Metrics pages and logs, saved as files while clients work, as monitoring does in production. Real servers only.
     Scrapes,

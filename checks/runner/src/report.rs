@@ -4,7 +4,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `replay.rs` | replays the journals, and checks the clients' history |
-//! | `observed.rs` | the same for another system, whose servers write no journals |
+//! | `observed.rs`, `observed/` | the same for another system, whose servers write no journals |
 //! | `analysis.rs` | derived figures: memory, clients, time with a leader |
 //! | `failovers.rs`, `configurations.rs` | changes of leader, each with its cause; the configurations of the cluster |
 //! | `followed.rs` | consequences of each fault, and results of the run |

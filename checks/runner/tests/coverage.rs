@@ -53,6 +53,7 @@ fn operations() -> BTreeSet<String> {
             other => _ = names.insert(other.trim_start_matches("views::").to_string()),
         }
     }
+
     assert!(
         names.remove("get") && names.contains("demote"),
         "the routes were not understood"
@@ -126,7 +127,7 @@ fn random_runs_vary_every_setting_of_the_protocol() {
         let values: BTreeSet<_> = uses.map(|pair| pair[1]).collect();
         assert!(
             values.len() > 1,
-            "draw `--{name}` in checks/scenario/src/plan.rs"
+            "draw `--{name}` in checks/scenario/src/plan/settings.rs"
         );
     }
 }
@@ -176,7 +177,7 @@ fn random_runs_make_every_limit_small() {
             .any(|(limit, value)| *limit == name && *value <= default / 3);
         assert!(
             is_small,
-            "draw a small `{name}` in checks/scenario/src/plan.rs"
+            "draw a small `{name}` in checks/scenario/src/plan/settings.rs"
         );
     }
 }

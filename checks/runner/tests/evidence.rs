@@ -49,8 +49,8 @@ fn setups() -> Vec<(String, Setup)> {
     for (name, _) in library::SCENARIOS {
         let mut scenario = library::built_in(name).unwrap();
         all.push((name.to_string(), Setup::new(scenario.clone())));
-        if let (true, Command::Up { servers, .. }) =
-            (WITH_FIVE.contains(name), &mut scenario.steps[0].command)
+        if WITH_FIVE.contains(name)
+            && let Command::Up { servers, .. } = &mut scenario.steps[0].command
         {
             *servers = 5;
             let command = format!("raftlab run {name} --set servers=5");
@@ -68,44 +68,23 @@ fn setups() -> Vec<(String, Setup)> {
 
 #[test]
 fn every_scenario_meets_its_expectations_and_repeats_its_evidence() {
-    let is_update = std::env::var_os("UPDATE_GOLDENFILES").is_some();
-    let (mut files, mut index) = (Vec::new(), INDEX.to_string());
+    let mut files = Vec::new();
+    let mut index = INDEX.to_string();
     for (name, setup) in setups() {
-        let run = simulate(setup.clone()).unwrap();
-        // A record has a fingerprint of everything that happened.
-        assert!(
-            run.record == simulate(setup.clone()).unwrap().record,
-            "two runs of {name} differ"
-        );
-        let mut report = Report::new(run.record, &run.journals);
-        let verdict = report
-            .verdict
-            .verdict
-            .line(&report.verdict.summary(), report.verdict.verdict.exit());
-        assert_eq!(report.verdict.verdict.exit(), 0, "{name}: {verdict}");
-        let shows_violation = report
-            .stream()
-            .events
-            .iter()
-            .any(|event| event.violation.is_some());
-        assert_eq!(
-            shows_violation,
-            report.verdict.verdict != Verdict::Verified,
-            "the page of {name}"
-        );
+        let mut report = checked_report(&name, &setup);
+        let verdict = verdict_line(&report);
         if name != WITH_ALL_PROPERTIES {
             let holds = |result: &CheckResult| {
                 matches!(result.check, Check::Property(_)) && result.verdict == Verdict::Verified
             };
             report.verdict.checks.retain(|result| !holds(result));
         }
-        files.push((
-            format!("{name}.txt"),
-            format!("{}\nVERDICT {verdict}\n", report.text()),
-        ));
+        let text = format!("{}\nVERDICT {verdict}\n", report.text());
+        files.push((format!("{name}.txt"), text));
+
         // In a table, `|` would start the next cell.
-        let [title, verdict] = [setup.scenario.as_ref().unwrap().title(), &verdict]
-            .map(|text| text.replace('|', "\\|"));
+        let title = setup.scenario.as_ref().unwrap().title().replace('|', "\\|");
+        let verdict = verdict.replace('|', "\\|");
         writeln!(
             index,
             "| `{name}` | {title} | [text]({name}.txt) | {verdict} |"
@@ -113,29 +92,56 @@ fn every_scenario_meets_its_expectations_and_repeats_its_evidence() {
         .unwrap();
     }
     files.push(("README.md".into(), index));
+
     for (name, text) in &files {
-        if is_update {
-            fs::write(dir().join(name), text).unwrap();
-        }
-        let saved = fs::read_to_string(dir().join(name)).unwrap_or_default();
-        let difference = saved
-            .lines()
-            .zip(text.lines())
-            .find(|(saved, now)| saved != now);
-        assert!(
-            saved == *text,
-            "{name} differs; UPDATE_GOLDENFILES=1 writes it again: {difference:#?}"
-        );
+        assert_saved(name, text);
     }
-    for path in fs::read_dir(dir())
-        .unwrap()
-        .map(|file| file.unwrap().path())
-    {
+    for file in fs::read_dir(dir()).unwrap() {
+        let path = file.unwrap().path();
         let is_text = path.extension().is_some_and(|extension| extension == "txt");
-        assert!(
-            !is_text || files.iter().any(|(name, _)| path.ends_with(name)),
-            "{} has no scenario",
-            path.display()
-        );
+        let is_known = files.iter().any(|(name, _)| path.ends_with(name));
+        assert!(!is_text || is_known, "{} has no scenario", path.display());
     }
+}
+
+/// Returns the report of a run, and asserts that the run can be repeated, passes, and shows any violation on its page.
+fn checked_report(name: &str, setup: &Setup) -> Report {
+    // A record has a fingerprint of everything that happened.
+    let run = simulate(setup.clone()).unwrap();
+    let again = simulate(setup.clone()).unwrap();
+    assert!(run.record == again.record, "two runs of {name} differ");
+
+    let report = Report::new(run.record, &run.journals);
+    let verdict = report.verdict.verdict;
+    assert_eq!(verdict.exit(), 0, "{name}: {}", verdict_line(&report));
+
+    let events = report.stream().events;
+    let shows_violation = events.iter().any(|event| event.violation.is_some());
+    assert_eq!(
+        shows_violation,
+        verdict != Verdict::Verified,
+        "the page of {name}"
+    );
+    report
+}
+
+fn verdict_line(report: &Report) -> String {
+    let verdict = report.verdict.verdict;
+    verdict.line(&report.verdict.summary(), verdict.exit())
+}
+
+/// Asserts that a golden file has this text, after writing it if that was asked for.
+fn assert_saved(name: &str, text: &str) {
+    let path = dir().join(name);
+    if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
+        fs::write(&path, text).unwrap();
+    }
+
+    let saved = fs::read_to_string(&path).unwrap_or_default();
+    let mut line_pairs = saved.lines().zip(text.lines());
+    let difference = line_pairs.find(|(saved, now)| saved != now);
+    assert!(
+        saved == text,
+        "{name} differs; UPDATE_GOLDENFILES=1 writes it again: {difference:#?}"
+    );
 }

@@ -52,7 +52,9 @@ fn a_term_that_was_never_durable_may_be_lost() {
             "up 3 --pre-vote false\n{START}{stalls}\n{end} n2\nheal\nstart n2\nwait 1s\n"
         ));
         assert_eq!(verdict(&run), Verdict::Verified, "{end}");
-        (run.record.setup.is_recorded, run.journals) = (false, Journals::None);
+
+        run.record.setup.is_recorded = false;
+        run.journals = Journals::None;
         assert_eq!(verdict(&run), Verdict::Incomplete, "{end}");
     }
 }

@@ -11,6 +11,7 @@ mod parts;
 mod procedures;
 mod promotion;
 mod report;
+mod samples;
 mod scene;
 mod verdicts;
 mod view;

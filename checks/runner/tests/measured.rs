@@ -1,6 +1,6 @@
 //! Measurements: their means, and the cost of reads in the simulator.
 
-use raftlab_runner::record::measured::{Interval, Measured, Row, Sample};
+use raftlab_runner::record::measured::{Costs, Interval, Measured, Row, Sample};
 use raftlab_scenario::{Load, Measure};
 
 fn speed(row: &Row) -> Interval {
@@ -34,6 +34,7 @@ fn measurements_with_equal_parameters_are_pooled() {
             },
         );
     }
+
     let rows = measured
         .rows
         .iter()
@@ -42,6 +43,7 @@ fn measurements_with_equal_parameters_are_pooled() {
         rows.collect::<Vec<_>>(),
         [("log", 8, 2), ("index", 8, 1), ("log", 1, 1)]
     );
+
     // The standard deviation is √200, and the confidence interval 12.706 · √200 / √2.
     let table = measured.table(usize::MAX);
     assert!(
@@ -95,35 +97,42 @@ fn read_modes_cost_what_theory_predicts() {
             assert_eq!(sample.costs.is_some(), row.load.reads.1 == 0, "{row:?}");
         }
     }
+
     for clients in [1, 8] {
-        let cost = |name| {
-            let is_wanted = |row: &&Row| {
-                row.name == name && (row.load.reads, row.load.clients) == ((1, 0), clients)
-            };
-            let row = record.measured.rows.iter().find(is_wanted).unwrap();
-            let rounds = row
-                .interval(|sample| Some(sample.costs?.rounds_per_read))
-                .unwrap();
-            (
-                rounds.mean,
-                row.interval(|sample| Some(sample.costs?.fsyncs_per_read))
-                    .unwrap()
-                    .mean,
-            )
-        };
-        let (log, index, lease) = (cost("log"), cost("index"), cost("lease"));
+        let log = mean_costs(&record.measured, "log", clients);
+        let index = mean_costs(&record.measured, "index", clients);
+        let lease = mean_costs(&record.measured, "lease", clients);
+
         assert!(
-            lease.0 < index.0 && index.0 <= 1.01,
+            lease.rounds_per_read < index.rounds_per_read && index.rounds_per_read <= 1.01,
             "rounds: lease {lease:?} index {index:?}"
         );
-        assert!(lease.0.abs() < 0.01, "a lease needs no round: {lease:?}");
         assert!(
-            log.1 > 0.1 && index.1.abs() < 0.01 && lease.1.abs() < 0.01,
+            lease.rounds_per_read.abs() < 0.01,
+            "a lease needs no round: {lease:?}"
+        );
+        assert!(
+            log.fsyncs_per_read > 0.1
+                && index.fsyncs_per_read.abs() < 0.01
+                && lease.fsyncs_per_read.abs() < 0.01,
             "fsyncs: {log:?} {index:?} {lease:?}"
         );
         assert!(
-            clients > 1 || (index.0 > 0.9 && log.1 > 0.9),
+            clients > 1 || (index.rounds_per_read > 0.9 && log.fsyncs_per_read > 0.9),
             "one client shares no costs: {log:?} {index:?}"
         );
+    }
+}
+
+/// Returns the mean costs in the read-only measurement with this name and number of clients.
+fn mean_costs(measured: &Measured, name: &str, clients: u32) -> Costs {
+    let is_wanted =
+        |row: &&Row| row.name == name && row.load.reads == (1, 0) && row.load.clients == clients;
+    let row = measured.rows.iter().find(is_wanted).unwrap();
+    let rounds = row.interval(|sample| Some(sample.costs?.rounds_per_read));
+    let fsyncs = row.interval(|sample| Some(sample.costs?.fsyncs_per_read));
+    Costs {
+        rounds_per_read: rounds.unwrap().mean,
+        fsyncs_per_read: fsyncs.unwrap().mean,
     }
 }

@@ -47,6 +47,7 @@ fn report(writes: &[&[DiskWrite]]) -> Report {
         },
     );
     let mut record = scene.ended();
+
     let samples = [
         (0, "n1", Role::Follower, 1),
         (0, "n2", Role::Follower, 1),
@@ -63,6 +64,7 @@ fn report(writes: &[&[DiskWrite]]) -> Report {
         }]),
         ..sample(at_ms, server, role, number, number)
     }));
+
     let logs = record
         .server_names()
         .into_iter()
@@ -146,6 +148,7 @@ fn a_snapshot_hides_no_difference() {
         entry(3, 2, "c"),
         state(2, 3),
     ];
+
     assert_eq!(
         safety(&report(&[&[snapshot(1), entry(3, 2, "c")], &whole])),
         [false, false]
@@ -156,6 +159,7 @@ fn a_snapshot_hides_no_difference() {
             &whole
         ]))[1]
     );
+
     let stale = [
         entry(1, 1, "a"),
         entry(2, 1, "lost"),

@@ -73,26 +73,27 @@ fn members(names: &[usize]) -> Members {
 /// Returns all majorities of these servers.
 fn majorities(all: &[usize]) -> Vec<Vec<usize>> {
     let quorum = members(all).quorum();
-    let chosen = |set: u32| {
-        let servers: Vec<_> = (0..all.len())
-            .filter(|at| set >> at & 1 == 1)
-            .map(|at| all[at])
-            .collect();
-        (servers.len() >= quorum).then_some(servers)
-    };
-    (0..1_u32 << all.len()).filter_map(chosen).collect()
+    let mut subsets = vec![Vec::new()];
+    for server in all {
+        for mut subset in subsets.clone() {
+            subset.push(*server);
+            subsets.push(subset);
+        }
+    }
+    subsets.retain(|subset| subset.len() >= quorum);
+    subsets
 }
 
 /// Computes the overlap by trying all majorities.
-fn min_overlap_by_search(one: &[usize], other: &[usize]) -> usize {
-    let others = majorities(other);
-    let shared =
-        |one: &[usize], other: &[usize]| one.iter().filter(|server| other.contains(server)).count();
-    let each = majorities(one);
-    let all = each
-        .iter()
-        .flat_map(|one| others.iter().map(move |other| shared(one, other)));
-    all.min().unwrap_or(0)
+fn min_overlap_by_search(first: &[usize], second: &[usize]) -> usize {
+    let mut overlaps = Vec::new();
+    for of_first in majorities(first) {
+        for of_second in majorities(second) {
+            let shared = of_first.iter().filter(|server| of_second.contains(server));
+            overlaps.push(shared.count());
+        }
+    }
+    overlaps.into_iter().min().unwrap_or(0)
 }
 
 #[test]
@@ -108,12 +109,13 @@ fn the_minimum_overlap_matches_a_brute_force_search() {
         &[4, 5, 6],
         &[1, 2, 3, 4, 5, 6, 7],
     ];
-    for one in sets {
-        for other in sets {
+
+    for first in sets {
+        for second in sets {
             assert_eq!(
-                members(one).min_overlap(&members(other)),
-                min_overlap_by_search(one, other),
-                "{one:?} {other:?}"
+                members(first).min_overlap(&members(second)),
+                min_overlap_by_search(first, second),
+                "{first:?} {second:?}"
             );
         }
     }

@@ -17,15 +17,15 @@ use super::{built_in, judge, run};
 #[test]
 fn a_record_and_its_report_survive_json() {
     let mut run = run(built_in("membership"));
-    let (before, mut again) = (
-        judge(&run),
-        Record::new(run.record.setup.clone(), run.record.start_us),
-    );
-    run.record
-        .entries()
-        .for_each(|entry| again.add(Entry::from_json(entry.to_json().as_bytes()).unwrap()));
+    let before = judge(&run);
+
+    let mut again = Record::new(run.record.setup.clone(), run.record.start_us);
+    for entry in run.record.entries() {
+        again.add(Entry::from_json(entry.to_json().as_bytes()).unwrap());
+    }
     again.sort();
     run.record = again;
+
     let after = judge(&run);
     assert!(
         before.text() == after.text()
@@ -104,6 +104,7 @@ fn late_events_and_samples_do_not_confuse_the_roles() {
         .monitoring
         .samples
         .extend(silent.map(|(at_ms, server)| Sample::silent(us(at_ms), server.into())));
+
     let all = report(record).analysis.timelines;
     assert_eq!(
         roles(&all[0])[2..],
@@ -138,6 +139,7 @@ fn an_election_is_blamed_only_on_a_fault_that_explains_it() {
         scene.elect(2600, 2, 2, &[3]);
     });
     assert_eq!(removed.fault, None);
+
     // The first fault was replaced, and the second one is too weak.
     let slow = failover(|scene| {
         scene.fault(1000, "slow-disk n1 2s");
@@ -146,6 +148,7 @@ fn an_election_is_blamed_only_on_a_fault_that_explains_it() {
         scene.elect(9500, 2, 2, &[3]);
     });
     assert_eq!((slow.fault, slow.is_direct), (Some(2), true));
+
     // The leader steps down because of an isolated follower's term.
     let rejoins = failover(|scene| {
         scene.fault(1000, "isolate n3");
@@ -155,6 +158,7 @@ fn an_election_is_blamed_only_on_a_fault_that_explains_it() {
         scene.elect(7500, 2, 3, &[1, 3]);
     });
     assert_eq!((rejoins.fault, rejoins.is_direct), (Some(0), false));
+
     let unexplained = failover(|scene| {
         scene.fault(1000, "slow-disk n3 2500ms");
         scene.elect(3500, 2, 2, &[1, 3]);
@@ -175,6 +179,7 @@ fn a_failover_begins_when_the_leader_loses_its_followers() {
             "{fault}"
         );
     }
+
     // A leader with a slow disk can lead for a long time.
     let slow = failover(|scene| {
         scene.fault(1000, "slow-disk n1 2500ms");
@@ -205,6 +210,7 @@ fn single_requests_are_part_of_the_story() {
             )),
         );
     }
+
     let events = report(scene.ended())
         .stream()
         .events
@@ -280,7 +286,8 @@ fn the_command_that_repeats_a_run_is_one_command_with_its_seed() {
 
 #[test]
 fn a_configuration_is_told_once_and_again_after_a_rollback() {
-    let (mut scene, mut lines) = (Scene::new(3, 1), Vec::new());
+    let mut scene = Scene::new(3, 1);
+    let mut lines = Vec::new();
     for since in [1, 12, 1] {
         scene.members(100, 1, 1, &[4], since);
         scene.members(100, 2, 1, &[4], since);
@@ -322,6 +329,7 @@ fn a_page_gets_kinds_of_entries_sections_and_violating_servers_as_values() {
             .stream()
             .events
     };
+
     let replication = events("replication");
     let entries = replication
         .iter()
@@ -337,11 +345,13 @@ fn a_page_gets_kinds_of_entries_sections_and_violating_servers_as_values() {
     ] {
         assert!(kinds.contains(&kind), "{kind:?}");
     }
+
     let election = replication
         .iter()
         .find(|event| event.mark == Some(Mark::Election))
         .unwrap();
     assert_eq!(Vec::from_iter(&election.sections), ["§5.2"]);
+
     for (name, property) in [
         ("lease", "linearizability"),
         ("bypassed", "Leader Completeness"),

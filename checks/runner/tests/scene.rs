@@ -160,45 +160,12 @@ impl Scene {
     pub fn aborted(mut self) -> Record {
         self.record.sort();
         for server in self.record.server_names() {
-            let changes: Vec<_> = self
-                .record
-                .changes
-                .iter()
-                .filter(|change| change.is_at(&server))
-                .cloned()
-                .collect();
-            let events = self
-                .record
-                .monitoring
-                .events
-                .iter()
-                .filter(|line| line.event.server == server);
-            let roles: Vec<_> = events
-                .filter_map(|line| Some((line.at_us, line.role()?, line.event.term)))
-                .collect();
             for at_ms in (200..=self.seconds * 1000).step_by(200) {
-                let last = changes.iter().rfind(|change| {
-                    change.at_us < us(at_ms) && (change.is_start() || change.is_down())
-                });
-                let started_us = last.map_or(us(0), |change| change.at_us);
-                let role = roles
-                    .iter()
-                    .rfind(|(at_us, ..)| *at_us <= us(at_ms))
-                    .copied();
-                let (since_us, role, term) = role.unwrap_or((0, Role::Follower, 0));
-                let role = if since_us < started_us {
-                    Role::Follower
-                } else {
-                    role
-                };
-                let mut sample =
-                    sample(at_ms, &server, role, term, (us(at_ms) - started_us) / 1000);
-                if last.is_some_and(Change::is_down) {
-                    sample = Sample::silent(us(at_ms), server.clone());
-                }
+                let sample = self.fitting_sample(&server, at_ms);
                 self.add(at_ms, Fact::Sample(Box::new(sample)));
             }
         }
+
         for at_ms in (1000..=self.seconds * 1000).step_by(1000) {
             self.add(
                 at_ms,
@@ -213,9 +180,34 @@ impl Scene {
         self.record
     }
 
+    /// Returns the sample that fits a server's changes and events up to this moment.
+    fn fitting_sample(&self, server: &str, at_ms: u64) -> Sample {
+        let now_us = us(at_ms);
+        let last_start_or_end = self.record.changes.iter().rfind(|change| {
+            change.is_at(server) && change.at_us < now_us && (change.is_start() || change.is_down())
+        });
+        if last_start_or_end.is_some_and(Change::is_down) {
+            return Sample::silent(now_us, server.into());
+        }
+        let started_us = last_start_or_end.map_or(us(0), |change| change.at_us);
+
+        // A server keeps its term over a restart, but not its role.
+        let mut events = self.record.monitoring.events.iter();
+        let role_change = events.rfind(|line| {
+            line.event.server == server && line.at_us <= now_us && line.role().is_some()
+        });
+        let term = role_change.map_or(0, |line| line.event.term);
+        let role = match role_change {
+            Some(line) if line.at_us >= started_us => line.role().unwrap(),
+            _ => Role::Follower,
+        };
+        sample(at_ms, server, role, term, (now_us - started_us) / 1000)
+    }
+
     /// Returns the record of a run that was shut down in order.
     pub fn ended(self) -> Record {
-        let (at_us, mut record) = (us(self.seconds * 1000), self.aborted());
+        let at_us = us(self.seconds * 1000);
+        let mut record = self.aborted();
         let fired = vec![FaultCount {
             fault: "kill n1 (kill)".into(),
             fired: 1,
@@ -233,17 +225,12 @@ impl Scene {
 
 /// Returns a sample of a server whose CPU time grows with its commitIndex.
 pub fn sample(at_ms: u64, server: &str, role: Role, term: u64, commit: u64) -> Sample {
-    let (role, term, cpu_seconds) = (
-        Some(role),
-        Some(term),
-        Some(raftlab_units::format::float(commit)),
-    );
     Sample {
         reachable: true,
-        role,
-        term,
+        role: Some(role),
+        term: Some(term),
         commit: Some(commit),
-        cpu_seconds,
+        cpu_seconds: Some(raftlab_units::format::float(commit)),
         ..Sample::silent(us(at_ms), server.into())
     }
 }
@@ -261,14 +248,13 @@ pub fn replay() -> Replay {
 
 /// Returns the result of checking a good history.
 pub fn history() -> HistoryReport {
-    let (summary, added) = ("linearizable".into(), Vec::new());
     HistoryReport {
         verdict: Verdict::Verified,
-        summary,
+        summary: "linearizable".into(),
         operations: 18,
         writes: 9,
         evidence: None,
-        added,
+        added: Vec::new(),
     }
 }
 

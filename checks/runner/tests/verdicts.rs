@@ -88,7 +88,8 @@ fn the_verdicts_of_the_journals_and_the_history_count() {
 
 #[test]
 fn two_leaders_in_one_term_are_a_violation() {
-    let (check, mut scene) = (Check::Property("one leader per term"), Scene::short());
+    let check = Check::Property("one leader per term");
+    let mut scene = Scene::short();
     scene.event(
         5500,
         3,
@@ -98,11 +99,12 @@ fn two_leaders_in_one_term_are_a_violation() {
         },
     );
     assert_only(&report(scene.ended()), &check, Verdict::Violated);
+
     let sampled = changed(|record| {
         record
             .monitoring
             .samples
-            .push(sample(7000, "n3", Role::Leader, 2, 99_999))
+            .push(sample(7000, "n3", Role::Leader, 2, 99_999));
     });
     assert_only(&sampled, &check, Verdict::Violated);
 }

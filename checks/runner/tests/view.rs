@@ -12,20 +12,20 @@ fn view(terms: [u64; 3], heard_ms_ago: [u64; 2]) -> View {
     let peers = [("n2", heard_ms_ago[0]), ("n3", heard_ms_ago[1])].map(|(server, ago)| {
         serde_json::json!({"server": server, "matched": 1, "lag": 0, "heard_ms_ago": ago, "round_trip_us": null})
     });
-    let status = |(at, term): (u64, u64)| {
-        let (role, peers) = if at == 1 {
+    let status = |(number, term): (u64, u64)| {
+        let (role, peers) = if number == 1 {
             ("leader", peers.to_vec())
         } else {
             ("follower", Vec::new())
         };
         let leader = if term == 3 { Some("n1") } else { None };
         let status = serde_json::from_value(serde_json::json!({
-            "server": format!("n{at}"), "cluster": "", "version": "", "pid": 1, "uptime_ms": 1, "role": role,
+            "server": format!("n{number}"), "cluster": "", "version": "", "pid": 1, "uptime_ms": 1, "role": role,
             "term": term, "leader": leader, "commit": 1, "applied": 1, "last": 1, "base": 0,
             "members": {"quorum": 2, "tolerates": 1, "members": members}, "waiting": 0, "keys": 0,
             "read_mode": "index", "fsync_p50_us": 0, "fsync_p99_us": 0, "peers": peers,
         }));
-        (NodeId(at), Some(status.expect("a status")))
+        (NodeId(number), Some(status.expect("a status")))
     };
     View((1..).zip(terms).map(status).collect())
 }

@@ -172,7 +172,7 @@ impl Roster {
             // A proposal may name a removed server, to show that the leader refuses it.
             Command::Member(Member::ProposeAdd { server, .. }) if self.has_left(*server) => {}
             Command::Member(Member::Add(server) | Member::ProposeAdd { server, .. }) => {
-                self.add_new(*server)?
+                self.add_new(*server)?;
             }
             Command::Member(Member::Grow(voters)) => {
                 while (self.present.len() as u64) < *voters {

@@ -174,7 +174,9 @@ pub const COMMANDS: &[Form<Command>] = &[
         |words| load(words).map(Command::Load),
     ),
     Form::new("stop-load", "stops the clients", |_| Ok(Command::StopLoad)),
-    Form::new("wait 3s", "waits for this long", |words| words.time().map(Command::Wait)),
+    Form::new("wait 3s", "waits for this long", |words| {
+        words.time().map(Command::Wait)
+    }),
     Form::new(
         "put KEY VALUE [to SERVER] [as NAME]",
         "writes a value, without waiting for the response; the request goes to the leader, or only to SERVER",
@@ -397,7 +399,7 @@ fn load(words: &mut Words<'_>) -> Parsed<Load> {
         match name {
             "for" => load.duration = Some(words.time()?),
             "reads" => {
-                load.reads = words.value("a read:write ratio (such as 1:1 or 9:1)", ratio)?
+                load.reads = words.value("a read:write ratio (such as 1:1 or 9:1)", ratio)?;
             }
             "keys" => load.keys = words.number("a number of keys", 1..=10_000)?,
             "values" => load.value_bytes = Some(words.value("a size of up to 30KB", value_size)?),

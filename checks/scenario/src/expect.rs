@@ -161,12 +161,16 @@ pub const CONDITIONS: &[Form<Expected>] = &[
         "the request with this name took effect",
         |words| outcome(words, ExpectedOutcome::Done),
     ),
-    Form::new("NAME failed", "the request had no effect, and never will", |words| {
-        outcome(words, ExpectedOutcome::Failed)
-    }),
-    Form::new("NAME unknown", "the request may still take effect", |words| {
-        outcome(words, ExpectedOutcome::Unknown)
-    }),
+    Form::new(
+        "NAME failed",
+        "the request had no effect, and never will",
+        |words| outcome(words, ExpectedOutcome::Failed),
+    ),
+    Form::new(
+        "NAME unknown",
+        "the request may still take effect",
+        |words| outcome(words, ExpectedOutcome::Unknown),
+    ),
     Form::new(
         "NAME reads VALUE",
         "the read with this name returns this value, or `nothing`",

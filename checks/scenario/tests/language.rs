@@ -387,16 +387,18 @@ const MISTAKES: &[(&str, &str)] = &[
 
 #[test]
 fn errors_name_line_column_and_a_correction() {
-    let wrong = MISTAKES.iter().filter_map(|(line, expected)| {
+    let mut wrong = Vec::new();
+    for (line, expected) in MISTAKES {
         let message = parse_error(&format!("up 3\n{line}\n"));
-        let is_right =
-            message.starts_with(&format!("bad.scenario:{expected}")) && !message.contains('\n');
-        (!is_right).then(|| {
-            format!("{line}\n  message   {message}\n  expected  bad.scenario:{expected}\n")
-        })
-    });
-    let wrong: String = wrong.collect();
-    assert!(wrong.is_empty(), "{wrong}");
+        let expected = format!("bad.scenario:{expected}");
+        if !message.starts_with(&expected) || message.contains('\n') {
+            wrong.push(format!(
+                "{line}\n  message   {message}\n  expected  {expected}\n"
+            ));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.concat());
+
     assert_eq!(
         parse_error(""),
         "bad.scenario:1:1: there are no commands: begin with `up 3`"

@@ -328,7 +328,7 @@ impl Host {
             match write {
                 Write::Log { entries, .. } => self.log_bytes += size_of_entries(entries),
                 Write::Snapshot(_) => {
-                    self.log_bytes = size_of_entries(self.node.raft().log().entries())
+                    self.log_bytes = size_of_entries(self.node.raft().log().entries());
                 }
                 Write::Vote { .. } | Write::Promise(_) => self.log_bytes += RECORD_BYTES_MIN,
             }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use raftlab_core::{Change, NodeId};
-use raftlab_node::chaos::LinkFault;
 use raftlab_node::kv::Operation;
 use raftlab_node::role::Role;
 use raftlab_node::wal::Damage;
@@ -13,6 +12,7 @@ use raftlab_sim::{
 };
 
 use crate::clients::{request, run_for};
+use crate::faults::cut;
 use crate::support::{SECOND, elect_leader, servers, spec, start_cluster};
 
 #[derive(Debug)]
@@ -99,11 +99,8 @@ fn lose_after_commit(
 
 #[test]
 fn an_empty_or_old_disk_costs_no_acknowledged_write() {
-    for (seed, lose) in (0..10).zip(
-        [Simulation::wipe_disk, Simulation::restore_disk]
-            .into_iter()
-            .cycle(),
-    ) {
+    let losses = [Simulation::wipe_disk, Simulation::restore_disk];
+    for (seed, lose) in (0..10).zip(losses.into_iter().cycle()) {
         let (mut simulation, _) = lose_after_commit(seed, Arc::new(TrustsDisks), lose);
         assert_eq!(
             get(&mut simulation),
@@ -126,19 +123,13 @@ fn a_server_that_cannot_be_told_gets_no_vote_counted() {
     let (mut simulation, [leader, victim, behind]) = cluster(1, Arc::new(NoBugs));
     simulation.stop(leader);
     simulation.stop(victim);
-    simulation.set_link(
-        behind,
-        victim,
-        LinkFault {
-            cut: true,
-            ..LinkFault::default()
-        },
-    );
+    simulation.set_link(behind, victim, cut());
     simulation.wipe_disk(victim);
     simulation.set_spec(Spec {
         features: raftlab_core::Features::default(),
         ..spec()
     });
+
     simulation.start(victim).unwrap();
     let term = simulation.status(behind).unwrap().term;
     run_for(&mut simulation, 20 * SECOND);
@@ -158,15 +149,10 @@ fn an_old_copy_is_refused_however_much_it_has_written_since() {
     run_for(&mut simulation, SECOND);
     simulation.stop(victim);
     simulation.restore_disk(victim);
+
+    // The victim hears from no peer, and saves a new term for each election that it starts.
     for peer in [leader, other] {
-        simulation.set_link(
-            peer,
-            victim,
-            LinkFault {
-                cut: true,
-                ..LinkFault::default()
-            },
-        );
+        simulation.set_link(peer, victim, cut());
     }
     simulation.set_spec(Spec {
         features: raftlab_core::Features::default(),
@@ -177,6 +163,7 @@ fn an_old_copy_is_refused_however_much_it_has_written_since() {
         run_for(&mut simulation, 20 * SECOND);
         assert!(simulation.stop(victim));
     }
+
     simulation.heal();
     simulation.start(victim).unwrap();
     run_for(&mut simulation, SECOND);
@@ -207,7 +194,8 @@ fn a_server_returns_once_its_disk_is_mounted_again() {
 #[test]
 fn an_empty_start_that_wrote_nothing_does_not_discredit_the_real_disk() {
     let mut simulation = Simulation::new(8, spec(), Durations::default(), Box::new(NoObserver));
-    let (victim, late) = (NodeId(2), NodeId(5));
+    let victim = NodeId(2);
+    let late = NodeId(5);
     for id in servers(5) {
         simulation.add(id, JoinMode::InitialVoters(servers(5)));
     }
@@ -219,12 +207,15 @@ fn an_empty_start_that_wrote_nothing_does_not_discredit_the_real_disk() {
     for id in servers(4) {
         simulation.stop(id);
     }
+
+    // The victim runs with an empty disk, beside the server that has never met it.
     simulation.copy_disk(victim);
     simulation.wipe_disk(victim);
     for id in [victim, late] {
         simulation.start(id).unwrap();
     }
     run_for(&mut simulation, 3 * SECOND);
+
     simulation.stop(victim);
     simulation.restore_disk(victim);
     // A majority needs both of them.
@@ -267,7 +258,10 @@ fn a_damaged_log_is_refused_without_any_peer() {
             Arc::new(NoBugs),
         );
         let sole = elect_leader(&mut simulation);
-        (0..30).for_each(|_| put(&mut simulation, "1"));
+        for _ in 0..30 {
+            put(&mut simulation, "1");
+        }
+
         simulation.stop(sole);
         simulation.damage_log(sole, damage).unwrap();
         simulation.start(sole).unwrap_err();
@@ -301,9 +295,14 @@ fn no_leader_adds_a_removed_server_again() {
         ClientResponse::Changed
     );
     simulation.remove(removed);
-    (0..10).for_each(|_| put(&mut simulation, "2"));
+
+    // More writes let the servers take snapshots, so that the new one gets no entry about the removal.
+    for _ in 0..10 {
+        put(&mut simulation, "2");
+    }
     simulation.add(new, JoinMode::Joining);
     simulation.start(new).unwrap();
+
     let steps = [
         ClientRequest::Change(Change::AddLearner(new)),
         ClientRequest::Change(Change::Promote(new)),

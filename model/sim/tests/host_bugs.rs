@@ -13,7 +13,8 @@ use raftlab_node::node::Request;
 use raftlab_node::wal::Damage;
 use raftlab_sim::{ClientRequest, ClientResponse, HostBugs, NoBugs, Simulation, Spec};
 
-use crate::clients::{request, run_for};
+use crate::clients::{execute, request, run_for};
+use crate::faults::cut;
 use crate::support::{MS, SECOND, elect_leader, servers, spec, start_cluster};
 
 const N1: NodeId = NodeId(1);
@@ -34,10 +35,7 @@ fn read_after(
     let mut simulation = start_cluster(seed, 1, spec(), Arc::new(bugs));
     elect_leader(&mut simulation);
     let client = simulation.client(None);
-    assert!(matches!(
-        request(&mut simulation, client, put("1")),
-        ClientResponse::Done(_)
-    ));
+    execute(&mut simulation, client, put("1"));
     fault(&mut simulation);
     elect_leader(&mut simulation);
     request(&mut simulation, client, ClientRequest::Get("a".into()))
@@ -102,22 +100,18 @@ fn a_later_sync_makes_earlier_writes_durable() {
                     value: "1".into(),
                 })
             };
-            assert!(matches!(
-                request(&mut simulation, client, once("a")),
-                ClientResponse::Done(_)
-            ));
+            execute(&mut simulation, client, once("a"));
             if is_followed {
-                assert!(matches!(
-                    request(&mut simulation, client, once("b")),
-                    ClientResponse::Done(_)
-                ));
+                execute(&mut simulation, client, once("b"));
             }
+
             crash(&mut simulation);
             elect_leader(&mut simulation);
             request(&mut simulation, client, ClientRequest::Get("a".into())) != written()
         });
         lost.count()
     };
+
     assert!(lost(false) > 0);
     assert_eq!(lost(true), 0);
 }
@@ -143,6 +137,7 @@ fn dropped_writes_are_lost_even_after_an_orderly_stop() {
         read_after(DropsEntries, 1, crash),
         ClientResponse::Value(None)
     );
+
     let stop = |simulation: &mut Simulation| {
         assert!(simulation.stop(N1));
         simulation.start(N1).unwrap();
@@ -152,6 +147,7 @@ fn dropped_writes_are_lost_even_after_an_orderly_stop() {
         ClientResponse::Value(None)
     );
     assert_eq!(read_after(NoBugs, 1, stop), written());
+
     let stop_while_it_writes = |bugs: Arc<dyn HostBugs>| {
         let mut simulation = start_cluster(1, 1, spec(), bugs);
         elect_leader(&mut simulation);
@@ -170,11 +166,13 @@ fn dropped_writes_are_lost_even_after_an_orderly_stop() {
         while !writes(&simulation) {
             run_for(&mut simulation, 10);
         }
+
         assert!(simulation.stop(N1));
         simulation.start(N1).unwrap();
         elect_leader(&mut simulation);
         request(&mut simulation, client, ClientRequest::Get("a".into()))
     };
+
     assert_eq!(
         stop_while_it_writes(Arc::new(DropsEntries)),
         ClientResponse::Value(None)
@@ -197,13 +195,11 @@ fn a_failed_write_ends_the_server_unless_it_is_ignored() {
         let mut simulation = start_cluster(seed, 1, spec(), bugs);
         elect_leader(&mut simulation);
         let client = simulation.client(None);
-        assert!(matches!(
-            request(&mut simulation, client, put("1")),
-            ClientResponse::Done(_)
-        ));
+        execute(&mut simulation, client, put("1"));
         simulation.fail_write(N1);
         (request(&mut simulation, client, put("2")), simulation)
     };
+
     let (response, simulation) = fail(Arc::new(NoBugs), 1);
     let server = simulation.server(N1).unwrap();
     assert!(
@@ -215,6 +211,7 @@ fn a_failed_write_ends_the_server_unless_it_is_ignored() {
         (false, 1),
         "the process must end"
     );
+
     // A failed write is lost. If only its sync failed, it may be lost.
     let lost = (0..20).filter(|seed| {
         let (response, mut simulation) = fail(Arc::new(IgnoresErrors), *seed);
@@ -237,10 +234,7 @@ fn healing_cancels_an_injected_write_failure() {
         simulation.fail_write(N1);
         simulation.heal();
         let client = simulation.client(None);
-        assert!(matches!(
-            request(simulation, client, put("1")),
-            ClientResponse::Done(_)
-        ));
+        execute(simulation, client, put("1"));
         assert_eq!(simulation.server(N1).unwrap().ends, 0);
     });
     assert_eq!(response, written());
@@ -268,12 +262,10 @@ fn a_corrupt_log_is_rejected_truncated_or_erased() {
         elect_leader(&mut simulation);
         let client = simulation.client(None);
         for value in ["1", "2", "3", "4", "5"] {
-            assert!(matches!(
-                request(&mut simulation, client, put(value)),
-                ClientResponse::Done(_)
-            ));
+            execute(&mut simulation, client, put(value));
         }
         let last = simulation.status(N1).unwrap().last;
+
         assert!(simulation.stop(N1));
         simulation
             .damage_log(N1, Damage::Bit)
@@ -285,6 +277,7 @@ fn a_corrupt_log_is_rejected_truncated_or_erased() {
             .map(|status| status.last);
         (last, last_after)
     };
+
     assert_eq!(
         corrupt_log(Arc::new(NoBugs)).1,
         None,
@@ -327,10 +320,8 @@ fn a_clock_may_stop_during_a_pause() {
             .clock
             .now(simulation.now())
     };
-    let (correct, stops) = (
-        shown(Arc::new(NoBugs)),
-        shown(Arc::new(ClockBug { stops: true })),
-    );
+    let correct = shown(Arc::new(NoBugs));
+    let stops = shown(Arc::new(ClockBug { stops: true }));
     assert_eq!(correct.0 - stops.0, 2 * SECOND);
 }
 
@@ -370,31 +361,23 @@ fn read_after_pause(bugs: Arc<dyn HostBugs>) -> ClientResponse {
     };
     let mut simulation = start_cluster(1, 3, Spec { features, ..spec() }, bugs);
     let leader = elect_leader(&mut simulation);
-    let (writer, reader) = (simulation.client(None), simulation.client(Some(leader)));
-    assert!(matches!(
-        request(&mut simulation, writer, put("1")),
-        ClientResponse::Done(_)
-    ));
+    let writer = simulation.client(None);
+    let reader = simulation.client(Some(leader));
+    execute(&mut simulation, writer, put("1"));
     assert_eq!(
         request(&mut simulation, reader, ClientRequest::Get("a".into())),
         written()
     );
+
+    // The leader must not hear of its successor.
     for other in servers(3).into_iter().filter(|other| *other != leader) {
-        simulation.set_link(
-            other,
-            leader,
-            LinkFault {
-                cut: true,
-                ..LinkFault::default()
-            },
-        );
+        simulation.set_link(other, leader, cut());
     }
     let start = simulation.now().0;
     simulation.pause(leader, Span(8 * SECOND));
-    assert!(matches!(
-        request(&mut simulation, writer, put("2")),
-        ClientResponse::Done(_)
-    ));
+    execute(&mut simulation, writer, put("2"));
+
+    // The read arrives shortly before the pause ends.
     let end_of_pause = start + 8 * SECOND;
     assert!(
         simulation.now().0 < end_of_pause - 300 * MS,
@@ -503,11 +486,9 @@ fn a_host_can_change_everything_its_core_sends_and_receives() {
         bugs.postponed.load(Ordering::Relaxed) > 0,
         "votes are postponed"
     );
+
     let client = simulation.client(None);
-    assert!(matches!(
-        request(&mut simulation, client, put("1")),
-        ClientResponse::Done(_)
-    ));
+    execute(&mut simulation, client, put("1"));
     let read = request(&mut simulation, client, ClientRequest::Get("a".into()));
     assert_eq!(read, ClientResponse::Value(Some("corrupted".into())));
     run_for(&mut simulation, 200 * MS);
@@ -536,6 +517,8 @@ fn replacing_entries_in_two_writes_may_lose_them() {
             let leader = elect_leader(&mut simulation);
             let follower = servers(3).into_iter().find(|id| *id != leader).unwrap();
             run_for(&mut simulation, 50 * MS);
+
+            // Both copies of each message stay on their way until the test delivers them.
             simulation.set_link(
                 leader,
                 follower,
@@ -546,20 +529,19 @@ fn replacing_entries_in_two_writes_may_lose_them() {
                 },
             );
             let client = simulation.client(None);
-            assert!(matches!(
-                request(&mut simulation, client, put("1")),
-                ClientResponse::Done(_)
-            ));
+            execute(&mut simulation, client, put("1"));
             let written = simulation.status(leader).unwrap().last;
             while simulation.status(follower).unwrap().last < written {
                 simulation.deliver_early(leader, follower, 0);
                 run_for(&mut simulation, 10 * MS);
             }
+
             assert!(
                 simulation.deliver_early(leader, follower, 0),
                 "the second copy"
             );
             run_for(&mut simulation, 1 + seed * 10);
+
             let Some(held) = simulation.status(follower).map(|status| status.last) else {
                 continue;
             };
@@ -570,6 +552,7 @@ fn replacing_entries_in_two_writes_may_lose_them() {
         }
         lost
     };
+
     assert_eq!(lost(Arc::new(NoBugs)), 0);
     assert!(lost(Arc::new(ReplacesInTwoWrites)) > 0);
 }
@@ -581,25 +564,15 @@ fn replacing_entries_in_two_writes_may_lose_old_and_new() {
         let mut simulation = start_cluster(1, 3, spec(), bugs);
         let old = elect_leader(&mut simulation);
         let last = |simulation: &Simulation| {
-            simulation
-                .server(old)
-                .unwrap()
-                .node()
-                .unwrap()
-                .raft()
-                .log()
-                .last()
+            let node = simulation.server(old).unwrap().node().unwrap();
+            node.raft().log().last()
         };
-        let (client_of_old_leader, cut) = (
-            simulation.client(Some(old)),
-            LinkFault {
-                cut: true,
-                ..LinkFault::default()
-            },
-        );
+
+        // The old leader is cut off, and appends an entry.
+        let client_of_old_leader = simulation.client(Some(old));
         for other in servers(3).into_iter().filter(|other| *other != old) {
-            simulation.set_link(old, other, cut);
-            simulation.set_link(other, old, cut);
+            simulation.set_link(old, other, cut());
+            simulation.set_link(other, old, cut());
         }
         simulation.request_with_timeout(
             client_of_old_leader,
@@ -613,12 +586,11 @@ fn replacing_entries_in_two_writes_may_lose_old_and_new() {
             "the request ends"
         );
         let before = last(&simulation);
+
+        // The others elect a leader, whose entries then reach the old one.
         run_for(&mut simulation, 5 * SECOND);
         let client = simulation.client(None);
-        assert!(matches!(
-            request(&mut simulation, client, put("1")),
-            ClientResponse::Done(_)
-        ));
+        execute(&mut simulation, client, put("1"));
         simulation.heal();
         while last(&simulation).term == before.term {
             run_for(&mut simulation, 10);
@@ -627,6 +599,7 @@ fn replacing_entries_in_two_writes_may_lose_old_and_new() {
         simulation.start(old).unwrap();
         (before.index, last(&simulation).index)
     };
+
     let (before, correct) = found(Arc::new(NoBugs));
     assert!(
         correct >= before,

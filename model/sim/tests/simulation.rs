@@ -4,14 +4,15 @@ use std::sync::Arc;
 
 use raftlab_core::Timing;
 use raftlab_core::{Features, Lease, NodeId, ReadMode, Span, Time};
-use raftlab_node::chaos::{DiskFault, Fault, LinkFault};
+use raftlab_node::chaos::{DiskFault, Fault};
 use raftlab_node::kv::{Bytes, Operation, Response};
 use raftlab_node::role::Role;
 use raftlab_node::wal::Damage;
 use raftlab_sim::host::StartError;
 use raftlab_sim::{ClientRequest, ClientResponse, JoinMode, NoBugs, Simulation, Spec};
 
-use crate::clients::{request, run_for};
+use crate::clients::{execute, request, run_for};
+use crate::faults::cut;
 use crate::support::{MS, SECOND, elect_leader, leader, servers, spec, start_cluster};
 
 /// Returns a running cluster without host bugs.
@@ -58,10 +59,7 @@ fn acknowledged_writes_survive_a_power_failure_of_all_servers() {
         let mut simulation = simulation(seed, 3, spec());
         elect_leader(&mut simulation);
         let client = simulation.client(None);
-        assert!(matches!(
-            request(&mut simulation, client, put("a", "1")),
-            ClientResponse::Done(_)
-        ));
+        execute(&mut simulation, client, put("a", "1"));
         for id in servers(3) {
             assert!(simulation.cut_power(id));
         }
@@ -84,10 +82,12 @@ fn entries_acknowledged_after_a_restart_survive_a_power_failure() {
         let mut simulation = simulation(seed, 3, spec());
         let leader = elect_leader(&mut simulation);
         let mut others = servers(3).into_iter().filter(|id| *id != leader);
-        let (follower, other) = (others.next().unwrap(), others.next().unwrap());
+        let follower = others.next().unwrap();
+        let other = others.next().unwrap();
         simulation.stop(other);
         let client = simulation.client(Some(leader));
         let before = simulation.status(follower).unwrap().last;
+
         // Without a session, no later write makes the lost one durable.
         simulation.request(
             client,
@@ -99,6 +99,7 @@ fn entries_acknowledged_after_a_restart_survive_a_power_failure() {
         while simulation.status(follower).unwrap().last == before {
             run_for(&mut simulation, 10);
         }
+
         run_for(&mut simulation, seed * 5);
         simulation.kill(follower);
         simulation.start(follower).unwrap();
@@ -107,6 +108,7 @@ fn entries_acknowledged_after_a_restart_survive_a_power_failure() {
             continue;
         }
         acknowledged += 1;
+
         simulation.kill(leader);
         simulation.cut_power(follower);
         simulation.start(follower).unwrap();
@@ -183,14 +185,11 @@ fn the_same_seed_gives_the_same_run() {
 fn a_partitioned_leader_is_replaced_and_steps_down() {
     let mut simulation = simulation(3, 3, spec());
     let first = elect_leader(&mut simulation);
-    let cut = LinkFault {
-        cut: true,
-        ..LinkFault::default()
-    };
     for other in servers(3).into_iter().filter(|other| *other != first) {
-        simulation.set_link(first, other, cut);
-        simulation.set_link(other, first, cut);
+        simulation.set_link(first, other, cut());
+        simulation.set_link(other, first, cut());
     }
+
     run_for(&mut simulation, 4 * SECOND);
     let second = leader(&simulation).unwrap();
     assert_ne!(second, first);
@@ -203,6 +202,7 @@ fn a_partitioned_leader_is_replaced_and_steps_down() {
             .count(Fault::LinkCut)
             > 0
     );
+
     simulation.heal();
     run_for(&mut simulation, 2 * SECOND);
     assert_eq!(simulation.status(first).unwrap().leader, Some(second));
@@ -220,6 +220,7 @@ fn a_stalled_write_finishes_when_the_disk_is_healed() {
             ..DiskFault::default()
         },
     );
+
     simulation.request_with_timeout(client, put("a", "1"), Span(60 * SECOND));
     run_for(&mut simulation, 30 * SECOND);
     assert_eq!(
@@ -230,6 +231,7 @@ fn a_stalled_write_finishes_when_the_disk_is_healed() {
             .count(Fault::DiskStall),
         1
     );
+
     simulation.heal();
     assert!(matches!(
         simulation.run(Time(100 * SECOND)).unwrap().response,
@@ -263,7 +265,9 @@ fn timers_fire_early_on_a_fast_clock() {
             .find(|(kind, _)| *kind == "pre_vote");
         sent.unwrap().1
     };
-    let before = (pre_votes(&simulation, other), pre_votes(&simulation, first));
+    let other_before = pre_votes(&simulation, other);
+    let first_before = pre_votes(&simulation, first);
+
     simulation.set_clock(other, 50_000_000);
     run_for(&mut simulation, SECOND);
     assert!(
@@ -275,13 +279,13 @@ fn timers_fire_early_on_a_fast_clock() {
             > 0
     );
     assert!(
-        pre_votes(&simulation, other) > before.0 + 10,
+        pre_votes(&simulation, other) > other_before + 10,
         "{}",
         pre_votes(&simulation, other)
     );
     assert_eq!(
         pre_votes(&simulation, first),
-        before.1,
+        first_before,
         "no other server starts a pre-vote"
     );
 }
@@ -299,6 +303,7 @@ fn a_flipped_bit_is_detected_or_harmless() {
             None,
             "the server is running"
         );
+
         simulation.stop(NodeId(1));
         assert!(simulation.damage_log(NodeId(1), Damage::Bit).is_some());
         match simulation.start(NodeId(1)) {
@@ -321,8 +326,10 @@ fn a_flipped_bit_is_detected_or_harmless() {
 fn a_server_joins_and_becomes_a_voter() {
     let mut simulation = simulation(8, 3, spec());
     elect_leader(&mut simulation);
-    let (n4, client) = (NodeId(4), simulation.client(None));
+    let n4 = NodeId(4);
+    let client = simulation.client(None);
     request(&mut simulation, client, put("a", "1"));
+
     simulation.add(n4, JoinMode::Joining);
     simulation.start(n4).unwrap();
     let changes = [
@@ -336,6 +343,7 @@ fn a_server_joins_and_becomes_a_voter() {
         );
         run_for(&mut simulation, 500 * MS);
     }
+
     let status = simulation.status(n4).unwrap();
     assert_eq!(
         (
@@ -375,17 +383,19 @@ fn settings(election: Span, has_lease: bool) -> Spec {
 /// the leader relies on more than they promise now.
 #[test]
 fn a_rolling_restart_with_new_settings_causes_no_stale_read() {
-    let worlds = (0..10).flat_map(|seed| [(seed, true), (seed, false)]);
-    for ((seed, has_lease), later) in
-        worlds.flat_map(|simulation| [(simulation, 200 * MS), (simulation, 2 * SECOND)])
-    {
+    let cases = [
+        (true, 200 * MS),
+        (true, 2 * SECOND),
+        (false, 200 * MS),
+        (false, 2 * SECOND),
+    ];
+    for (seed, (has_lease, later)) in (0..10).flat_map(|seed| cases.map(|case| (seed, case))) {
         let mut simulation = simulation(seed, 3, settings(Span(3 * SECOND), true));
         let old = elect_leader(&mut simulation);
-        let (writer, reader) = (simulation.client(None), simulation.client(Some(old)));
-        assert!(matches!(
-            request(&mut simulation, writer, put("a", "1")),
-            ClientResponse::Done(_)
-        ));
+        let writer = simulation.client(None);
+        let reader = simulation.client(Some(old));
+        execute(&mut simulation, writer, put("a", "1"));
+
         simulation.set_spec(settings(Span(300 * MS), has_lease));
         let followers: Vec<_> = servers(3).into_iter().filter(|id| *id != old).collect();
         for follower in &followers {
@@ -395,13 +405,11 @@ fn a_rolling_restart_with_new_settings_causes_no_stale_read() {
         }
         run_for(&mut simulation, later);
         assert_eq!(leader(&simulation), Some(old), "seed {seed}");
-        let cut = LinkFault {
-            cut: true,
-            ..LinkFault::default()
-        };
+
+        // Cut off the old leader, and let the others commit a new value.
         for follower in &followers {
-            simulation.set_link(old, *follower, cut);
-            simulation.set_link(*follower, old, cut);
+            simulation.set_link(old, *follower, cut());
+            simulation.set_link(*follower, old, cut());
         }
         simulation.request_with_timeout(writer, put("a", "2"), Span(8 * SECOND));
         let written = simulation
@@ -412,6 +420,7 @@ fn a_rolling_restart_with_new_settings_causes_no_stale_read() {
             matches!(written, ClientResponse::Done(_)),
             "seed {seed}: {written:?}"
         );
+
         simulation.request_with_timeout(reader, ClientRequest::Get("a".into()), Span(100 * MS));
         let read = simulation
             .run(Time(simulation.now().0 + SECOND))
@@ -437,30 +446,27 @@ fn a_snapshot_is_sent_while_clients_are_active() {
     );
     let first = elect_leader(&mut simulation);
     let others: Vec<_> = servers(3).into_iter().filter(|id| *id != first).collect();
-    let (next, away) = (others[0], others[1]);
+    let next = others[0];
+    let away = others[1];
+
     // The next leader receives nothing from `away`, but `away` receives its messages.
-    let cut = LinkFault {
-        cut: true,
-        ..LinkFault::default()
-    };
-    simulation.set_link(away, first, cut);
-    simulation.set_link(away, next, cut);
+    simulation.set_link(away, first, cut());
+    simulation.set_link(away, next, cut());
     let client = simulation.client(None);
     assert_eq!(
         request(&mut simulation, client, ClientRequest::Transfer(next)),
         ClientResponse::Changed
     );
+
     let write = |simulation: &mut Simulation, count: u32| {
-        for at in 0..count {
+        for number in 0..count {
             // Commands arrive more often than heartbeats.
-            assert!(matches!(
-                request(simulation, client, put("a", &at.to_string())),
-                ClientResponse::Done(_)
-            ));
+            execute(simulation, client, put("a", &number.to_string()));
             run_for(simulation, 20 * MS);
         }
     };
     write(&mut simulation, 100);
+
     let behind = |simulation: &Simulation| {
         let commit = |id| simulation.status(id).unwrap().commit.0;
         commit(next) - commit(away)

@@ -8,8 +8,8 @@ use serde::Serialize;
 
 use super::configurations::{Configuration, configurations};
 use super::failovers::{Failover, failovers};
-use crate::record::fault_windows::{FaultWindow, fault_windows};
 use crate::record::Record;
+use crate::record::fault_windows::{FaultWindow, fault_windows};
 use crate::simulated::spec;
 
 /// Maximum number of single requests that are shown of a run without a scenario.

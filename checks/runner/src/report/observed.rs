@@ -239,7 +239,6 @@ fn figures(record: &Record, logs: &Logs, final_logs: &FinalLogs<'_>) -> Figures 
             falls: terms.windows(2).filter(|pair| pair[0] > pair[1]).count() as u64,
             terms,
             digest: digest(log, &committed),
-            ..ServerFigures::default()
         };
         figures.servers.insert((*server).clone(), server_figures);
     }

@@ -26,12 +26,12 @@ pub fn inject(
         Injection::Kill(server) => had_effect = simulation.kill(server),
         Injection::CutPower(server) => _ = simulation.cut_power(server),
         Injection::Pause(server, duration) => {
-            had_effect = simulation.pause(server, Span(micros(duration)))
+            had_effect = simulation.pause(server, Span(micros(duration)));
         }
 
         Injection::Link(from, to, fault) => set_link(simulation, from, to, fault),
         Injection::Deliver(from, to, place) => {
-            had_effect = simulation.deliver_early(from, to, place - 1)
+            had_effect = simulation.deliver_early(from, to, place - 1);
         }
         Injection::Drop(from, to, place) => had_effect = simulation.lose(from, to, place - 1),
 
@@ -50,7 +50,7 @@ pub fn inject(
         Injection::Data(server, DataFault::Restore) => had_effect = simulation.restore_disk(server),
 
         Injection::ClockRate(server, percent) => {
-            simulation.set_clock(server, parts_per_million(percent))
+            simulation.set_clock(server, parts_per_million(percent));
         }
         Injection::ClockJump(server, ms) => simulation.jump_clock(server, ms.saturating_mul(1000)),
         Injection::Timeout(server) => had_effect = simulation.fire_election_timer(server),

@@ -218,7 +218,7 @@ impl FlagValues {
             "max-inputs" => self.inputs_max = NonZero::get(parse(value, NUMBER)?),
 
             _ if FLAGS.iter().any(|(known, ..)| *known == name) => {
-                self.protocol.set(name, value)?
+                self.protocol.set(name, value)?;
             }
             _ => return Err(FlagError::Unknown),
         }

@@ -148,9 +148,9 @@ fn writers_and_readers(plan: &Plan, now_us: u64) -> Vec<Worker> {
         reads: (1, 0),
         ..plan.clone()
     };
-    let writers = only_writes.workers(now_us).take(writer_count);
-    let readers = only_reads.workers(now_us).skip(writer_count);
-    writers.chain(readers).collect()
+    let writing = only_writes.workers(now_us).take(writer_count);
+    let reading = only_reads.workers(now_us).skip(writer_count);
+    writing.chain(reading).collect()
 }
 
 /// Returns the request for an action.

@@ -431,10 +431,10 @@ impl Faults {
         let server = self.server();
         match self.random.below(7) {
             0 if self.give_up(server, Loss::Membership) => {
-                self.add(Fault::Propose(Proposal::Remove(server)))
+                self.add(Fault::Propose(Proposal::Remove(server)));
             }
             1 if self.give_up(server, Loss::Membership) => {
-                self.add(Fault::Propose(Proposal::Demote(server)))
+                self.add(Fault::Propose(Proposal::Demote(server)));
             }
             2 | 3 if self.has_names_for(1) => {
                 let learner = self.add_learner();

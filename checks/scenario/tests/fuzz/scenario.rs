@@ -59,6 +59,7 @@ pub fn run(input: &[u8], reached: &mut Reached) {
         1..=5 => source.mutate_text(DEMO),
         _ => shuffled(&mut source),
     };
+
     for line in text.lines() {
         match Command::parse_line(line) {
             Ok(Some(command)) => {
@@ -74,6 +75,7 @@ pub fn run(input: &[u8], reached: &mut Reached) {
             Err(_) => reached.note("rejected lines"),
         }
     }
+
     match Scenario::parse("fuzz.scenario", &text) {
         Ok(_) => reached.note("scenarios"),
         Err(error) => {

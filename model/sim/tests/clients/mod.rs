@@ -16,6 +16,13 @@ pub fn request(
     simulation.run(until).expect("every request ends").response
 }
 
+/// Sends a request for an operation, and asserts that it is executed.
+#[track_caller]
+pub fn execute(simulation: &mut Simulation, client: ClientId, client_request: ClientRequest) {
+    let response = request(simulation, client, client_request);
+    assert!(matches!(response, ClientResponse::Done(_)), "{response:?}");
+}
+
 /// Runs the simulation for some time, in which no client may get a response.
 pub fn run_for(simulation: &mut Simulation, micros: u64) {
     let until = Time(simulation.now().0 + micros);

@@ -1,6 +1,5 @@
 //! Measures the speed of the simulator: simulated seconds per second on one core, with three servers and 100 requests/s.
 
-#[path = "../tests/support/mod.rs"]
 mod support;
 
 use std::sync::Arc;

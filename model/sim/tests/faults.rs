@@ -1,0 +1,11 @@
+//! Faults for tests.
+
+use raftlab_node::chaos::LinkFault;
+
+/// Returns the fault of a link that loses everything.
+pub fn cut() -> LinkFault {
+    LinkFault {
+        cut: true,
+        ..LinkFault::default()
+    }
+}

@@ -27,49 +27,71 @@ pub struct Page<'a>(Vec<Line<'a>>);
 impl<'a> Line<'a> {
     /// Parses a line. Returns `None` for comments, and for anything else that is not a value.
     fn parse(line: &'a str) -> Option<Line<'a>> {
-        let line = Some(line.trim_start()).filter(|line| !line.starts_with('#'))?;
+        let line = line.trim_start();
+        if line.starts_with('#') {
+            return None;
+        }
         let (name, mut rest) = line.split_at(line.find(['{', ' ', '\t'])?);
+
         let mut labels = Labels("");
         if let Some(inside) = rest.trim_start().strip_prefix('{') {
             // A label's value may contain braces, so only the last label shows where the list ends.
             let after = Labels(inside)
                 .iter()
                 .last()
-                .map_or(inside, |(.., after)| after);
+                .map_or(inside, |last| last.after);
             rest = after.trim_start_matches([',', ' ']).strip_prefix('}')?;
             labels = Labels(&inside[..inside.len() - after.len()]);
         }
+
+        let value = rest.split_ascii_whitespace().next()?.parse().ok()?;
         Some(Line {
             name,
             labels,
-            value: rest.split_ascii_whitespace().next()?.parse().ok()?,
+            value,
         })
+    }
+}
+
+/// One label in a list: `name="value"`.
+struct Label<'a> {
+    name: &'a str,
+    value: &'a str,
+    /// The text after the closing quote.
+    after: &'a str,
+}
+
+impl<'a> Label<'a> {
+    /// Parses the label at the start of a text. `None` at the end of the list.
+    fn first_in(text: &'a str) -> Option<Label<'a>> {
+        let (name, rest) = text.split_once('=')?;
+        if name.contains('}') {
+            return None;
+        }
+
+        // The value ends at the first quote that no backslash escapes.
+        let mut is_escaped = false;
+        let (value, after) = rest.trim_start().strip_prefix('"')?.split_once(|letter| {
+            let is_end = letter == '"' && !is_escaped;
+            is_escaped = letter == '\\' && !is_escaped;
+            is_end
+        })?;
+
+        let name = name.trim_matches([',', ' ']);
+        Some(Label { name, value, after })
     }
 }
 
 impl<'a> Labels<'a> {
     /// Returns the value of a label. Escapes such as `\"` stay as they are.
     pub fn get(self, label: &str) -> Option<&'a str> {
-        self.iter()
-            .find(|(name, ..)| *name == label)
-            .map(|(_, value, _)| value)
+        Some(self.iter().find(|found| found.name == label)?.value)
     }
 
-    /// Returns each label's name, its value, and the text after it.
-    fn iter(self) -> impl Iterator<Item = (&'a str, &'a str, &'a str)> {
-        let first = |text: &'a str| {
-            let (name, rest) = text
-                .split_once('=')
-                .filter(|(name, _)| !name.contains('}'))?;
-            let mut is_escaped = false;
-            let (value, after) = rest.trim_start().strip_prefix('"')?.split_once(|letter| {
-                let is_end = letter == '"' && !is_escaped;
-                is_escaped = letter == '\\' && !is_escaped;
-                is_end
-            })?;
-            Some((name.trim_matches([',', ' ']), value, after))
-        };
-        iter::successors(first(self.0), move |(.., after)| first(after))
+    fn iter(self) -> impl Iterator<Item = Label<'a>> {
+        iter::successors(Label::first_in(self.0), |label| {
+            Label::first_in(label.after)
+        })
     }
 }
 
@@ -182,37 +204,49 @@ pub fn fired(page: &str) -> Vec<FaultCount> {
         .collect()
 }
 
+/// A metric with all its lines, which the format wants together.
+struct Family<'a> {
+    name: &'a str,
+    comments: String,
+    values: String,
+}
+
 /// Combines the pages of several servers into one. Every value gets a label `instance`, as Prometheus itself adds it.
 pub fn together(pages: &BTreeMap<String, String>) -> String {
-    // The format wants all lines of a metric together: its name, its comments and its values.
-    let mut families: Vec<(&str, String, String)> = Vec::new();
+    let mut families: Vec<Family<'_>> = Vec::new();
     for (server, page) in pages {
-        let mut at = 0;
+        let mut current = 0;
         for line in page.lines().filter(|line| !["# EOF", ""].contains(line)) {
-            if let Some(name) = line
-                .strip_prefix("# ")
-                .and_then(|comment| comment.split(' ').nth(1))
-            {
-                at = families
-                    .iter()
-                    .position(|(known, ..)| *known == name)
-                    .unwrap_or_else(|| {
-                        families.push((name, String::new(), String::new()));
-                        families.len() - 1
-                    });
-                if !families[at].1.lines().any(|known| known == line) {
-                    families[at].1.extend([line, "\n"]);
+            // A comment such as `# TYPE name gauge` starts a family, and the values after it belong to that.
+            let comment = line.strip_prefix("# ");
+            let Some(name) = comment.and_then(|comment| comment.split(' ').nth(1)) else {
+                if let Some(family) = families.get_mut(current) {
+                    family.values.extend([&labelled(line, server), "\n"]);
                 }
-            } else if let Some((.., values)) = families.get_mut(at) {
-                values.extend([&labelled(line, server), "\n"]);
+                continue;
+            };
+
+            let known = families.iter().position(|family| family.name == name);
+            current = known.unwrap_or(families.len());
+            if known.is_none() {
+                families.push(Family {
+                    name,
+                    comments: String::new(),
+                    values: String::new(),
+                });
+            }
+            let comments = &mut families[current].comments;
+            if !comments.lines().any(|comment| comment == line) {
+                comments.extend([line, "\n"]);
             }
         }
     }
-    families
-        .into_iter()
-        .map(|(_, comments, values)| comments + &values)
-        .collect::<String>()
-        + "# EOF\n"
+
+    let mut combined = String::new();
+    for family in families {
+        combined.extend([family.comments, family.values]);
+    }
+    combined + "# EOF\n"
 }
 
 /// Adds the label `instance` to a line.

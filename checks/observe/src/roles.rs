@@ -96,64 +96,59 @@ impl Observation<'_> {
 
 /// Returns all leaderships, ordered by start.
 pub fn leaderships(timelines: &[Timeline]) -> Vec<Leadership> {
-    let mut all: Vec<Leadership> = Vec::new();
-    for Timeline {
-        server, intervals, ..
-    } in timelines
-    {
-        for RoleInterval { span, state } in intervals {
+    let mut leaderships: Vec<Leadership> = Vec::new();
+    for timeline in timelines {
+        for &RoleInterval { span, state } in &timeline.intervals {
             let State::Up {
                 role: Role::Leader,
                 term,
-            } = *state
+            } = state
             else {
                 continue;
             };
-            match all
-                .last_mut()
-                .filter(|last| (&last.server, last.term) == (server, term))
-            {
-                // Same leader and term after a gap in the observations: extend that leadership.
-                Some(last) => last.span.until_us = span.until_us,
-                None => all.push(Leadership {
-                    server: server.clone(),
+
+            match leaderships.last_mut() {
+                // The same leader and term after a gap in the observations continue that leadership.
+                Some(last) if last.server == timeline.server && last.term == term => {
+                    last.span.until_us = span.until_us;
+                }
+                _ => leaderships.push(Leadership {
+                    server: timeline.server.clone(),
                     term,
-                    span: *span,
+                    span,
                 }),
             }
         }
     }
-    all.sort_by_key(|leadership| (leadership.span.from_us, leadership.term));
-    all
+
+    leaderships.sort_by_key(|leadership| (leadership.span.from_us, leadership.term));
+    leaderships
 }
 
 /// Returns the leader at a moment. If there are two, the one of the higher term.
 pub fn leader_at(leaderships: &[Leadership], at_us: u64) -> Option<&Leadership> {
     leaderships
         .iter()
-        .filter(|led| led.span.covers(at_us))
-        .max_by_key(|led| led.term)
+        .filter(|leadership| leadership.span.covers(at_us))
+        .max_by_key(|leadership| leadership.term)
 }
 
 /// Returns the intervals without a leader, from the first leader on.
 pub fn leaderless(leaderships: &[Leadership], end_us: u64) -> Vec<Span> {
-    let mut gaps = Vec::new();
-    let Some(first) = leaderships.first() else {
-        return gaps;
+    let Some((first, later)) = leaderships.split_first() else {
+        return Vec::new();
     };
-    let mut led_until = first.span.until_us;
-    for span in leaderships[1..]
-        .iter()
-        .map(|led| led.span)
-        .chain([Span::new(end_us, end_us)])
-    {
-        if span.from_us > led_until {
-            gaps.push(Span {
-                from_us: led_until,
-                until_us: span.from_us,
-            });
+
+    let mut gaps = Vec::new();
+    let mut led_until_us = first.span.until_us;
+    for Leadership { span, .. } in later {
+        if span.from_us > led_until_us {
+            gaps.push(Span::new(led_until_us, span.from_us));
         }
-        led_until = led_until.max(span.until_us);
+        led_until_us = led_until_us.max(span.until_us);
+    }
+    if end_us > led_until_us {
+        gaps.push(Span::new(led_until_us, end_us));
     }
     gaps
 }
@@ -183,24 +178,25 @@ impl Timeline {
 
     /// Returns the interval in which each incarnation ran. Incarnations that never answered are left out.
     pub fn incarnations(&self) -> Vec<Span> {
-        let mut all: Vec<(Span, bool)> = Vec::new();
+        let mut incarnations: Vec<(Span, bool)> = Vec::new();
         for RoleInterval { span, state } in self
             .intervals
             .iter()
             .filter(|interval| interval.state != State::Down)
         {
             let is_heard = *state != State::Unheard;
-            match all.last_mut() {
+            match incarnations.last_mut() {
                 Some((last, was_heard))
                     if last.until_us == span.from_us && !self.starts.contains(&last.until_us) =>
                 {
                     last.until_us = span.until_us;
                     *was_heard |= is_heard;
                 }
-                _ => all.push((*span, is_heard)),
+                _ => incarnations.push((*span, is_heard)),
             }
         }
-        all.into_iter()
+        incarnations
+            .into_iter()
             .filter(|(_, is_heard)| *is_heard)
             .map(|(span, _)| span)
             .collect()
@@ -258,7 +254,8 @@ impl Builder {
         if self.state != state {
             let until_us = at_us.max(self.since_us);
             self.close(until_us);
-            (self.state, self.since_us) = (state, until_us);
+            self.state = state;
+            self.since_us = until_us;
         }
     }
 

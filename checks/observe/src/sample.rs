@@ -151,21 +151,21 @@ impl Sample {
 
     /// Creates a sample from a server's answers to `/status` and `/metrics`. The page may be empty.
     pub fn of(at_us: u64, status: StatusDocument, page: &str) -> Sample {
-        let page = Sample::of_page(at_us, &status.server, Page::new(page)).unwrap_or_default();
+        let metrics = Sample::of_page(at_us, &status.server, Page::new(page)).unwrap_or_default();
         let voters = status.members.voters().map(String::from).collect();
-        let peer = |peer: PeerStatus| {
-            let (server, heard_ms, lag) = (peer.server, peer.heard_ms_ago, Some(peer.lag));
-            PeerSample {
-                server,
-                heard_ms,
-                lag,
-                ..PeerSample::default()
-            }
+
+        // The metrics know more about peers. But the status has names where etcd's metrics have only IDs.
+        let of_status = |peer: PeerStatus| PeerSample {
+            server: peer.server,
+            heard_ms: peer.heard_ms_ago,
+            lag: Some(peer.lag),
+            ..PeerSample::default()
         };
-        // The status has names where a page has only IDs.
-        let peers = page
-            .peers
-            .filter(|peers| !peers.is_empty() && page.member_id.is_none());
+        let peers = match metrics.peers {
+            Some(peers) if !peers.is_empty() && metrics.member_id.is_none() => peers,
+            _ => status.peers.into_iter().map(of_status).collect(),
+        };
+
         Sample {
             at_us,
             server: status.server,
@@ -182,19 +182,26 @@ impl Sample {
             fsync_p99_us: Some(status.fsync_p99_us),
             uptime_ms: Some(status.uptime_ms),
             voters: Some(voters),
-            peers: peers.or_else(|| Some(status.peers.into_iter().map(peer).collect())),
-            ..page
+            peers: Some(peers),
+            ..metrics
         }
     }
 
     /// Creates a sample from the metrics of any [`System`]. `None` if they are not those of a Raft server.
     pub fn of_page(at_us: u64, server: &str, page: Page<'_>) -> Option<Sample> {
         let (system, page) = &System::recognize(page)?;
-        let any = |names: &[&str]| names.iter().find_map(|name| page.value(name, &[]));
-        let number = |name: &str| any(&[name]).map(count);
-        let ms = |name: &str| any(&[name]).map(|seconds| count(seconds * 1e3));
+        let role = role(page);
+        if role.is_none() && system.profile().reports_role {
+            return None;
+        }
+
+        // Systems have different names for the same value, and a page has at most one of them.
+        let first_of = |names: &[&str]| names.iter().find_map(|name| page.value(name, &[]));
+        let number = |name: &str| first_of(&[name]).map(count);
+        let ms = |name: &str| first_of(&[name]).map(|seconds| count(seconds * 1e3));
         let labelled = |name: &str, labels: &[(&str, &str)]| page.value(name, labels).map(count);
-        let applied = any(&[
+
+        let applied = first_of(&[
             "proposals_applied_total",
             "applied_index",
             "appliedIndex",
@@ -204,25 +211,26 @@ impl Sample {
         let received = page
             .values("messages_received_total")
             .map(|(_, value)| value)
-            .reduce(|a, b| a + b);
+            .reduce(|sum, value| sum + value);
         let started_ms = ms("process_start_time_seconds");
-        let sample = Sample {
+
+        Some(Sample {
             at_us,
             server: server.to_string(),
             reachable: true,
             system: Some(*system),
-            role: role(page),
+            role,
             term: number("term"),
             commit: number("proposals_committed_total").or(applied.map(count)),
             applied: applied.map(count),
-            last: any(&["log_last_index", "last_index", "lastIndex"]).map(count),
+            last: first_of(&["log_last_index", "last_index", "lastIndex"]).map(count),
             base: number("log_base_index"),
             pending: number("proposals_pending"),
             rejected: number("requests_refused_total"),
-            quorum_age_s: any(&["quorum_ack_age_seconds"])
+            quorum_age_s: first_of(&["quorum_ack_age_seconds"])
                 .or(contact_ms.map(|ms| ms / 1e3))
-                .filter(|s| *s >= 0.0),
-            cpu_seconds: any(&["process_cpu_seconds", "process_cpu_seconds_total"]),
+                .filter(|seconds| *seconds >= 0.0),
+            cpu_seconds: first_of(&["process_cpu_seconds", "process_cpu_seconds_total"]),
             rss_bytes: number("process_resident_memory_bytes"),
             config_index: number("config_index"),
             voters: number("config_index").map(|_| voters(page)),
@@ -250,8 +258,7 @@ impl Sample {
             overflowed: labelled("datagrams_dropped_total", &[("reason", "overflow")]),
             peers: Some(peers(page)),
             ..disk(page)
-        };
-        (sample.role.is_some() || !system.profile().reports_role).then_some(sample)
+        })
     }
 
     /// Returns the time since the leader's last contact with a majority, in microseconds.
@@ -281,22 +288,23 @@ impl Sample {
 /// Reads the role. The metrics of hashicorp/raft show at most whether a server leads.
 fn role(page: &Page<'_>) -> Option<Role> {
     let is_set = |name: &str| page.value(name, &[]).map(|value| value > 0.0);
+
+    // raftlab has a gauge for each role, of which one is set.
+    if is_set("role").is_some() {
+        let (labels, _) = page.values("role").find(|(_, value)| *value > 0.0)?;
+        return labels.get("role")?.parse().ok();
+    }
+
     let is_leader = ["is_leader", "consul_server_isLeader", "vault_core_active"]
         .into_iter()
-        .find_map(is_set);
-    match (is_leader, is_set("has_leader")) {
-        _ if is_set("role").is_some() => page
-            .values("role")
-            .find(|(_, on)| *on > 0.0)?
-            .0
-            .get("role")?
-            .parse()
-            .ok(),
-        (Some(true), _) => Some(Role::Leader),
-        (Some(false), Some(true)) => Some(Role::Follower),
+        .find_map(is_set)?;
+    if is_leader {
+        Some(Role::Leader)
+    } else if is_set("has_leader")? {
+        Some(Role::Follower)
+    } else {
         // etcd's metrics show no candidates. A server without a leader is about to start an election, or in one.
-        (Some(false), Some(false)) => Some(Role::PreCandidate),
-        _ => None,
+        Some(Role::PreCandidate)
     }
 }
 
@@ -305,26 +313,25 @@ fn disk(page: &Page<'_>) -> Sample {
     let wal = |part: &str| page.value(&format!("wal_fsync_duration_seconds_{part}"), &[]);
     // hashicorp/raft measures in milliseconds. Its older versions measure separately for each role.
     let store = |part: &str| {
-        let of = |name: &str| page.value(&format!("{name}_{part}"), &[]);
+        let timer = |name: &str| page.value(&format!("{name}_{part}"), &[]);
         let by_role = ["leader_dispatchLog", "rpc_appendEntries_storeLogs"]
             .into_iter()
-            .filter_map(of);
-        of("boltdb_storeLogs").or(by_role.reduce(|a, b| a + b))
+            .filter_map(timer);
+        timer("boltdb_storeLogs").or(by_role.reduce(|sum, value| sum + value))
     };
+    let sum_us = match wal("sum") {
+        Some(seconds) => Some(seconds * 1e6),
+        None => store("sum").map(|ms| ms * 1e3),
+    };
+
     let buckets = "wal_fsync_duration_seconds_bucket";
+    let quantile_us = |share| Some(count(page.quantile(buckets, share)? * 1e6));
     let fast = page.value(buckets, &[("le", "0.128")]);
     Sample {
         fsyncs: wal("count").or_else(|| store("count")).map(count),
-        fsync_sum_us: wal("sum")
-            .map(|s| s * 1e6)
-            .or_else(|| Some(store("sum")? * 1e3))
-            .map(count),
-        fsync_p50_us: page
-            .quantile(buckets, 0.5)
-            .map(|seconds| count(seconds * 1e6)),
-        fsync_p99_us: page
-            .quantile(buckets, 0.99)
-            .map(|seconds| count(seconds * 1e6)),
+        fsync_sum_us: sum_us.map(count),
+        fsync_p50_us: quantile_us(0.5),
+        fsync_p99_us: quantile_us(0.99),
         slow_fsyncs: wal("count").zip(fast).map(|(all, fast)| count(all - fast)),
         ..Sample::default()
     }
@@ -342,37 +349,41 @@ fn voters(page: &Page<'_>) -> Vec<String> {
 /// Reads the metrics about each peer.
 fn peers(page: &Page<'_>) -> Vec<PeerSample> {
     let mut peers = BTreeMap::<&str, PeerSample>::new();
-    let mut take = |name: &'static str, put: fn(&mut PeerSample, f64)| {
+    let mut read = |name: &'static str, store: fn(&mut PeerSample, f64)| {
         for (labels, value) in page.values(name) {
             if let Some(peer) = labels.get("to").or_else(|| labels.get("Remote")) {
-                put(peers.entry(peer).or_default(), value);
+                store(peers.entry(peer).or_default(), value);
             }
         }
     };
-    take("peer_heard_age_seconds", |peer, age| {
-        peer.heard_ms = Some(count(age * 1000.0))
+
+    read("peer_heard_age_seconds", |peer, age| {
+        peer.heard_ms = Some(count(age * 1000.0));
     });
-    take("peer_round_trip_time_seconds", |peer, time| {
-        peer.round_trip_us = Some(count(time * 1e6))
+    read("peer_round_trip_time_seconds", |peer, time| {
+        peer.round_trip_us = Some(count(time * 1e6));
     });
-    take("peer_match_lag", |peer, lag| peer.lag = Some(count(lag)));
-    take("peer_datagrams_missing_total", |peer, missing| {
-        peer.missing = count(missing)
+    read("peer_match_lag", |peer, lag| peer.lag = Some(count(lag)));
+    read("peer_datagrams_missing_total", |peer, missing| {
+        peer.missing = count(missing);
     });
-    take("peer_restarts_seen_total", |peer, restarts| {
-        peer.restarts = count(restarts)
+    read("peer_restarts_seen_total", |peer, restarts| {
+        peer.restarts = count(restarts);
     });
-    take("active_peers", |peer, active| {
-        peer.is_connected = Some(active > 0.0)
+    read("active_peers", |peer, active| {
+        peer.is_connected = Some(active > 0.0);
     });
+
+    // These counters only add to the peers that are already known.
     let sent = page
         .values("peer_sent_bytes_total")
         .chain(page.values("peer_sent_failures_total"));
-    for (labels, more) in sent {
+    for (labels, amount) in sent {
         if let Some(peer) = labels.get("To").and_then(|peer| peers.get_mut(peer)) {
-            peer.attempts = Some(peer.attempts.unwrap_or(0).saturating_add(count(more)));
+            peer.attempts = Some(peer.attempts.unwrap_or(0).saturating_add(count(amount)));
         }
     }
+
     peers
         .into_iter()
         .map(|(server, peer)| PeerSample {

@@ -106,17 +106,14 @@ impl System {
     /// Finds the system that a page is from, and removes its prefixes. `None` if the page has no metrics about Raft.
     pub fn recognize(page: Page<'_>) -> Option<(System, Page<'_>)> {
         let is_there = |system: &System| {
-            page.names().any(|name| {
-                system
-                    .profile()
-                    .prefixes
-                    .iter()
-                    .any(|prefix| name.starts_with(prefix))
-            })
+            let prefixes = system.profile().prefixes;
+            page.names()
+                .any(|name| prefixes.iter().any(|prefix| name.starts_with(prefix)))
         };
         if let Some(system) = System::ALL.into_iter().find(is_there) {
             return Some((system, page.without(system.profile().prefixes)));
         }
+
         // The metrics of hashicorp/raft start with the name of the program that embeds it.
         let programs = page
             .names()

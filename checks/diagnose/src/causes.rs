@@ -21,6 +21,7 @@ pub use self::network::FLAPS;
 pub use self::processes::silent;
 use crate::evidence::{Confidence, Evidence, STRONG, Sign};
 use crate::facts::{Data, Facts};
+use crate::names::CauseName;
 use crate::repair::{Plan, Risk};
 use crate::table::{Cause, TABLE};
 
@@ -30,41 +31,77 @@ type Examine = fn(&Facts, &mut Evidence);
 /// The causes that metrics measure, with the data without which each cannot be ruled out.
 ///
 /// Their messages count only if the metrics explain nothing. A log guesses: etcd blames its disk for any pause.
-const MEASURED: &[(&str, Examine, Data)] = &[
-    ("membership-bypassed", members::bypassed, Data::Metrics),
-    ("rejoin-disruptive", terms::rejoin, Data::Leader),
-    ("slow-shared-storage", disks::shared, Data::Fsyncs),
-    ("slow-disk-of-leader", disks::of_leader, Data::Fsyncs),
-    ("stalled-disk", disks::stalled, Data::Fsyncs),
-    ("slow-disk", disks::slow, Data::Fsyncs),
-    ("leader-cut-off", network::leader_cut_off, Data::Leader),
-    ("majority-lost", network::majority_lost, Data::Metrics),
-    ("leader-died", processes::leader_died, Data::Leader),
-    ("leader-removed", members::leader_removed, Data::Voters),
-    ("leader-paused", processes::leader_paused, Data::Leader),
-    ("server-down", processes::server_down, Data::Metrics),
-    ("server-cut-off", network::server_cut_off, Data::Metrics),
-    ("bad-links", network::bad_links, Data::Links),
-    ("wrong-clock", settings::wrong_clock, Data::Clocks),
-    ("overload", settings::overload, Data::Queues),
-    ("short-timeout", settings::short_timeout, Data::Timeouts),
-    ("server-paused", processes::server_paused, Data::Metrics),
-    ("follower-behind", members::follower_behind, Data::Metrics),
+const MEASURED: &[(CauseName, Examine, Data)] = &[
+    (
+        CauseName::MembershipBypassed,
+        members::bypassed,
+        Data::Metrics,
+    ),
+    (CauseName::RejoinDisruptive, terms::rejoin, Data::Leader),
+    (CauseName::SlowSharedStorage, disks::shared, Data::Fsyncs),
+    (CauseName::SlowDiskOfLeader, disks::of_leader, Data::Fsyncs),
+    (CauseName::StalledDisk, disks::stalled, Data::Fsyncs),
+    (CauseName::SlowDisk, disks::slow, Data::Fsyncs),
+    (
+        CauseName::LeaderCutOff,
+        network::leader_cut_off,
+        Data::Leader,
+    ),
+    (
+        CauseName::MajorityLost,
+        network::majority_lost,
+        Data::Metrics,
+    ),
+    (CauseName::LeaderDied, processes::leader_died, Data::Leader),
+    (
+        CauseName::LeaderRemoved,
+        members::leader_removed,
+        Data::Voters,
+    ),
+    (
+        CauseName::LeaderPaused,
+        processes::leader_paused,
+        Data::Leader,
+    ),
+    (CauseName::ServerDown, processes::server_down, Data::Metrics),
+    (
+        CauseName::ServerCutOff,
+        network::server_cut_off,
+        Data::Metrics,
+    ),
+    (CauseName::BadLinks, network::bad_links, Data::Links),
+    (CauseName::WrongClock, settings::wrong_clock, Data::Clocks),
+    (CauseName::Overload, settings::overload, Data::Queues),
+    (
+        CauseName::ShortTimeout,
+        settings::short_timeout,
+        Data::Timeouts,
+    ),
+    (
+        CauseName::ServerPaused,
+        processes::server_paused,
+        Data::Metrics,
+    ),
+    (
+        CauseName::FollowerBehind,
+        members::follower_behind,
+        Data::Metrics,
+    ),
 ];
 
 /// The causes whose messages say more if they are compared with others.
-const COMPARED: &[(&str, Examine)] = &[
-    ("majority-lost", messages::majority_lost),
-    ("server-down", messages::server_down),
-    ("not-bootstrapped", messages::not_bootstrapped),
-    ("server-cut-off", messages::server_cut_off),
-    ("unreachable", messages::unreachable),
-    ("address-changed", messages::address_changed),
-    ("address-unusable", messages::address_unusable),
-    ("stale-voters", messages::stale_voters),
-    ("slow-disk", messages::slow_disk),
-    ("other-cluster", members::other_cluster),
-    ("data-differs", messages::data_differs),
+const COMPARED: &[(CauseName, Examine)] = &[
+    (CauseName::MajorityLost, messages::majority_lost),
+    (CauseName::ServerDown, messages::server_down),
+    (CauseName::NotBootstrapped, messages::not_bootstrapped),
+    (CauseName::ServerCutOff, messages::server_cut_off),
+    (CauseName::Unreachable, messages::unreachable),
+    (CauseName::AddressChanged, messages::address_changed),
+    (CauseName::AddressUnusable, messages::address_unusable),
+    (CauseName::StaleVoters, messages::stale_voters),
+    (CauseName::SlowDisk, messages::slow_disk),
+    (CauseName::OtherCluster, members::other_cluster),
+    (CauseName::DataDiffers, messages::data_differs),
 ];
 
 /// A cause and the evidence about it.
@@ -79,7 +116,7 @@ pub struct Assessment {
     #[serde(flatten)]
     pub evidence: Evidence,
     /// Names of the other named causes of which this one is a consequence.
-    pub follows_from: Vec<&'static str>,
+    pub follows_from: Vec<CauseName>,
     /// Advice for an operator of the diagnosed cluster. Empty unless the cause is named.
     #[serde(flatten)]
     pub plan: Plan,
@@ -88,148 +125,164 @@ pub struct Assessment {
     pub(crate) is_stated: bool,
 }
 
-/// Returns all causes with their evidence: the named ones first, and of those the roots.
+/// Returns all causes with their evidence. The named ones come first, and among them the roots.
 pub fn assess(facts: &Facts, has_impact: bool) -> Vec<Assessment> {
-    let mut all: Vec<Assessment> = TABLE
+    let mut assessments: Vec<Assessment> = TABLE
         .causes
         .iter()
         .map(|cause| Assessment::measure(cause, facts))
         .collect();
-    let is_explained = all.iter().any(|one| one.is_named() && !one.is_stated);
-    let needs_messages = facts.lacks(Data::Metrics).is_some() || has_impact && !is_explained;
-    for one in &mut all {
-        // Clocks that are apart fail no health check. But a slow link fools the servers that compare them.
-        let is_clock =
-            one.cause.name == "wrong-clock" && facts.lines("wrong-clock").next().is_some();
-        let is_needed =
-            (!facts.is_confirmed() || has_impact) && (!one.is_measured() || needs_messages);
-        // The duration of fsyncs says more about a disk than any guess.
-        let is_refuted = one.cause.name == "slow-disk" && facts.lacks(Data::Fsyncs).is_none();
-        if is_needed && !is_refuted || is_clock && !is_explained {
-            one.read_messages(facts);
-        }
-    }
-    explain_lost_majority(&mut all, facts);
-    trust_excerpt(&mut all, facts);
-    for one in &mut all {
+    add_messages(&mut assessments, facts, has_impact);
+    explain_lost_majority(&mut assessments, facts);
+    trust_excerpt(&mut assessments, facts);
+
+    for assessment in &mut assessments {
         // A weak message does not make up for missing metrics: the cause stays unknown, and is not ruled out.
-        one.evidence.missing = one
-            .evidence
-            .missing
-            .filter(|_| one.evidence.score() < STRONG);
-        one.confidence = one.evidence.confidence();
+        if assessment.evidence.score() >= STRONG {
+            assessment.evidence.missing = None;
+        }
+        assessment.confidence = assessment.evidence.confidence();
     }
-    plan_repairs(&mut all, facts);
+    plan_repairs(&mut assessments, facts);
+
     // A fatal message has one line, and a slow disk has thousands. So among the stated causes, the table's order decides.
-    all.sort_by_key(|one| {
-        let rank = if one.is_named() && !one.is_measured() {
+    assessments.sort_by_key(|assessment| {
+        let is_named = assessment.is_named();
+        let rank = if is_named && !assessment.is_measured() {
             i32::MAX
         } else {
-            one.evidence.score()
+            assessment.evidence.score()
         };
-        (!one.is_named(), one.follows_from.len(), Reverse(rank))
+        (!is_named, assessment.follows_from.len(), Reverse(rank))
     });
-    all
+    assessments
 }
 
-/// Tells the named causes from their consequences, and gives each a plan that says what it leaves to do.
-fn plan_repairs(all: &mut [Assessment], facts: &Facts) {
-    let named: Vec<usize> = (0..all.len())
-        .filter(|index| all[*index].is_named())
+/// Adds the evidence from logs, except where metrics or health checks have already given a better answer.
+fn add_messages(assessments: &mut [Assessment], facts: &Facts, has_impact: bool) {
+    let metrics_explain = assessments
+        .iter()
+        .any(|assessment| assessment.is_named() && !assessment.is_stated);
+    let metrics_fall_short = facts.lacks(Data::Metrics).is_some() || has_impact && !metrics_explain;
+    let may_have_fault = !facts.is_confirmed() || has_impact;
+
+    for assessment in assessments {
+        let name = assessment.cause.name;
+        let is_needed = may_have_fault && (!assessment.is_measured() || metrics_fall_short);
+        // The duration of fsyncs says more about a disk than any guess.
+        let is_refuted = name == CauseName::SlowDisk && facts.lacks(Data::Fsyncs).is_none();
+        // Clocks that are apart fail no health check. But a slow link fools the servers that compare them.
+        let is_clock = name == CauseName::WrongClock && facts.has_line(name);
+
+        if is_needed && !is_refuted || is_clock && !metrics_explain {
+            assessment.read_messages(facts);
+        }
+    }
+}
+
+/// Finds out which named causes follow from others, and gives each named cause a plan for its repair.
+fn plan_repairs(assessments: &mut [Assessment], facts: &Facts) {
+    let named: Vec<usize> = (0..assessments.len())
+        .filter(|index| assessments[*index].is_named())
         .collect();
     for &index in &named {
         let roots = named
             .iter()
-            .map(|root| &all[*root])
-            .filter(|root| root.explains(&all[index], facts));
-        all[index].follows_from = roots.map(|root| root.cause.name.as_str()).collect();
+            .map(|root| &assessments[*root])
+            .filter(|root| root.explains(&assessments[index], facts));
+        assessments[index].follows_from = roots.map(|root| root.cause.name).collect();
     }
 
     for &index in &named {
-        let Assessment {
-            cause, evidence, ..
-        } = &all[index];
-        let mut remaining = Vec::new();
-        if cause.risk.is_some_and(Risk::destroys) && cause.risk != Some(Risk::Disarm) {
-            remaining.extend(
-                evidence
-                    .servers
-                    .iter()
-                    .skip(1)
-                    .map(|server| format!("{} at {server}", cause.name)),
-            );
-        }
-        for other in named
-            .iter()
-            .filter(|other| **other != index)
-            .map(|other| &all[*other])
-        {
-            // The repair of a server also starts it.
-            let is_started =
-                other.cause.name == "server-down" && other.evidence.servers == evidence.servers;
-            remaining.extend(
-                (other.follows_from.is_empty() && !is_started).then(|| other.cause.name.clone()),
-            );
-        }
-
-        let mut plan = Plan::of(cause, &evidence.servers, facts.system, &facts.input);
-        plan.end_with_diagnosis(&remaining);
-        all[index].plan = plan;
+        let assessment = &assessments[index];
+        let servers = &assessment.evidence.servers;
+        let mut plan = Plan::of(assessment.cause, servers, facts.system, &facts.input);
+        plan.end_with_diagnosis(&faults_left_after(assessment, assessments));
+        assessments[index].plan = plan;
     }
 }
 
+/// Describes the faults that remain after the repair of one cause.
+fn faults_left_after(repaired: &Assessment, assessments: &[Assessment]) -> Vec<String> {
+    let cause = repaired.cause;
+    let servers = &repaired.evidence.servers;
+    let mut faults = Vec::new();
+
+    // A repair that destroys data covers only the first of the affected servers.
+    if cause.risk.is_some_and(Risk::destroys) && cause.risk != Some(Risk::Disarm) {
+        for server in servers.iter().skip(1) {
+            faults.push(format!("{} at {server}", cause.name));
+        }
+    }
+
+    for other in assessments {
+        let is_root = other.is_named() && other.follows_from.is_empty();
+        // The repair of a server also starts it.
+        let is_started =
+            other.cause.name == CauseName::ServerDown && other.evidence.servers == *servers;
+        if is_root && other.cause.name != cause.name && !is_started {
+            faults.push(other.cause.name.to_string());
+        }
+    }
+    faults
+}
+
 /// Strengthens the possible causes that would explain a lost majority, unless servers that are down explain it.
-fn explain_lost_majority(all: &mut [Assessment], facts: &Facts) {
-    let is_lost =
-        |one: &Assessment| one.cause.name == "majority-lost" && one.evidence.score() >= STRONG;
-    let has_dead = facts
-        .current("server-down")
-        .any(|line| line.rule.message.weight.of(1) > STRONG);
-    let is_open = all.iter().filter(|one| one.is_stated).any(is_lost) && !has_dead;
-    for one in all
-        .iter_mut()
-        .filter(|one| is_open && one.is_stated && one.evidence.contra.is_empty())
-    {
-        let would_explain = one
-            .cause
-            .leads_to
-            .iter()
-            .any(|name| name == "majority-lost");
-        if would_explain && one.evidence.confidence() == Confidence::Possible {
-            one.evidence
-                .pro(STRONG, "it would explain why there is no leader");
+fn explain_lost_majority(assessments: &mut [Assessment], facts: &Facts) {
+    let is_majority_lost = assessments.iter().any(|assessment| {
+        assessment.cause.name == CauseName::MajorityLost
+            && assessment.is_stated
+            && assessment.evidence.score() >= STRONG
+    });
+    let has_dead_server = facts
+        .current(CauseName::ServerDown)
+        .any(|line| line.matcher.message.weight.of(1) > STRONG);
+    if !is_majority_lost || has_dead_server {
+        return;
+    }
+
+    for assessment in assessments {
+        let evidence = &mut assessment.evidence;
+        let would_explain = assessment.cause.leads_to.contains(&CauseName::MajorityLost);
+        let is_plausible =
+            evidence.contra.is_empty() && evidence.confidence() == Confidence::Possible;
+        if assessment.is_stated && would_explain && is_plausible {
+            evidence.pro(STRONG, "it would explain why there is no leader");
         }
     }
 }
 
 /// Strengthens the best of the possible causes if the input is only a few lines: a person chose them as the problem.
-fn trust_excerpt(all: &mut [Assessment], facts: &Facts) {
-    let is_excerpt = facts.is_excerpt();
-    let signs: Vec<String> = all
+fn trust_excerpt(assessments: &mut [Assessment], facts: &Facts) {
+    if !facts.is_excerpt() {
+        return;
+    }
+    let all_texts: Vec<String> = assessments
         .iter()
-        .flat_map(|cause| &cause.evidence.pro)
+        .flat_map(|assessment| &assessment.evidence.pro)
         .map(|sign| sign.text.clone())
         .collect();
-    let best = all
+
+    // `max_by_key` takes the last of equal causes, but the first in the table should win.
+    let best = assessments
         .iter_mut()
         .rev()
-        .filter(|one| one.is_stated || one.is_named())
-        .max_by_key(|it| it.evidence.score());
+        .filter(|assessment| assessment.is_stated || assessment.is_named())
+        .map(|assessment| &mut assessment.evidence)
+        .max_by_key(|evidence| evidence.score());
+    let Some(best) = best else {
+        return;
+    };
 
     // A line that fits several causes does not choose between them.
-    let is_shared = |sign: &Sign| signs.iter().filter(|text| **text == sign.text).count() > 1;
-    let is_ambiguous = |evidence: &Evidence| {
-        evidence
-            .pro
-            .iter()
-            .filter(|sign| sign.weight >= STRONG)
-            .all(is_shared)
-    };
-    let best = best.filter(|best| best.evidence.contra.is_empty() && !is_ambiguous(&best.evidence));
-    if let Some(one) =
-        best.filter(|one| is_excerpt && one.evidence.confidence() == Confidence::Possible)
-    {
-        one.evidence.pro(
+    let is_shared = |sign: &Sign| all_texts.iter().filter(|text| **text == sign.text).count() > 1;
+    let is_ambiguous = best
+        .pro
+        .iter()
+        .filter(|sign| sign.weight >= STRONG)
+        .all(is_shared);
+    if best.contra.is_empty() && !is_ambiguous && best.confidence() == Confidence::Possible {
+        best.pro(
             STRONG,
             "no other known cause shows as clearly in this excerpt",
         );
@@ -241,38 +294,32 @@ impl Assessment {
     fn measure(cause: &'static Cause, facts: &Facts) -> Assessment {
         let mut evidence = Evidence::default();
         let measured = MEASURED.iter().find(|(name, ..)| *name == cause.name);
-        let (_, examine, needs) = measured.copied().unwrap_or(("", unstated, Data::Logs));
-        examine(facts, &mut evidence);
+        let needed_data = if let Some((_, examine, data)) = measured {
+            examine(facts, &mut evidence);
+            *data
+        } else {
+            evidence.contra(STRONG, "no server states it");
+            Data::Logs
+        };
+
         // A cause is not ruled out if the data that would show it is missing.
-        evidence.missing = facts.lacks(needs).filter(|_| evidence.pro.is_empty());
+        if evidence.pro.is_empty() {
+            evidence.missing = facts.lacks(needed_data);
+        }
         if evidence.missing.is_some() {
             evidence.contra.clear();
         }
-        let confidence = Confidence::RuledOut;
-        let plan = Plan::default();
-        let mut one = Assessment {
+
+        let mut assessment = Assessment {
             cause,
-            confidence,
+            confidence: Confidence::RuledOut,
             evidence,
             follows_from: Vec::new(),
-            plan,
+            plan: Plan::default(),
             is_stated: false,
         };
-        let mut stated = Evidence::default();
-        for finding in facts
-            .input
-            .findings
-            .iter()
-            .filter(|finding| finding.cause == cause.name)
-        {
-            let server = Some(&finding.server).filter(|server| !server.is_empty());
-            let text = server.map_or(finding.text.clone(), |server| {
-                format!("{server}: {}", finding.text)
-            });
-            stated.at(server).pro(finding.weight, text);
-        }
-        one.add(stated);
-        one
+        assessment.add(findings_about(cause.name, facts));
+        assessment
     }
 
     fn read_messages(&mut self, facts: &Facts) {
@@ -301,14 +348,17 @@ impl Assessment {
         if !self.cause.leads_to.contains(&other.cause.name) {
             return false;
         }
-        if !["server-down", "leader-died"].contains(&other.cause.name.as_str()) {
+        if !matches!(
+            other.cause.name,
+            CauseName::ServerDown | CauseName::LeaderDied
+        ) {
             return true;
         }
 
         // A member runs on with different data, unless its log says otherwise.
-        if self.cause.name == "data-differs" {
+        if self.cause.name == CauseName::DataDiffers {
             return facts
-                .current("data-differs")
+                .current(CauseName::DataDiffers)
                 .any(|line| messages::is_last_word(facts, line));
         }
 
@@ -339,24 +389,30 @@ impl Assessment {
 
     /// Returns the strongest evidence against the cause, or the data that is missing.
     pub(crate) fn why_not(&self) -> String {
-        let strongest = self
-            .evidence
-            .contra
-            .iter()
-            .rev()
-            .max_by_key(|sign| sign.weight);
-        let missing = self
-            .evidence
-            .missing
-            .map(|missing| format!("{missing} would show it"));
-        missing
-            .or(strongest.map(|sign| sign.text.clone()))
-            .unwrap_or("too little evidence for it".into())
+        if let Some(missing) = self.evidence.missing {
+            return format!("{missing} would show it");
+        }
+        let signs = self.evidence.contra.iter();
+        match signs.rev().max_by_key(|sign| sign.weight) {
+            Some(strongest) => strongest.text.clone(),
+            None => "too little evidence for it".into(),
+        }
     }
 }
 
-fn unstated(_: &Facts, evidence: &mut Evidence) {
-    evidence.contra(STRONG, "no server states it");
+/// Returns the evidence for a cause from gauges, alarms and the list of members.
+fn findings_about(cause: CauseName, facts: &Facts) -> Evidence {
+    let mut evidence = Evidence::default();
+    let findings = facts.input.findings.iter();
+    for finding in findings.filter(|finding| finding.cause == cause) {
+        if finding.server.is_empty() {
+            evidence.pro(finding.weight, &finding.text);
+        } else {
+            let text = format!("{}: {}", finding.server, finding.text);
+            evidence.at([&finding.server]).pro(finding.weight, text);
+        }
+    }
+    evidence
 }
 
 /// Formats the cause as `slow-disk at n1 (likely)`.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use raftlab_observe::Role;
 use serde::Serialize;
 
-use crate::facts::{Facts, grouped};
+use crate::facts::{Facts, grouped, listed};
 use crate::input::live::credentials::Credentials;
 use crate::setup::Setup;
 
@@ -129,18 +129,20 @@ impl Cluster {
 
     /// Returns the size of the smallest majority of the voters.
     pub fn majority(&self) -> usize {
-        self.members
-            .iter()
-            .filter(|member| member.is_voter())
-            .count()
-            / 2
-            + 1
+        let voters = self.members.iter().filter(|member| member.is_voter());
+        voters.count() / 2 + 1
+    }
+
+    /// Formats the names of the listed members that take no part in Raft now.
+    pub fn inactive_names(&self) -> String {
+        let inactive = self.listed().filter(|member| !member.is_active());
+        listed(inactive.map(|member| &member.name))
     }
 
     pub fn has_leader(&self) -> bool {
-        let has_one = |member: &Member| member.is_active() && member.role == Some(Role::Follower);
+        let follows = |member: &Member| member.is_active() && member.role == Some(Role::Follower);
         self.listed()
-            .any(|member| member.leads() || has_one(member))
+            .any(|member| member.leads() || follows(member))
     }
 
     /// Returns the members that were compared, grouped by their data.

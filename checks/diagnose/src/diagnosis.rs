@@ -17,8 +17,9 @@ use crate::facts::{Facts, grouped, listed, planned};
 use crate::impact::Impact;
 use crate::input::Input;
 use crate::input::logs::formats::Level;
+use crate::input::logs::log::Quote;
 use crate::input::logs::origin::Origin;
-use crate::repair::{Plan, Step, StepKind};
+use crate::repair::{Plan, PlanStep, StepKind};
 use crate::secrets::hide;
 use crate::summary::member_table;
 use crate::symptoms::{Symptom, symptoms};
@@ -113,19 +114,21 @@ impl Health {
                 .any(|cause| cause.is_stated && cause.confidence >= least)
         };
         let origin = facts.input.origin;
+        let cluster = &facts.input.cluster;
 
         if origin < Origin::Unnamed {
             Health::Unsupported
         } else if has_impact && causes[0].is_named() || is_stated(Confidence::Likely) {
             Health::Explained
-        } else if !has_impact && facts.is_confirmed() && facts.input.cluster.uncompared.is_none() {
+        } else if !has_impact && facts.is_confirmed() && cluster.uncompared.is_none() {
             Health::Healthy
         } else if has_impact
             || is_stated(Confidence::Possible)
-            || facts.input.cluster.is_comparison_incomplete()
+            || cluster.is_comparison_incomplete()
         {
             Health::Undecided
         } else if origin == Origin::Unnamed {
+            // An all-clear needs more than words that other programs log, too.
             Health::Unsupported
         } else {
             Health::NoFault
@@ -138,32 +141,40 @@ impl Diagnosis {
     pub fn of(mut input: Input) -> Diagnosis {
         input.complete();
         let facts = Facts::of(input);
+        let input = &facts.input;
+
         let Impact {
             impact,
             notes,
             earlier: mut ended,
         } = Impact::of(&facts);
-        let mut causes = assess(&facts, !impact.is_empty());
-        let health = Health::of(&facts, &causes, !impact.is_empty());
-        if facts.input.checks.is_some() || !facts.has_scrapes() {
+        let has_impact = !impact.is_empty();
+        let mut causes = assess(&facts, has_impact);
+        let health = Health::of(&facts, &causes, has_impact);
+        if input.checks.is_some() || !facts.has_scrapes() {
             ended.extend(earlier(&causes, &facts));
         }
 
+        let checks = input.checks.clone().unwrap_or_default();
+        let mut unconfirmed = checks.open;
+        unconfirmed.extend(input.cluster.uncompared.clone());
+
         // The repair of one system can destroy the data of another.
-        let is_supported = facts.input.origin == Origin::Supported;
+        let is_supported = input.origin == Origin::Supported;
         if !is_supported {
             for cause in &mut causes {
                 cause.plan = Plan::default();
             }
+            if health != Health::Unsupported {
+                unconfirmed.push(UNNAMED.into());
+            }
         }
 
-        let fatal = facts
-            .input
+        let last_fatal = input
             .logs
             .iter()
             .filter_map(|log| log.fatal.as_ref())
             .max_by_key(|line| line.moment);
-        let checks = facts.input.checks.clone().unwrap_or_default();
         let mut diagnosis = Diagnosis {
             system: is_supported.then_some(facts.system),
             health,
@@ -176,24 +187,18 @@ impl Diagnosis {
             planned: planned::work(&facts),
             notes,
             confirmed: checks.passed,
-            unconfirmed: checks
-                .open
-                .into_iter()
-                .chain(facts.input.cluster.uncompared.clone())
-                .collect(),
-            last_fatal: fatal.map(ToString::to_string),
+            unconfirmed,
+            last_fatal: last_fatal.map(ToString::to_string),
             errors: errors(&facts),
             symptoms: symptoms(&facts),
-            missing: facts.input.missing.clone(),
-            read: facts.input.read.clone(),
+            missing: input.missing.clone(),
+            read: input.read.clone(),
             observed_us: facts.span.us(),
-            is_comparison_incomplete: facts.input.cluster.is_comparison_incomplete(),
+            is_comparison_incomplete: input.cluster.is_comparison_incomplete(),
         };
+
         diagnosis.conclusion = diagnosis.conclude(&diagnosis.warnings);
-        if !is_supported && health != Health::Unsupported {
-            diagnosis.unconfirmed.push(UNNAMED.into());
-        }
-        diagnosis.hide(&facts.input.secrets);
+        diagnosis.hide(&input.secrets);
         diagnosis
     }
 
@@ -224,14 +229,9 @@ impl Diagnosis {
     }
 
     fn verdict(&self, warnings: &[String]) -> String {
-        let part = |label: &str, items: &[String]| {
-            if items.is_empty() {
-                String::new()
-            } else {
-                format!("{label}{}", items.join("; "))
-            }
-        };
         let state = match self.health {
+            Health::Unsupported => return UNSUPPORTED.into(),
+            Health::Explained => return self.explanation(),
             Health::Healthy => "the cluster is healthy",
             Health::NoFault if self.earlier.is_empty() => "no fault in this data",
             Health::NoFault => "no fault at the end of this data",
@@ -239,112 +239,178 @@ impl Diagnosis {
                 UNCOMPARED
             }
             Health::Undecided => "undecided: something is wrong, but the data does not show why",
-            Health::Unsupported => return UNSUPPORTED.into(),
-            Health::Explained => {
-                let named: Vec<&Assessment> = self.named().collect();
-                let follows = |one: &&&Assessment| !one.follows_from.is_empty();
-                let others: Vec<String> = named[1..]
-                    .iter()
-                    .filter(|one| !follows(one))
-                    .map(ToString::to_string)
-                    .collect();
-                let effects = listed(named[1..].iter().filter(follows).map(|one| &one.cause.name));
-                let therefore = if effects.is_empty() {
-                    ""
-                } else {
-                    ", therefore "
-                };
-                return format!(
-                    "{}{}{therefore}{effects}",
-                    named[0],
-                    part("; also ", &others)
-                );
-            }
         };
-        let warnings = part(". Warning: ", warnings);
-        format!(
-            "{state}{warnings}{}{}",
-            part(". Earlier: ", &self.earlier),
-            part(". Planned work: ", &self.planned)
+
+        let warnings = clause(". Warning: ", warnings);
+        let earlier = clause(". Earlier: ", &self.earlier);
+        let planned = clause(". Planned work: ", &self.planned);
+        format!("{state}{warnings}{earlier}{planned}")
+    }
+
+    /// Lists the named causes: the first, the other roots, and then their consequences.
+    fn explanation(&self) -> String {
+        let named: Vec<&Assessment> = self.named().collect();
+        let mut other_roots = Vec::new();
+        let mut consequences = Vec::new();
+        for assessment in &named[1..] {
+            if assessment.follows_from.is_empty() {
+                other_roots.push(assessment.to_string());
+            } else {
+                consequences.push(assessment.cause.name);
+            }
+        }
+
+        let roots = format!("{}{}", named[0], clause("; also ", &other_roots));
+        if consequences.is_empty() {
+            roots
+        } else {
+            format!("{roots}, therefore {}", listed(consequences))
+        }
+    }
+
+    /// Returns whether the question is still open: no cause is named, and health is not confirmed either.
+    fn is_open(&self) -> bool {
+        matches!(
+            self.health,
+            Health::NoFault | Health::Undecided | Health::Unsupported
         )
     }
 
-    /// Hides secrets in all that repeats the words of a server or of the user.
+    /// Hides secrets in every text that repeats the words of a server or of the user.
     fn hide(&mut self, secrets: &[String]) {
-        let all = self.causes.iter_mut().map(|one| &mut one.evidence);
-        let signs = all.flat_map(|evidence| evidence.pro.iter_mut().chain(&mut evidence.contra));
-        let lists = [
-            &mut self.notes,
-            &mut self.unconfirmed,
-            &mut self.missing,
-            &mut self.read,
-        ];
-        let lists =
-            lists
-                .into_iter()
-                .chain([&mut self.impact, &mut self.warnings, &mut self.earlier]);
-        let errors = self
-            .errors
-            .iter_mut()
-            .map(|(_, line)| line)
-            .chain(&mut self.last_fatal);
-        let errors = errors
-            .chain([&mut self.conclusion])
-            .chain(&mut self.planned);
-        for text in signs
-            .map(|sign| &mut sign.text)
-            .chain(lists.flatten())
-            .chain(errors)
-        {
+        let mut texts = vec![&mut self.conclusion];
+        texts.extend(&mut self.impact);
+        texts.extend(&mut self.warnings);
+        texts.extend(&mut self.planned);
+        texts.extend(&mut self.earlier);
+        texts.extend(&mut self.notes);
+        texts.extend(&mut self.unconfirmed);
+        texts.extend(&mut self.last_fatal);
+        texts.extend(self.errors.iter_mut().map(|(_, line)| line));
+        texts.extend(&mut self.missing);
+        texts.extend(&mut self.read);
+        for Assessment { evidence, .. } in &mut self.causes {
+            let signs = evidence.pro.iter_mut().chain(&mut evidence.contra);
+            texts.extend(signs.map(|sign| &mut sign.text));
+        }
+
+        for text in texts {
             *text = hide(text, secrets);
         }
     }
 
+    /// Writes the causes that are at least possible, each with its evidence.
     fn write_causes(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        for (at, open) in self.with_confidence(Confidence::Possible).enumerate() {
+        for (index, assessment) in self.with_confidence(Confidence::Possible).enumerate() {
             // The first named cause follows the headline directly. The others need a heading.
-            if !open.follows_from.is_empty() {
-                writeln!(f, "{open}, a consequence of {}", listed(&open.follows_from))?;
-            } else if at > 0 || self.health == Health::Undecided {
-                writeln!(f, "{open}")?;
+            if !assessment.follows_from.is_empty() {
+                let roots = listed(&assessment.follows_from);
+                writeln!(f, "{assessment}, a consequence of {roots}")?;
+            } else if index > 0 || self.health == Health::Undecided {
+                writeln!(f, "{assessment}")?;
             }
-            writeln!(f, "  {}", open.cause.title)?;
-            let shown = if at == 0 { LINES_MAX } else { 3 };
-            for (side, signs) in [
-                ("for", &open.evidence.pro),
-                ("against", &open.evidence.contra),
-            ] {
-                signs
-                    .iter()
-                    .take(shown)
-                    .try_for_each(|sign| writeln!(f, "  {side:7}  {}", sign.text))?;
+            writeln!(f, "  {}", assessment.cause.title)?;
+
+            let signs_max = if index == 0 { LINES_MAX } else { 3 };
+            for sign in assessment.evidence.pro.iter().take(signs_max) {
+                writeln!(f, "  for      {}", sign.text)?;
+            }
+            for sign in assessment.evidence.contra.iter().take(signs_max) {
+                writeln!(f, "  against  {}", sign.text)?;
             }
         }
         Ok(())
     }
 
+    /// Writes the results of the checks, the impact, and what else was seen.
+    fn write_observations(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        if !self.has_fault() {
+            section(f, "confirmed", &self.confirmed)?;
+        }
+        section(f, "not confirmed", &self.unconfirmed)?;
+        section(f, "impact", &self.impact)?;
+
+        // Otherwise the conclusion has these.
+        if self.health == Health::Explained {
+            section(f, "warning", &self.warnings)?;
+            section(f, "planned work", &self.planned)?;
+            section(f, "earlier", &self.earlier)?;
+        }
+
+        let title = if self.has_fault() {
+            "also seen"
+        } else {
+            "without impact"
+        };
+        section(f, title, &self.notes)
+    }
+
+    /// Writes the lines of logs that may lead a person to a cause that the diagnosis has missed.
+    fn write_errors(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        if let Some(line) = &self.last_fatal {
+            let signs = &self.causes[0].evidence.pro;
+            let is_quoted = signs.iter().any(|sign| sign.text.starts_with(line));
+            if self.is_open() || self.has_fault() && !is_quoted {
+                section(f, "last fatal line", [line])?;
+            }
+        }
+        if !self.is_open() {
+            return Ok(());
+        }
+
+        let title = if self.health == Health::NoFault {
+            "logged without impact"
+        } else {
+            "most frequent errors"
+        };
+        let lines = self
+            .errors
+            .iter()
+            .map(|(count, line)| format!("{count:>5} ×  {line}"));
+        section(f, title, lines)
+    }
+
+    /// Writes the measurements, the data that was read, and the data that was missing.
+    fn write_data(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let measurements = self
+            .symptoms
+            .iter()
+            .map(|symptom| format!("{:14}  {}", symptom.what, symptom.text));
+        section(f, "measured", measurements)?;
+
+        // While the question is open, the data that would help most gets a section of its own.
+        let mut missing = self.missing.iter();
+        let most_helpful = if self.is_open() { missing.next() } else { None };
+        section(f, "not seen", missing)?;
+
+        let mut observed = self.read.clone();
+        if self.observed_us > 0 {
+            observed.insert(0, duration(self.observed_us));
+        }
+        section(f, "observed", [observed.join(" · ")])?;
+        section(f, "collect next", most_helpful)
+    }
+
     /// Writes why the measured causes are not named. If a server states the cause, that would only distract.
     fn write_others(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let is_wanted =
-            self.has_fault() && self.named().next().is_none_or(|first| !first.is_stated);
-        let is_shown = |one: &&Assessment| is_wanted && one.is_measured();
+        let is_stated = self.named().next().is_some_and(|first| first.is_stated);
+        if !self.has_fault() || is_stated {
+            return Ok(());
+        }
+
         for confidence in [Confidence::NotKnown, Confidence::RuledOut] {
-            let causes = self
+            let reasons = self
                 .causes
                 .iter()
-                .filter(is_shown)
-                .filter(|other| other.confidence == confidence);
-            let reasons = grouped(causes.map(|other| (other.why_not(), &other.cause.name)));
-            let named = |all: &[&String]| {
-                if all.len() > 5 {
-                    format!("{} causes", all.len())
+                .filter(|other| other.is_measured() && other.confidence == confidence)
+                .map(|other| (other.why_not(), other.cause.name));
+            let lines = grouped(reasons).into_iter().map(|(why, names)| {
+                if names.len() > 5 {
+                    format!("{} causes: {why}", names.len())
                 } else {
-                    listed(all)
+                    format!("{}: {why}", listed(names))
                 }
-            };
-            let lines = reasons
-                .iter()
-                .map(|(why, names)| format!("{}: {why}", named(names)));
+            });
             section(f, &confidence.to_string(), lines)?;
         }
         Ok(())
@@ -353,48 +419,65 @@ impl Diagnosis {
 
 /// Returns each warning once, after the servers that it is about.
 fn warnings(facts: &Facts) -> Vec<String> {
-    let groups = grouped(
-        facts
-            .input
-            .warnings
-            .iter()
-            .map(|warning| (&warning.text, &warning.server)),
-    );
-    let describe = |(text, mut servers): (&String, Vec<&String>)| {
+    let warnings = facts.input.warnings.iter();
+    let servers_by_text = grouped(warnings.map(|warning| (&warning.text, &warning.server)));
+
+    let mut lines = Vec::new();
+    for (text, mut servers) in servers_by_text {
         servers.sort();
-        match listed(servers) {
-            servers if servers.is_empty() => text.clone(),
-            servers => format!("at {servers}, {text}"),
+        let servers = listed(servers);
+        if servers.is_empty() {
+            lines.push(text.clone());
+        } else {
+            lines.push(format!("at {servers}, {text}"));
         }
-    };
-    groups.into_iter().map(describe).collect()
+    }
+    lines
+}
+
+/// Formats items after a label, or nothing if there are none.
+fn clause(label: &str, items: &[String]) -> String {
+    if items.is_empty() {
+        String::new()
+    } else {
+        format!("{label}{}", items.join("; "))
+    }
+}
+
+/// The lines with one pattern, in all logs together.
+struct PatternTotal<'a> {
+    first: &'a Quote,
+    count: u64,
+    /// True if nothing excuses them, in at least one log.
+    is_trouble: bool,
 }
 
 /// Returns the most frequent patterns of warnings and errors in all logs. Those that nothing excuses come first.
 fn errors(facts: &Facts) -> Vec<(u64, String)> {
-    let mut sums = BTreeMap::new();
-    let all = facts.input.logs.iter().flat_map(|log| &log.errors);
-    for (pattern, errors) in all.filter(|(_, errors)| errors.level < Level::Fatal) {
-        sums.entry(pattern).or_insert((0, &errors.first)).0 += errors.count;
-    }
-    let mut sums: Vec<_> = sums.into_iter().collect();
     let troubles = troubles(facts);
-    let is_trouble = |pattern: &String| {
-        let mut same = facts
-            .input
-            .logs
+    let mut totals = BTreeMap::new();
+    for (pattern, errors) in facts.input.logs.iter().flat_map(|log| &log.errors) {
+        // The last fatal line is reported by itself.
+        if errors.level == Level::Fatal {
+            continue;
+        }
+        let total = totals.entry(pattern).or_insert(PatternTotal {
+            first: &errors.first,
+            count: 0,
+            is_trouble: false,
+        });
+        total.count += errors.count;
+        total.is_trouble |= troubles
             .iter()
-            .filter_map(|log| log.errors.get(pattern));
-        same.any(|errors| {
-            troubles
-                .iter()
-                .any(|trouble| std::ptr::eq(trouble.errors, errors))
-        })
-    };
-    sums.sort_by_cached_key(|(pattern, (count, _))| Reverse((is_trouble(pattern), *count)));
-    sums.into_iter()
+            .any(|trouble| std::ptr::eq(trouble.errors, errors));
+    }
+
+    let mut totals: Vec<_> = totals.into_values().collect();
+    totals.sort_by_key(|total| Reverse((total.is_trouble, total.count)));
+    totals
+        .iter()
         .take(ERRORS_MAX)
-        .map(|(_, (count, first))| (count, first.to_string()))
+        .map(|total| (total.count, total.first.to_string()))
         .collect()
 }
 
@@ -403,156 +486,87 @@ impl Display for Diagnosis {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         writeln!(f, "DIAGNOSIS {}", self.conclusion)?;
         self.write_causes(f)?;
-        member_table(&self.members, usize::MAX)
-            .iter()
-            .try_for_each(|row| writeln!(f, "{row}"))?;
-        section(
-            f,
-            "confirmed",
-            self.confirmed.iter().filter(|_| !self.has_fault()),
-        )?;
-        section(f, "not confirmed", &self.unconfirmed)?;
-        section(f, "impact", &self.impact)?;
-        if self.health == Health::Explained {
-            section(f, "warning", &self.warnings)?;
-            section(f, "planned work", &self.planned)?;
-            section(f, "earlier", &self.earlier)?;
+        for row in member_table(&self.members, usize::MAX) {
+            writeln!(f, "{row}")?;
         }
-        section(
-            f,
-            if self.has_fault() {
-                "also seen"
-            } else {
-                "without impact"
-            },
-            &self.notes,
-        )?;
-        let is_open = matches!(
-            self.health,
-            Health::NoFault | Health::Undecided | Health::Unsupported
-        );
-        let is_quoted = |line: &String| {
-            self.causes[0]
-                .evidence
-                .pro
-                .iter()
-                .any(|it| it.text.starts_with(line))
-        };
-        let fatal = self
-            .last_fatal
-            .iter()
-            .filter(|line| is_open || self.has_fault() && !is_quoted(line));
-        section(f, "last fatal line", fatal)?;
-        let errors = self.errors.iter().filter(|_| is_open);
-        let title = if self.health == Health::NoFault {
-            "logged without impact"
-        } else {
-            "most frequent errors"
-        };
-        section(
-            f,
-            title,
-            errors.map(|(count, line)| format!("{count:>5} ×  {line}")),
-        )?;
+
+        self.write_observations(f)?;
+        self.write_errors(f)?;
         self.write_others(f)?;
-        section(
-            f,
-            "measured",
-            self.symptoms
-                .iter()
-                .map(|line| format!("{:14}  {}", line.what, line.text)),
-        )?;
-        section(f, "not seen", self.missing.iter().skip(is_open.into()))?;
-        let span = (self.observed_us > 0).then(|| duration(self.observed_us));
-        section(
-            f,
-            "observed",
-            [span
-                .iter()
-                .chain(&self.read)
-                .cloned()
-                .collect::<Vec<_>>()
-                .join(" · ")],
-        )?;
-        section(f, "collect next", self.missing.first().filter(|_| is_open))?;
+        self.write_data(f)?;
+
         let Some(first) = self.named().next() else {
             return Ok(());
         };
-        section(
-            f,
-            "example",
-            first
-                .cause
-                .scenario
-                .iter()
-                .map(|scenario| format!("raftlab run {scenario}")),
-        )?;
-        let (last, next): (Vec<_>, Vec<_>) = first
-            .plan
-            .next
-            .iter()
-            .partition(|it| it.kind == StepKind::LastResort);
-        if next.is_empty() {
-            return Ok(());
+        if let Some(scenario) = &first.cause.scenario {
+            section(f, "example", [format!("raftlab run {scenario}")])?;
         }
-        writeln!(f, "next")?;
-        first
-            .plan
-            .preface()
-            .try_for_each(|line| writeln!(f, "  {line}"))?;
-        if next
-            .iter()
-            .any(|step| step.loses.is_some() && step.command.is_some())
-        {
+        write_plan(f, &first.plan)
+    }
+}
+
+/// Writes the steps of a plan, and after them its last resort.
+fn write_plan(f: &mut Formatter<'_>, plan: &Plan) -> fmt::Result {
+    let (last_resort, steps): (Vec<_>, Vec<_>) = plan
+        .next
+        .iter()
+        .partition(|step| step.kind == StepKind::LastResort);
+    if steps.is_empty() {
+        return Ok(());
+    }
+
+    writeln!(f, "next")?;
+    for line in plan.preface() {
+        writeln!(f, "  {line}")?;
+    }
+
+    // Commands that destroy data must not be pasted all at once.
+    let has_destructive_command = steps
+        .iter()
+        .any(|step| step.loses.is_some() && step.command.is_some());
+    let has_manual_repair = steps
+        .iter()
+        .any(|step| step.kind == StepKind::Repair && step.command.is_none());
+    if has_destructive_command {
+        writeln!(
+            f,
+            "  Run one command at a time. If one fails, do not go on with the next."
+        )?;
+        if has_manual_repair {
             writeln!(
                 f,
-                "  Run one command at a time. If one fails, do not go on with the next."
+                "  Some steps have no command. Do each by hand before the command after it."
             )?;
-            if next
-                .iter()
-                .any(|step| step.kind == StepKind::Repair && step.command.is_none())
-            {
-                writeln!(
-                    f,
-                    "  Some steps have no command. Do each by hand before the command after it."
-                )?;
-            }
         }
-        next.iter()
-            .try_for_each(|step| writeln!(f, "  {}", step.lines(step.kind)))?;
-        section(
-            f,
-            "if that is impossible",
-            (1..).zip(last).map(|(number, step)| step.lines(number)),
-        )
     }
+
+    for step in steps {
+        writeln!(f, "  {}", step.lines(step.kind))?;
+    }
+    let numbered = (1..)
+        .zip(last_resort)
+        .map(|(number, step)| step.lines(number));
+    section(f, "if that is impossible", numbered)
 }
 
-impl Step {
+impl PlanStep {
     /// Formats the step after a label. What it loses comes before its command.
     pub(crate) fn lines(&self, label: impl Display) -> String {
-        let loses = self
-            .loses
-            .iter()
-            .map(|what| format!("\n          LOSES {what}."));
-        let machine = self
-            .on
-            .iter()
-            .map(|machine| format!("\n          On {machine}:"));
-        let command = self
-            .command
-            .iter()
-            .map(|command| format!("\n          $ {command}"));
-        format!(
-            "{:6}  {}{}",
-            label.to_string(),
-            self.text,
-            loses.chain(machine).chain(command).collect::<String>()
-        )
+        let mut lines = vec![format!("{:6}  {}", label.to_string(), self.text)];
+        if let Some(what) = &self.loses {
+            lines.push(format!("LOSES {what}."));
+        }
+        if let Some(machine) = &self.on {
+            lines.push(format!("On {machine}:"));
+        }
+        if let Some(command) = &self.command {
+            lines.push(format!("$ {command}"));
+        }
+        lines.join("\n          ")
     }
 }
 
-/// Writes lines under a title, or nothing if there are none. Of too many, the last are written.
+/// Writes lines under a title, or nothing if there are none. If there are too many, only the last are written.
 fn section(
     f: &mut Formatter<'_>,
     title: &str,

@@ -13,6 +13,11 @@ pub const STRONG: i32 = 4;
 /// Weight of evidence that fits this cause, but others too.
 pub const WEAK: i32 = 1;
 
+/// Returns [`DECISIVE`] if the observation leaves no doubt, and otherwise [`STRONG`].
+pub(crate) fn decisive_if(is_certain: bool) -> i32 {
+    if is_certain { DECISIVE } else { STRONG }
+}
+
 /// A piece of evidence.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Sign {
@@ -89,7 +94,7 @@ impl Evidence {
         self
     }
 
-    /// Formats the servers as ` at n1 n2`. Of more than five, the rest are counted.
+    /// Formats the servers as ` at n1 n2`. Only the first five are named, and the rest are counted.
     pub(crate) fn place(&self) -> String {
         match self.servers.split_at(self.servers.len().min(5)) {
             ([], _) => String::new(),

@@ -19,15 +19,16 @@ use raftlab_units::micros;
 use self::disk::Disk;
 use self::leaders::{Change, Deposed, Reason};
 use self::replication::Backlog;
-pub use self::server::Server;
-use crate::input::logs::log::LogLine;
+pub use self::server::ServerFacts;
+use crate::input::logs::log::{Log, LogLine};
 use crate::input::{Input, Terms};
+use crate::names::{CauseName, Topic};
 
 /// Heartbeat interval, in microseconds, if the servers do not report theirs.
 const HEARTBEAT_US: u64 = 100_000;
-/// Time before the first scrape, in microseconds, from which on an event in a log belongs to the incident.
+/// Time before the first scrape, in microseconds, within which an event in a log belongs to the incident.
 const RECENT_US: u64 = 60_000_000;
-/// Time before the first scrape from which on a message states a cause. Servers repeat those at long intervals.
+/// Time before the first scrape within which a message still states a cause. Servers repeat those at long intervals.
 const STATED_US: u64 = 3_600_000_000;
 /// Number of lines up to which a log counts as an excerpt. A server writes more than that when it starts.
 const EXCERPT_LINES: u64 = 25;
@@ -42,7 +43,7 @@ pub struct Facts {
     /// True if the samples show each server's voters, and when it last heard its peers. Otherwise the state of the
     /// network has to be inferred from elections.
     pub sees_peers: bool,
-    pub servers: Vec<Server>,
+    pub servers: Vec<ServerFacts>,
     /// Heartbeat interval of the servers, in microseconds.
     pub heartbeat_us: u64,
     /// Minimum election timeout of the servers, in microseconds.
@@ -86,41 +87,14 @@ pub enum Data {
 impl Facts {
     /// Derives the facts from the input. Each step builds on those before it.
     pub fn of(input: Input) -> Facts {
-        let reported_us = |read: fn(&Sample) -> Option<u64>| {
-            input
-                .samples
-                .iter()
-                .filter_map(read)
-                .max()
-                .filter(|ms| *ms > 0)
-                .map(|ms| ms * 1000)
-        };
-        let scraped = Span::around(input.samples.iter().map(|sample| sample.at_us));
-        let times = input.role_changes.iter().map(|change| change.at_us);
-        let times = times.chain(input.lines.iter().map(LogLine::at_us));
-        let times = times
-            .chain(input.logs.iter().map(|log| log.last.at_us))
-            .filter(|at_us| *at_us > 0);
-        let system = input.system.unwrap_or_default();
-        let usual_us = micros(system.profile().election_timeout);
-        let mut facts = Facts {
-            span: scraped.or(Span::around(times)).unwrap_or_default(),
-            system,
-            sees_peers: input.samples.iter().any(|sample| sample.voters.is_some()),
-            servers: input
-                .servers()
-                .into_iter()
-                .map(|name| Server::of(name, &input))
-                .collect(),
-            heartbeat_us: reported_us(|sample| sample.heartbeat_ms).unwrap_or(HEARTBEAT_US),
-            election_us: reported_us(|sample| sample.election_ms).unwrap_or(usual_us),
-            input,
-            ..Facts::default()
-        };
+        let mut facts = Facts::from_samples(input);
+
+        // Correct the silences first, because a leadership ends when its server falls silent.
         facts.update(server::stalled, |server, stalled| {
-            server.silences.extend(stalled)
+            server.silences.extend(stalled);
         });
-        facts.update(network::unheard, Server::was_isolated_not_silent);
+        facts.update(network::unheard, ServerFacts::was_isolated_not_silent);
+
         facts.leaderships = leaders::leaderships(&facts);
         facts.changes = leaders::changes(&facts);
         facts.leaderless = leaders::leaderless(&facts);
@@ -129,37 +103,78 @@ impl Facts {
             .leaderless
             .retain(|gap| gap.us() >= facts.heartbeat_us || *gap == facts.span);
         facts.forget_the_past();
+
+        // Stalls, isolations and lags are judged against the leader of the moment.
         facts.update(Disk::of, |server, disk| server.disk = disk);
-        facts.update(network::isolations, |server, found| {
-            server.isolations.extend(found)
+        facts.update(network::isolations, |server, isolations| {
+            server.isolations.extend(isolations);
         });
         facts.update(replication::lags, |server, lags| server.lags = lags);
-        for at in 0..facts.changes.len() {
-            facts.changes[at].reason =
-                planned::reason(&facts, &facts.changes[at]).unwrap_or(Reason::Lost);
+
+        // Only now that all troubles are known can a change of leadership be called planned.
+        for index in 0..facts.changes.len() {
+            let reason = planned::reason(&facts, &facts.changes[index]);
+            facts.changes[index].reason = reason.unwrap_or(Reason::Lost);
         }
         facts.deposed = facts
             .leaderships
             .iter()
-            .filter_map(|led| leaders::deposed(&facts, led))
+            .filter_map(|leadership| leaders::deposed(&facts, leadership))
             .collect();
-        facts.backlog = replication::backlog(&facts).filter(|_| !facts.sees_clients());
+        if !facts.sees_clients() {
+            facts.backlog = replication::backlog(&facts);
+        }
         facts
+    }
+
+    /// Creates the facts that need no analysis: the observed time, the servers, and their timeouts.
+    fn from_samples(input: Input) -> Facts {
+        let scraped = Span::around(input.samples.iter().map(|sample| sample.at_us));
+        let logged_times = input
+            .role_changes
+            .iter()
+            .map(|change| change.at_us)
+            .chain(input.lines.iter().map(LogLine::at_us))
+            .chain(input.logs.iter().map(|log| log.last.at_us))
+            .filter(|at_us| *at_us > 0);
+        let span = scraped.or(Span::around(logged_times)).unwrap_or_default();
+
+        let system = input.system.unwrap_or_default();
+        let default_election_us = micros(system.profile().election_timeout);
+        let reported_us = |read_ms: fn(&Sample) -> Option<u64>| {
+            let ms = input.samples.iter().filter_map(read_ms).max()?;
+            (ms > 0).then(|| ms * 1000)
+        };
+
+        Facts {
+            span,
+            system,
+            sees_peers: input.samples.iter().any(|sample| sample.voters.is_some()),
+            servers: input
+                .servers()
+                .into_iter()
+                .map(|name| ServerFacts::of(name, &input))
+                .collect(),
+            heartbeat_us: reported_us(|sample| sample.heartbeat_ms).unwrap_or(HEARTBEAT_US),
+            election_us: reported_us(|sample| sample.election_ms).unwrap_or(default_election_us),
+            input,
+            ..Facts::default()
+        }
     }
 
     /// Drops the elections that only logs show, long before the scrapes.
     fn forget_the_past(&mut self) {
-        let since_us = self.since_us(if self.input.checks.is_some() {
-            0
-        } else {
-            RECENT_US
-        });
+        let is_live = self.input.checks.is_some();
+        let since_us = self.since_us(if is_live { 0 } else { RECENT_US });
         self.changes
             .retain(|change| change.gap.until_us >= since_us);
-        // Without scrapes, the leader may just be a server whose log is missing.
-        let has_scrapes = self.has_scrapes();
-        self.leaderless
-            .retain(|gap| gap.until_us >= since_us && has_scrapes);
+
+        if self.has_scrapes() {
+            self.leaderless.retain(|gap| gap.until_us >= since_us);
+        } else {
+            // The leader may just be a server whose log is missing.
+            self.leaderless.clear();
+        }
     }
 
     /// Returns the moment that is some time before the first scrape. Without scrapes, all of a log counts.
@@ -173,23 +188,22 @@ impl Facts {
 
     /// Returns whether there is positive evidence of health: the system's own checks, or a recording of all its voters.
     pub fn is_confirmed(&self) -> bool {
-        let is_recorded = self.input.is_recorded && self.sees_peers && self.unseen().is_none();
-        self.input.checks.as_ref().map_or(is_recorded, |checks| {
-            checks.failed.is_empty() && checks.open.is_empty()
-        })
+        match &self.input.checks {
+            Some(checks) => checks.failed.is_empty() && checks.open.is_empty(),
+            None => self.input.is_recorded && self.sees_peers && self.unseen().is_none(),
+        }
     }
 
     /// Derives something for each server from the facts so far, and then stores it there.
-    fn update<T>(&mut self, derive: fn(&Facts, &Server) -> T, store: fn(&mut Server, T)) {
+    fn update<T>(&mut self, derive: fn(&Facts, &ServerFacts) -> T, store: fn(&mut ServerFacts, T)) {
         let derived: Vec<T> = self
             .servers
             .iter()
             .map(|server| derive(self, server))
             .collect();
-        self.servers
-            .iter_mut()
-            .zip(derived)
-            .for_each(|(server, value)| store(server, value));
+        for (server, value) in self.servers.iter_mut().zip(derived) {
+            store(server, value);
+        }
     }
 
     /// Returns the data without which metrics rule nothing out, if it is missing.
@@ -215,23 +229,20 @@ impl Facts {
     pub fn lacks(&self, data: Data) -> Option<&'static str> {
         let has =
             |read: fn(&Sample) -> Option<u64>| self.answers().any(|sample| read(sample).is_some());
-        let has_trips = has(|sample| {
-            sample
-                .peers
-                .iter()
-                .flatten()
-                .find_map(|peer| peer.round_trip_us)
-        });
+        let has_leader = !self.leaderships.is_empty();
+        let has_fsyncs = self.servers.iter().any(|server| server.disk.is_measured);
         let has_queues =
             has(|sample| sample.rejected) || !self.sees_clients() && has(|sample| sample.pending);
-        let has_fsyncs = self.servers.iter().any(|server| server.disk.is_measured);
+        let has_trips = has(|sample| {
+            let mut peers = sample.peers.iter().flatten();
+            peers.find_map(|peer| peer.round_trip_us)
+        });
+
         let (is_there, name) = match data {
-            Data::Metrics => (true, ""),
-            Data::Leader => (!self.leaderships.is_empty(), "a period with a leader"),
-            Data::Voters => (
-                self.sees_peers && !self.leaderships.is_empty(),
-                "the voters of a leader",
-            ),
+            Data::Logs => return self.input.logs.is_empty().then_some("logs"),
+            Data::Metrics => return self.unseen(),
+            Data::Leader => (has_leader, "a period with a leader"),
+            Data::Voters => (self.sees_peers && has_leader, "the voters of a leader"),
             Data::Fsyncs => (has_fsyncs, "the number and duration of fsyncs"),
             Data::Links => (
                 !self.sees_peers || has_trips,
@@ -240,7 +251,6 @@ impl Facts {
             Data::Queues => (has_queues, "pending and rejected requests"),
             Data::Clocks => (has(|sample| sample.timers_ms), "the servers' clocks"),
             Data::Timeouts => (has(|sample| sample.election_ms), "the servers' timeouts"),
-            Data::Logs => return self.input.logs.is_empty().then_some("logs"),
         };
         self.unseen().or((!is_there).then_some(name))
     }
@@ -266,11 +276,12 @@ impl Facts {
 
     /// Returns the answers of all servers.
     pub fn answers(&self) -> impl Iterator<Item = &Sample> {
-        self.servers.iter().flat_map(Server::answers)
+        self.servers.iter().flat_map(ServerFacts::answers)
     }
 
     /// Returns the recent lines of logs with a message of this cause or event.
-    pub fn lines(&self, topic: &'static str) -> impl Iterator<Item = &LogLine> {
+    pub fn lines(&self, topic: impl Into<Topic>) -> impl Iterator<Item = &LogLine> {
+        let topic: Topic = topic.into();
         let since_us = self.since_us(RECENT_US);
         self.input
             .lines
@@ -278,31 +289,39 @@ impl Facts {
             .filter(move |line| line.is(topic) && line.at_us() >= since_us)
     }
 
-    /// Returns the lines with the messages of a cause, if it has not ended. The last words of a server count at any age.
-    pub fn current<'a>(&'a self, cause: &'a str) -> impl Iterator<Item = &'a LogLine> {
-        let since_us = self.since_us(STATED_US);
-        let is_last = |line: &LogLine| {
-            let mut logs = self
-                .input
-                .logs
-                .iter()
-                .filter(|log| log.server == line.server);
-            logs.all(|log| log.last.at_us <= line.at_us() + RECENT_US)
-        };
-        let lines = self
-            .input
-            .lines
-            .iter()
-            .filter(move |line| line.rule.topic == cause && !line.is_over);
-        lines.filter(move |line| line.at_us() >= since_us || is_last(line))
+    /// Returns whether a recent line of any log has a message of this cause or event.
+    pub fn has_line(&self, topic: impl Into<Topic>) -> bool {
+        self.lines(topic).next().is_some()
     }
 
-    pub fn server(&self, name: &str) -> Option<&Server> {
+    /// Returns the logs of one server.
+    pub fn logs_of<'a>(&'a self, server: &'a str) -> impl Iterator<Item = &'a Log> {
+        self.input
+            .logs
+            .iter()
+            .filter(move |log| log.server == server)
+    }
+
+    /// Returns the lines with the messages of a cause, if it has not ended. The last words of a server count at any age.
+    pub fn current(&self, cause: CauseName) -> impl Iterator<Item = &LogLine> {
+        let since_us = self.since_us(STATED_US);
+        let is_at_end_of_log = |line: &LogLine| {
+            self.logs_of(&line.server)
+                .all(|log| log.last.at_us <= line.at_us() + RECENT_US)
+        };
+        self.input
+            .lines
+            .iter()
+            .filter(move |line| line.is(cause) && !line.is_over)
+            .filter(move |line| line.at_us() >= since_us || is_at_end_of_log(line))
+    }
+
+    pub fn server(&self, name: &str) -> Option<&ServerFacts> {
         self.servers.iter().find(|server| server.name == name)
     }
 
     /// Returns all servers except one.
-    pub fn others<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = &'a Server> {
+    pub fn others<'a>(&'a self, server: &'a ServerFacts) -> impl Iterator<Item = &'a ServerFacts> {
         self.servers
             .iter()
             .filter(move |other| other.name != server.name)
@@ -311,20 +330,20 @@ impl Facts {
     /// Returns what `read` selects of each server, together with that server.
     pub fn each<'a, T: 'a>(
         &'a self,
-        read: fn(&Server) -> &Vec<T>,
-    ) -> impl Iterator<Item = (&'a Server, &'a T)> {
+        read: fn(&ServerFacts) -> &Vec<T>,
+    ) -> impl Iterator<Item = (&'a ServerFacts, &'a T)> {
         self.servers
             .iter()
             .flat_map(move |server| read(server).iter().map(move |item| (server, item)))
     }
 
     /// Returns the leader at a moment.
-    pub fn leader_at(&self, at_us: u64) -> Option<&Server> {
+    pub fn leader_at(&self, at_us: u64) -> Option<&ServerFacts> {
         self.server(&roles::leader_at(&self.leaderships, at_us)?.server)
     }
 
     /// Returns the unplanned changes of leadership, each with the old leader.
-    pub fn losses(&self) -> impl Iterator<Item = (&Server, &Change)> {
+    pub fn losses(&self) -> impl Iterator<Item = (&ServerFacts, &Change)> {
         let losses = self
             .changes
             .iter()
@@ -333,7 +352,7 @@ impl Facts {
     }
 
     /// Returns the changes in which one server lost leadership.
-    pub fn losses_of(&self, server: &Server) -> impl Iterator<Item = &Change> {
+    pub fn losses_of(&self, server: &ServerFacts) -> impl Iterator<Item = &Change> {
         self.losses()
             .filter(|(leader, _)| leader.name == server.name)
             .map(|(_, change)| change)
@@ -348,30 +367,29 @@ impl Facts {
 
     /// Returns the names of the voters at a moment, according to the last leader until then.
     pub fn voters_at(&self, at_us: u64) -> Vec<&str> {
-        let leader = self
-            .leaderships
-            .iter()
-            .rfind(|leader| leader.span.from_us <= at_us);
-        let reported = leader.and_then(|leader| {
-            self.server(&leader.server)?
-                .last_answer(at_us)?
-                .voters
-                .as_ref()
-        });
-        if let Some(voters) = reported.filter(|voters| !voters.is_empty()) {
+        if let Some(voters) = self.reported_voters(at_us)
+            && !voters.is_empty()
+        {
             return voters.iter().map(String::as_str).collect();
         }
-        // If only one server was scraped, its peers are the others.
-        let last = self.answers().last().filter(|_| self.servers.len() == 1);
-        let peers = last
-            .into_iter()
-            .flat_map(|sample| sample.peers.iter().flatten())
-            .map(|peer| &*peer.server);
-        self.servers
+
+        // Otherwise every known server counts. If only one was scraped, its peers are the others.
+        let mut voters: Vec<&str> = self.servers.iter().map(|server| &*server.name).collect();
+        if self.servers.len() == 1
+            && let Some(last) = self.answers().last()
+        {
+            voters.extend(last.peers.iter().flatten().map(|peer| &*peer.server));
+        }
+        voters
+    }
+
+    fn reported_voters(&self, at_us: u64) -> Option<&[String]> {
+        let leadership = self
+            .leaderships
             .iter()
-            .map(|server| &*server.name)
-            .chain(peers)
-            .collect()
+            .rfind(|leadership| leadership.span.from_us <= at_us)?;
+        let answer = self.server(&leadership.server)?.last_answer(at_us)?;
+        answer.voters.as_deref()
     }
 
     /// Returns the number of servers that are a majority of the voters at the end of the observed time.
@@ -385,34 +403,35 @@ impl Facts {
     }
 
     /// Returns whether a silence means that a voter is down. A server that is joining, or was removed, need not answer.
-    pub fn is_down(&self, server: &Server, silence: Span) -> bool {
-        let is_voter = self
-            .voters_at(self.span.until_us)
-            .contains(&server.name.as_str());
+    pub fn is_down(&self, server: &ServerFacts, silence: Span) -> bool {
+        let end_us = self.span.until_us;
+        let is_voter = self.voters_at(end_us).contains(&server.name.as_str());
+
         // A server that never answered may only be out of the scraper's reach.
-        let peers = self
-            .leader_at(self.span.until_us)
-            .and_then(|leader| leader.answers().next_back()?.peers.as_ref());
-        let is_vouched = peers.is_some_and(|peers| {
-            !peers.is_empty() && peers.iter().all(|peer| peer.is_connected == Some(true))
-        });
-        is_voter
-            && !(is_vouched && server.answers().next().is_none())
-            && self.is_ongoing(silence)
-            && silence.us() > self.election_us
+        let leader_peers = self
+            .leader_at(end_us)
+            .and_then(|leader| leader.answers().next_back()?.peers.as_deref())
+            .unwrap_or_default();
+        let leader_reaches_all = !leader_peers.is_empty()
+            && leader_peers
+                .iter()
+                .all(|peer| peer.is_connected == Some(true));
+        let is_out_of_reach = leader_reaches_all && server.answers().next().is_none();
+
+        is_voter && !is_out_of_reach && self.is_ongoing(silence) && silence.us() > self.election_us
     }
 
     /// Formats a moment as the time since the first scrape. One that only a log shows gets its date, in UTC.
     pub fn time(&self, at_us: u64) -> String {
+        let is_only_logged =
+            !self.input.is_recorded && (!self.has_scrapes() || at_us < self.span.from_us);
         let date = i64::try_from(at_us)
             .ok()
             .and_then(|us| Timestamp::from_microsecond(us).ok());
-        match date.filter(|_| {
-            !self.input.is_recorded && (!self.has_scrapes() || at_us < self.span.from_us)
-        }) {
-            Some(_) if at_us == 0 => "an unknown time".into(),
-            Some(date) => date.strftime("%F %T").to_string(),
-            None => seconds(at_us.saturating_sub(self.span.from_us)),
+        match date {
+            _ if is_only_logged && at_us == 0 => "an unknown time".into(),
+            Some(date) if is_only_logged => date.strftime("%F %T").to_string(),
+            _ => seconds(at_us.saturating_sub(self.span.from_us)),
         }
     }
 

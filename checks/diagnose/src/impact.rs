@@ -1,7 +1,7 @@
 //! Impact of an incident, and observations without impact. A cause from metrics is named only if there is an impact.
 //!
-//! A problem that goes on counts as impact. Whether one that is over did harm, the clients' results show. Without them it
-//! counts if it was long.
+//! A problem that goes on counts as impact. For one that is over, the clients' results show whether it did harm.
+//! Without them, it counts if it was long.
 
 use raftlab_observe::Span;
 use raftlab_units::format::duration;
@@ -12,7 +12,8 @@ use crate::facts::server::SilenceEnd;
 use crate::facts::troubles::{RestartLoop, Trouble, restart_loops, troubles};
 use crate::facts::{Data, Facts, clocks, disk, listed, members, network, planned};
 use crate::input::logs::formats::Level;
-use crate::input::logs::log::Log;
+use crate::input::logs::log::LogLine;
+use crate::names::{CauseName, LogEvent};
 
 /// Minimum number of seconds with slow operations that counts as impact. A single one may be noise.
 const SLOW_SECONDS_MIN: usize = 2;
@@ -61,11 +62,10 @@ impl Impact {
 
     fn add(&mut self, is_impact: bool, text: String) {
         if is_impact {
-            &mut self.impact
+            self.impact.push(text);
         } else {
-            &mut self.notes
+            self.notes.push(text);
         }
-        .push(text);
     }
 
     fn leaders(&mut self, facts: &Facts) {
@@ -76,146 +76,130 @@ impl Impact {
                 Reason::Stopped => "was stopped",
                 Reason::Removed => "was removed",
             };
-            let (from, to) = (facts.leader(&change.from), facts.leader(&change.to));
+            let from = facts.leader(&change.from);
+            let to = facts.leader(&change.to);
             // The old leader may not know yet that it has a successor: then both times are the same.
-            let (lost, elected) = (
-                facts.time(change.gap.from_us),
-                facts.time(change.gap.until_us),
-            );
-            // Without scrapes, a server that follows itself may just have been started again.
-            let is_other = facts.has_scrapes() || change.from.server != change.to.server;
-            self.add(
-                change.reason == Reason::Lost
-                    && is_other
-                    && !planned::is_unwitnessed(facts, change),
-                format!("{from} {how} at {lost}; {to} was elected at {elected}"),
-            );
+            let lost = facts.time(change.gap.from_us);
+            let elected = facts.time(change.gap.until_us);
+            let text = format!("{from} {how} at {lost}; {to} was elected at {elected}");
+
+            // Without scrapes, a server that succeeds itself may just have been started again.
+            let may_be_restart = !facts.has_scrapes() && change.from.server == change.to.server;
+            let is_impact = change.reason == Reason::Lost
+                && !may_be_restart
+                && !planned::is_unwitnessed(facts, change);
+            self.add(is_impact, text);
         }
+
         if facts.leaderships.is_empty() && facts.leaderless == [facts.span] {
-            return self
-                .impact
+            self.impact
                 .push("no leader in all of the observed time".into());
+            return;
         }
-        // A past gap between two known leaders is part of the change of leadership.
-        let gaps = facts
-            .leaderless
-            .iter()
-            .filter(|gap| facts.is_ongoing(**gap) || facts.leaderships.is_empty());
-        let gaps = gaps.filter(|gap| gap.us() > facts.election_us);
-        self.impact
-            .extend(gaps.map(|gap| format!("no leader {}", facts.period(*gap))));
+        for &gap in &facts.leaderless {
+            // A past gap between two known leaders is part of the change of leadership.
+            let is_part_of_change = !facts.is_ongoing(gap) && !facts.leaderships.is_empty();
+            if !is_part_of_change && gap.us() > facts.election_us {
+                self.impact.push(format!("no leader {}", facts.period(gap)));
+            }
+        }
     }
 
     fn clients(&mut self, facts: &Facts) {
-        let (all, heartbeat) = (facts.input.load.len(), duration(facts.heartbeat_us));
-        let failed: u64 = facts.input.load.iter().map(|second| second.failed).sum();
-        let unknown: u64 = facts.input.load.iter().map(|second| second.unknown).sum();
-        let idle = facts
-            .input
-            .load
-            .iter()
-            .filter(|second| second.done == 0)
-            .count();
-        let slow = facts
-            .input
-            .load
+        let load = &facts.input.load;
+        let total = load.len();
+
+        let failed: u64 = load.iter().map(|second| second.failed).sum();
+        let unknown: u64 = load.iter().map(|second| second.unknown).sum();
+        if failed + unknown > 0 {
+            self.impact.push(format!(
+                "clients: {failed} operations failed, {unknown} have an unknown outcome"
+            ));
+        }
+
+        let idle = load.iter().filter(|second| second.done == 0).count();
+        if idle > 0 {
+            self.impact.push(format!(
+                "clients: no successful operation in {idle} of {total} seconds"
+            ));
+        }
+
+        let slow = load
             .iter()
             .filter(|second| second.done > 0 && second.p50_us >= facts.heartbeat_us)
             .count();
-        let lines = [
-            (
-                failed + unknown > 0,
-                format!("{failed} operations failed, {unknown} have an unknown outcome"),
-            ),
-            (
-                idle > 0,
-                format!("no successful operation in {idle} of {all} seconds"),
-            ),
-            (
-                slow >= SLOW_SECONDS_MIN,
-                format!("median latency above {heartbeat} in {slow} of {all} seconds"),
-            ),
-        ];
-        self.impact.extend(
-            lines
-                .iter()
-                .filter(|(is_so, _)| *is_so)
-                .map(|(_, line)| format!("clients: {line}")),
-        );
-        self.impact.extend(
-            facts
-                .backlog
-                .iter()
-                .map(|backlog| format!("a write took about {}", duration(backlog.wait_us))),
-        );
+        if slow >= SLOW_SECONDS_MIN {
+            let heartbeat = duration(facts.heartbeat_us);
+            self.impact.push(format!(
+                "clients: median latency above {heartbeat} in {slow} of {total} seconds"
+            ));
+        }
+
+        if let Some(backlog) = &facts.backlog {
+            let wait = duration(backlog.wait_us);
+            self.impact.push(format!("a write took about {wait}"));
+        }
     }
 
     fn servers(&mut self, facts: &Facts) {
-        let is_risk = |span: Span, least_us| {
+        let may_have_done_harm = |span: Span, least_us| {
             !facts.sees_clients() && !facts.is_ongoing(span) && span.us() >= least_us
         };
+
         for (server, silence) in facts.each(|server| &server.silences) {
             // A restart shows its impact in other ways, if it has any.
-            let is_pause = silence.end != SilenceEnd::Restarted
-                && is_risk(silence.span, facts.election_us * 3 / 2);
-            self.add(
-                facts.is_down(server, silence.span) || is_pause,
-                silent(facts, server, silence),
-            );
+            let is_long_pause = silence.end != SilenceEnd::Restarted
+                && may_have_done_harm(silence.span, facts.election_us * 3 / 2);
+            let is_impact = facts.is_down(server, silence.span) || is_long_pause;
+            self.add(is_impact, silent(facts, server, silence));
         }
-        let lost = network::lost_peers(facts).into_iter();
-        self.impact.extend(
-            lost.map(|(leader, peer, _)| format!("leader {leader} has no connection to {peer}")),
-        );
+
+        for network::LostPeer { leader, peer, .. } in network::lost_peers(facts) {
+            self.impact
+                .push(format!("leader {leader} has no connection to {peer}"));
+        }
+
         for (server, isolation) in facts.each(|server| &server.isolations) {
+            let span = isolation.span;
             let is_impact =
-                facts.is_ongoing(isolation.span) || is_risk(isolation.span, facts.election_us * 2);
-            self.add(
-                is_impact,
-                format!("{server} was isolated {}", facts.period(isolation.span)),
-            );
+                facts.is_ongoing(span) || may_have_done_harm(span, facts.election_us * 2);
+            let text = format!("{server} was isolated {}", facts.period(span));
+            self.add(is_impact, text);
         }
+
         for (server, lag) in facts.each(|server| &server.lags) {
-            let (behind, entries) = (duration(lag.behind_us), lag.entries);
-            self.add(
-                !facts.sees_clients(),
-                format!("{server} was up to {behind} and {entries} entries behind the leader"),
-            );
+            let behind = duration(lag.behind_us);
+            let entries = lag.entries;
+            let text =
+                format!("{server} was up to {behind} and {entries} entries behind the leader");
+            self.add(!facts.sees_clients(), text);
         }
     }
 
     fn disks(&mut self, facts: &Facts) {
         for (server, stall) in facts.each(|server| &server.disk.stalls) {
-            let period = facts.period(*stall);
-            self.add(
-                facts.is_ongoing(*stall),
-                format!("{server}: no fsync returned {period}"),
-            );
+            let text = format!("{server}: no fsync returned {}", facts.period(*stall));
+            self.add(facts.is_ongoing(*stall), text);
         }
+
         for server in &facts.servers {
-            let Some(took) = server.disk.slowest().map(|slow| duration(slow.fsync_us)) else {
-                continue;
-            };
-            self.add(
-                !facts.sees_clients(),
-                format!("{server}: fsync took up to {took}"),
-            );
+            if let Some(slow) = server.disk.slowest() {
+                let text = format!("{server}: fsync took up to {}", duration(slow.fsync_us));
+                self.add(!facts.sees_clients(), text);
+            }
         }
+
         // The disks of a majority may be slow at the same time, but too briefly to matter.
-        let brief = disk::slow_together(facts, |server| &server.disk.spikes);
-        let span = Span::around(
-            brief
-                .iter()
-                .flat_map(|(_, spike)| [spike.span.from_us, spike.span.until_us]),
-        );
-        if let Some(span) =
-            span.filter(|_| brief.iter().all(|(server, _)| server.disk.slow.is_empty()))
-        {
-            let servers = listed(brief.iter().map(|(server, _)| server));
-            self.notes.push(format!(
-                "the disks of {servers} were briefly slow {}",
-                facts.period(span)
-            ));
+        let spikes = disk::slow_together(facts, |server| &server.disk.spikes);
+        let were_brief = spikes.iter().all(|(server, _)| server.disk.slow.is_empty());
+        let moments = spikes
+            .iter()
+            .flat_map(|(_, spike)| [spike.span.from_us, spike.span.until_us]);
+        if were_brief && let Some(span) = Span::around(moments) {
+            let servers = listed(spikes.iter().map(|(server, _)| server));
+            let period = facts.period(span);
+            self.notes
+                .push(format!("the disks of {servers} were briefly slow {period}"));
         }
     }
 
@@ -248,7 +232,7 @@ impl Impact {
         self.impact.extend_from_slice(&checks.failed);
         for address in &checks.strangers {
             let is_missed = facts
-                .lines("member-removed")
+                .lines(CauseName::MemberRemoved)
                 .any(|line| !planned::is_removal(facts, line));
             self.add(
                 is_missed,
@@ -259,43 +243,35 @@ impl Impact {
 
     /// Adds fatal lines and lost peers from which a server did not recover, and contradicts a log that blames a fast disk.
     fn logs(&mut self, facts: &Facts) {
+        if !facts.is_confirmed() {
+            self.unrecovered(facts);
+        }
+        let mut accusations = facts.lines(LogEvent::BlamesDisk);
+        self.notes
+            .extend(accusations.find_map(|line| refute_slow_disk(facts, line)));
+    }
+
+    fn unrecovered(&mut self, facts: &Facts) {
         let has_metrics = facts.lacks(Data::Metrics).is_none();
-        for Log {
-            server,
-            fatal,
-            recovered,
-            ..
-        } in facts.input.logs.iter().filter(|_| !facts.is_confirmed())
-        {
-            let ended = fatal
-                .as_ref()
-                .map(|line| line.moment)
-                .filter(|moment| Some(*moment) > *recovered);
-            self.impact.extend(
-                ended.map(|at| format!("{server} had a fatal error at {}", facts.time(at.at_us))),
-            );
+        for log in &facts.input.logs {
+            let server = &log.server;
+            if let Some(fatal) = &log.fatal
+                && Some(fatal.moment) > log.recovered
+            {
+                let time = facts.time(fatal.moment.at_us);
+                self.impact
+                    .push(format!("{server} had a fatal error at {time}"));
+            }
+
             let misses = facts
-                .current("server-down")
+                .current(CauseName::ServerDown)
                 .filter(|line| line.server == *server)
                 .count();
-            let has_lost_peer = misses >= MISSES_MIN && !has_metrics;
-            self.impact.extend(
-                has_lost_peer.then(|| format!("{server} logs that a peer does not answer")),
-            );
+            if misses >= MISSES_MIN && !has_metrics {
+                self.impact
+                    .push(format!("{server} logs that a peer does not answer"));
+            }
         }
-        self.notes
-            .extend(facts.lines("blames-disk").find_map(|line| {
-                let worst_us = facts.server(&line.server)?.disk.worst_us();
-                let why = format!(
-                    "99 % of its fsyncs took less than {}. The process itself was late",
-                    duration(worst_us)
-                );
-                let text = format!(
-                    "{}: the log blames a slow disk. That is wrong: {why}",
-                    line.quote.place
-                );
-                (1..facts.heartbeat_us).contains(&worst_us).then_some(text)
-            }));
     }
 
     fn restart_loops(&mut self, facts: &Facts) {
@@ -310,59 +286,57 @@ impl Impact {
             let until = facts.time(span.until_us);
             let text = format!("a restart loop of {server}: {runs} runs from {from} to {until}");
             if is_ongoing {
-                &mut self.impact
+                self.impact.push(text);
             } else {
-                &mut self.earlier
+                self.earlier.push(text);
             }
-            .push(text);
         }
     }
 
     /// Adds errors, repeated warnings and slow requests, whether the table knows them or not.
     fn troubles(&mut self, facts: &Facts) {
-        let (present, past): (Vec<_>, Vec<_>) = troubles(facts)
+        let (mut present, past): (Vec<_>, Vec<_>) = troubles(facts)
             .into_iter()
-            .partition(|found| found.is_present);
-        self.notes.extend(
-            past.iter()
-                .take(TROUBLES_MAX)
-                .map(|found| describe(facts, found)),
-        );
+            .partition(|trouble| trouble.is_present);
+        for trouble in past.iter().take(TROUBLES_MAX) {
+            self.notes.push(describe(facts, trouble));
+        }
 
         // A fatal line at the end of a log has its own sentence.
-        let is_told = |found: &Trouble<'_>| {
-            let sentence = format!("{} had a fatal error", found.server);
-            found.errors.level == Level::Fatal
-                && self.impact.iter().any(|line| line.starts_with(&sentence))
-        };
-        let present: Vec<_> = present
-            .into_iter()
-            .filter(|found| !is_told(found))
-            .collect();
-        self.impact.extend(
-            present
-                .iter()
-                .take(TROUBLES_MAX)
-                .map(|found| describe(facts, found)),
-        );
+        present.retain(|trouble| {
+            let sentence = format!("{} had a fatal error", trouble.server);
+            trouble.errors.level != Level::Fatal
+                || !self.impact.iter().any(|line| line.starts_with(&sentence))
+        });
+
+        for trouble in present.iter().take(TROUBLES_MAX) {
+            self.impact.push(describe(facts, trouble));
+        }
         if present.len() > TROUBLES_MAX {
-            self.impact.push(format!(
-                "other kinds of errors and warnings: {}",
-                present.len() - TROUBLES_MAX
-            ));
+            let others = present.len() - TROUBLES_MAX;
+            self.impact
+                .push(format!("other kinds of errors and warnings: {others}"));
         }
     }
 }
 
-fn describe(
-    facts: &Facts,
-    Trouble {
-        server,
-        errors,
-        last_us,
-        ..
-    }: &Trouble<'_>,
-) -> String {
+/// Contradicts a line that blames the disk, if the server's fsyncs were measured and fast.
+fn refute_slow_disk(facts: &Facts, line: &LogLine) -> Option<String> {
+    let worst_us = facts.server(&line.server)?.disk.worst_us();
+    if worst_us == 0 || worst_us >= facts.heartbeat_us {
+        return None;
+    }
+
+    let worst = duration(worst_us);
+    let why = format!("99 % of its fsyncs took less than {worst}. The process itself was late");
+    let place = &line.quote.place;
+    Some(format!(
+        "{place}: the log blames a slow disk. That is wrong: {why}"
+    ))
+}
+
+fn describe(facts: &Facts, trouble: &Trouble<'_>) -> String {
+    let Trouble { server, errors, .. } = trouble;
     let what = match (errors.slowest_us, errors.level, errors.count) {
         (Some(took_us), ..) => format!("a request that took {}", duration(took_us)),
         (_, Level::Fatal, 1) => "a fatal error".to_string(),
@@ -370,9 +344,6 @@ fn describe(
         (_, Level::Warning, count) => format!("a warning {count} times"),
         (.., count) => format!("an error {count} times"),
     };
-    format!(
-        "{server} logged {what}, last at {} ({})",
-        facts.time(*last_us),
-        errors.first
-    )
+    let time = facts.time(trouble.last_us);
+    format!("{server} logged {what}, last at {time} ({})", errors.first)
 }

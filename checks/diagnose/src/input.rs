@@ -23,6 +23,7 @@ use self::logs::LogFile;
 use self::logs::log::{Log, LogLine};
 use self::logs::origin::Origin;
 use crate::cluster::Cluster;
+use crate::names::CauseName;
 use crate::secrets::hide;
 
 /// Name of a file that holds a [`Monitoring`] as JSON.
@@ -78,7 +79,7 @@ pub struct Input {
 /// Evidence for a cause in a server's present state: a metric, an alarm, the list of members.
 #[derive(Clone, Debug)]
 pub struct Finding {
-    pub cause: &'static str,
+    pub cause: CauseName,
     /// Empty if it is about the whole cluster.
     pub server: String,
     pub weight: i32,
@@ -125,44 +126,46 @@ impl Input {
     /// # Errors
     ///
     /// Returns an error if there is no sample, or if one is incomplete.
-    pub fn recorded(
-        Monitoring {
+    pub fn recorded(monitoring: Monitoring) -> Result<Input, Failure> {
+        let Monitoring {
             samples,
             events,
             load,
-        }: Monitoring,
-    ) -> Result<Input, Failure> {
+        } = monitoring;
         let is_incomplete =
-            |sample: &Sample| sample.reachable && sample.role.zip(sample.term).is_none();
+            |sample: &Sample| sample.reachable && (sample.role.is_none() || sample.term.is_none());
         if samples.is_empty() || samples.iter().any(is_incomplete) {
             return Err(Failure::data(
                 "no server was scraped, or a sample lacks its role or term",
             ));
         }
-        let change = |line: &EventLine| {
-            let (at_us, server, term) = (line.at_us, line.event.server.clone(), line.event.term);
+
+        let role_change = |line: &EventLine| {
             Some(RoleChange {
-                at_us,
-                server,
+                at_us: line.at_us,
+                server: line.event.server.clone(),
                 role: line.role()?,
-                term,
+                term: line.event.term,
                 is_transfer: line.is_transfer(),
             })
         };
-        let role_changes: Vec<RoleChange> = events.iter().filter_map(change).collect();
-        let read = vec![format!(
-            "{} samples, {} seconds of load",
-            samples.len(),
-            load.len()
-        )];
+        let description = format!("{} samples, {} seconds of load", samples.len(), load.len());
         Ok(Input {
             samples,
-            role_changes,
+            role_changes: events.iter().filter_map(role_change).collect(),
             load,
-            read,
+            read: vec![description],
             is_recorded: true,
             ..Input::default()
         })
+    }
+
+    /// Reads the recording in a directory, and the logs beside it.
+    fn read_recording(dir: &Path) -> Result<Input, Failure> {
+        let file = dir.join(MONITORING);
+        let damaged = |error| Failure::data(format!("{}: {error}", file.display()));
+        let monitoring = serde_json::from_slice(&fs::read(&file)?).map_err(damaged)?;
+        Ok(Input::recorded(monitoring)?.with_logs(dir))
     }
 
     /// Adds the logs of the scraped servers from a directory, as far as they are there: `n1.log` and so on.
@@ -194,40 +197,22 @@ impl Input {
         } else {
             sources.to_vec()
         };
-        let (mut files, mut addresses) = (Vec::new(), Vec::new());
-        for source in &sources {
-            let path = Path::new(source);
-            if path.join(MONITORING).is_file() && sources.len() == 1 {
-                let file = path.join(MONITORING);
-                let damaged = |error| Failure::data(format!("{}: {error}", file.display()));
-                let monitoring = serde_json::from_slice(&fs::read(&file)?).map_err(damaged)?;
-                return Ok(Input::recorded(monitoring)?.with_logs(path));
-            } else if path.is_dir() {
-                files.extend(files_in(path)?);
-            } else if path.exists() || source == "-" {
-                files.push(path.to_path_buf());
-            } else if source.contains("/api/") {
-                addresses.push(source.clone());
-            } else if source.contains(':') {
-                addresses.extend(
-                    source
-                        .split(',')
-                        .filter(|address| !address.is_empty())
-                        .map(str::to_string),
-                );
-            } else {
-                let problem = "not a directory, a file or a server: a server needs its port, as in 10.0.0.1:2379";
-                return Err(Failure::data(format!("{source}: {problem}")));
-            }
+        if let [source] = sources.as_slice()
+            && Path::new(source).join(MONITORING).is_file()
+        {
+            return Input::read_recording(Path::new(source));
         }
+        let Sources { files, addresses } = Sources::classify(&sources)?;
+
+        let credentials = &options.credentials;
         let mut input = Input {
             secrets: options.secrets(),
             site: options.site.clone(),
             variables: options.variables.keys().cloned().collect(),
-            has_secret_flag: options.credentials.token.is_some()
-                || options.credentials.user.is_some(),
+            has_secret_flag: credentials.token.is_some() || credentials.user.is_some(),
             ..Input::default()
         };
+
         if let Err(Failure { exit, message }) = input.watch(&addresses, options, progress) {
             let message = hide(&message, &input.secrets);
             if exit != exit::UNREACHABLE || files.is_empty() {
@@ -236,17 +221,20 @@ impl Input {
             // The logs may say why no server answers.
             input.checks.get_or_insert_default().open.push(message);
         }
+
         // Read files only after scraping the servers, because their logs may have grown meanwhile.
         input.add_files(&files)?;
         Ok(input)
     }
 
     fn add_files(&mut self, files: &[PathBuf]) -> Result<(), Failure> {
-        let (mut empty, mut unread) = (Vec::new(), Vec::new());
+        let mut empty = Vec::new();
+        let mut failures = Vec::new();
         for file in files {
             match self.add_file(file) {
-                Ok(has_text) => empty.extend((!has_text).then(|| file.display())),
-                Err(failure) => unread.push(failure),
+                Ok(true) => {}
+                Ok(false) => empty.push(file.display()),
+                Err(failure) => failures.push(failure),
             }
         }
         if self.servers().len() > SERVERS_MAX {
@@ -254,50 +242,93 @@ impl Input {
                 "more than {SERVERS_MAX} servers: pass those of one cluster"
             )));
         }
-        let has_data =
-            !(self.gauges.is_empty() && self.files.is_empty() && self.findings.is_empty());
-        let what = match empty.as_slice() {
+
+        // Empty and unreadable files are an error only if there is nothing else.
+        let emptiness = match empty.as_slice() {
             [] => "no page has an answer of a server".to_string(),
-            [one] => format!("{one}: empty"),
+            [file] => format!("{file}: empty"),
             [first, others @ ..] => format!("{first} and {} more: empty", others.len()),
         };
-        if !has_data && !unread.is_empty() {
-            return Err(unread.remove(0));
-        } else if !has_data {
+        if self.gauges.is_empty() && self.files.is_empty() && self.findings.is_empty() {
+            if !failures.is_empty() {
+                return Err(failures.remove(0));
+            }
             return Err(Failure::data(format!(
-                "{what}, so there is nothing to diagnose. That does not mean that a server is down: it may want TLS or a \
-                 token. Pass its address instead, or see the error with: {SAVE}"
+                "{emptiness}, so there is nothing to diagnose. That does not mean that a server is \
+                 down: it may want TLS or a token. Pass its address instead, or see the error \
+                 with: {SAVE}"
             )));
         }
-        self.missing.extend(
-            empty
-                .first()
-                .map(|_| format!("{what}, which says nothing about a server")),
-        );
-        self.read
-            .extend((self.pages > 0).then(|| format!("files with metrics: {}", self.pages)));
+
+        if !empty.is_empty() {
+            self.missing
+                .push(format!("{emptiness}, which says nothing about a server"));
+        }
         self.missing
-            .extend(unread.into_iter().map(|failure| failure.message));
+            .extend(failures.into_iter().map(|failure| failure.message));
+        if self.pages > 0 {
+            self.read
+                .push(format!("files with metrics: {}", self.pages));
+        }
         self.read.extend(self.files.iter().map(LogFile::summary));
         Ok(())
     }
 
+    /// Returns whether a running server has listed the members of its cluster.
+    pub(crate) fn has_member_list(&self) -> bool {
+        self.checks
+            .as_ref()
+            .is_some_and(|checks| checks.has_members)
+    }
+
     /// Returns the servers' names, in the order of their numbers.
     pub(crate) fn servers(&self) -> Vec<String> {
-        let logged = self
-            .role_changes
-            .iter()
-            .map(|change| &change.server)
-            .filter(|_| self.samples.is_empty());
-        let mut names: Vec<&String> = self
-            .samples
-            .iter()
-            .map(|sample| &sample.server)
-            .chain(logged)
-            .collect();
+        let mut names: Vec<&String> = if self.samples.is_empty() {
+            self.role_changes
+                .iter()
+                .map(|change| &change.server)
+                .collect()
+        } else {
+            self.samples.iter().map(|sample| &sample.server).collect()
+        };
         names.sort_by_key(|name| (name.len(), *name));
         names.dedup();
         names.into_iter().cloned().collect()
+    }
+}
+
+/// The sources that the user named, by kind.
+struct Sources {
+    files: Vec<PathBuf>,
+    /// Addresses of running servers, and of Prometheus.
+    addresses: Vec<String>,
+}
+
+impl Sources {
+    fn classify(sources: &[String]) -> Result<Sources, Failure> {
+        let mut files = Vec::new();
+        let mut addresses = Vec::new();
+        for source in sources {
+            let path = Path::new(source);
+            if path.is_dir() {
+                files.extend(files_in(path)?);
+            } else if path.exists() || source == "-" {
+                files.push(path.to_path_buf());
+            } else if source.contains("/api/") {
+                // A query for Prometheus may contain commas, so it is not split.
+                addresses.push(source.clone());
+            } else if source.contains(':') {
+                let list = source.split(',').filter(|address| !address.is_empty());
+                addresses.extend(list.map(str::to_string));
+            } else {
+                return Err(Failure::data(format!(
+                    "{source}: not a directory, a file or a server: a server needs its port, as \
+                     in 10.0.0.1:2379"
+                )));
+            }
+        }
+
+        Ok(Sources { files, addresses })
     }
 }
 

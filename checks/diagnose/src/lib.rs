@@ -16,7 +16,7 @@
 //!
 //! | module | subject |
 //! |---|---|
-//! | `table` | `causes.toml`: every cause with its messages, its consequences and its repair |
+//! | `table`, `names` | `causes.toml`: every cause with its messages, its consequences and its repair; their names as enums |
 //! | `systems` | `systems.toml`: the formats of logs, and each system's API |
 //! | `input` | logs in any wrapping, saved metrics, Prometheus; running servers and their own checks |
 //! | `facts` | what happened: silent and isolated servers, slow disks, changes of leadership, planned work, unknown errors |
@@ -32,9 +32,8 @@
 //! A diagnosis uses only what a production system has. It never reads injected faults, the servers' counts of faults, or
 //! the name of a scenario. It changes nothing: it prints a repair, and never runs one.
 //!
-//! No rule asks which system it looks at: a system is a row of [`raftlab_observe::Profile`], and a section of `systems.toml`.
-//! Rules ask which data there is.
-//! Without results of clients, for example, a slow disk counts as impact even if it has recovered.
+//! The analysis never asks which system it looks at: a system is a row of [`raftlab_observe::Profile`], and a section of `systems.toml`.
+//! It only asks which data there is. Without results of clients, for example, a slow disk counts as impact even if it has recovered.
 
 mod causes;
 mod cluster;
@@ -43,6 +42,7 @@ pub mod evidence;
 mod facts;
 mod impact;
 mod input;
+mod names;
 mod repair;
 mod secrets;
 mod setup;
@@ -56,7 +56,8 @@ pub use self::cluster::{Digest, Member, MemberState};
 pub use self::diagnosis::{Diagnosis, Health};
 pub use self::input::live::credentials::{Credentials, Options, Site};
 pub use self::input::{Input, MONITORING};
-pub use self::repair::{Plan, Safety, Step, StepKind};
+pub use self::names::CauseName;
+pub use self::repair::{Plan, PlanStep, Safety, StepKind};
 pub use self::summary::Page;
 pub use self::symptoms::Symptom;
 pub use self::table::{Cause, causes};
@@ -66,14 +67,12 @@ pub const SYSTEMS_WITH_ALERTS: [&str; 4] = ["etcd", "consul", "nomad", "vault"];
 
 /// Returns alerts for the causes that a diagnosis names, as a file of rules for Prometheus.
 pub fn alerts(system: &str) -> String {
-    let own = match system {
+    let mut alerts = match system {
         "etcd" => include_str!("alerts.yml").to_string(),
         _ => include_str!("alerts-hashicorp.yml").replace("consul_", &format!("{system}_")),
     };
-    let seal = if system == "vault" {
-        include_str!("alerts-vault.yml")
-    } else {
-        ""
-    };
-    own + seal + include_str!("alerts-machine.yml")
+    if system == "vault" {
+        alerts += include_str!("alerts-vault.yml");
+    }
+    alerts + include_str!("alerts-machine.yml")
 }

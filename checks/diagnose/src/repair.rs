@@ -1,6 +1,6 @@
 //! Turns the steps of a cause into a plan for this cluster: whether it is safe now, and commands that can be pasted.
 //!
-//! Three rules keep a repair from making things worse:
+//! Three principles keep a repair from making things worse:
 //!
 //! - A repair that is not safe now is left out, and the reason takes its place.
 //! - One that destroys something has commands only if the running cluster shows that it is safe.
@@ -61,7 +61,7 @@ enum Condition {
 
 /// A step for an operator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Step {
+pub struct PlanStep {
     /// Purpose of the step.
     pub kind: StepKind,
     /// Instruction, in sentences.
@@ -97,7 +97,7 @@ pub struct Plan {
     /// Whether the repair is safe now. `None` if it risks nothing.
     pub safety: Option<Safety>,
     /// Steps for an operator, in order.
-    pub next: Vec<Step>,
+    pub next: Vec<PlanStep>,
     /// What the commands need besides, and the flags with which more steps would have one.
     pub hints: Vec<String>,
     /// True if a step moves data whose path is not known.
@@ -114,8 +114,22 @@ struct Situation<'a> {
 
 impl Cause {
     /// Returns the steps for an operator of this system, as far as they can be told without a look at the cluster.
-    pub fn steps(&self, system: System) -> Vec<Step> {
+    pub fn steps(&self, system: System) -> Vec<PlanStep> {
         Plan::of(self, &[], system, &Input::default()).next
+    }
+}
+
+impl PlanStep {
+    /// Creates a step that has no command, and loses nothing.
+    fn in_words(kind: StepKind, text: String) -> PlanStep {
+        PlanStep {
+            kind,
+            text,
+            command: None,
+            command_name: None,
+            on: None,
+            loses: None,
+        }
     }
 }
 
@@ -131,56 +145,44 @@ impl Plan {
             system,
             affected,
         };
-        let safety = cause.risk.map(|risk| situation.safety(risk));
         let mut plan = Plan {
-            safety,
+            safety: cause.risk.map(|risk| situation.safety(risk)),
             ..Plan::default()
         };
 
-        // Servers lose their data one at a time, each after a diagnosis of its own.
-        let limit = if cause.risk.is_some_and(Risk::destroys) {
-            1
-        } else {
-            usize::MAX
-        };
+        let destroys = cause.risk.is_some_and(Risk::destroys);
         let unnamed = [values::resolve("the affected server", input)];
         let targets = if servers.is_empty() {
             &unnamed
+        } else if destroys {
+            // Servers lose their data one at a time, each after a diagnosis of its own.
+            &situation.affected[..1]
         } else {
-            &situation.affected[..limit.min(servers.len())]
+            &situation.affected[..]
         };
 
-        plan.add(&cause.check, StepKind::Check, &situation, targets);
-        if !matches!(plan.safety, Some(Safety::Unsafe(_))) {
-            if cause.risk.is_some_and(Risk::destroys) {
-                plan.add(
-                    &TABLE.procedures["snapshot"],
-                    StepKind::Backup,
-                    &situation,
-                    targets,
-                );
+        let is_unsafe = matches!(plan.safety, Some(Safety::Unsafe(_)));
+        let mut add = |templates: &[Template], kind| plan.add(templates, kind, &situation, targets);
+        add(&cause.check, StepKind::Check);
+        if !is_unsafe {
+            if destroys {
+                add(&TABLE.procedures["snapshot"], StepKind::Backup);
             }
-            plan.add(&cause.repair, StepKind::Repair, &situation, targets);
+            add(&cause.repair, StepKind::Repair);
         }
-        plan.add(
-            &cause.last_resort,
-            StepKind::LastResort,
-            &situation,
-            targets,
-        );
+        add(&cause.last_resort, StepKind::LastResort);
 
         let uses_tool = plan
             .next
             .iter()
             .any(|step| step.command.is_some() && step.on.is_none());
-        if let Some(variable) = situation.missing_secret().filter(|_| uses_tool) {
-            plan.hints.insert(
-                0,
-                format!("Export {variable} first: the commands do not repeat your secret."),
-            );
+        if uses_tool && let Some(variable) = situation.missing_secret() {
+            let hint = format!("Export {variable} first: the commands do not repeat your secret.");
+            plan.hints.insert(0, hint);
         }
-        if matches!(plan.safety, Some(Safety::Unknown(_))) && cause.risk.is_some_and(Risk::destroys)
-        {
+
+        // A repair that destroys something has commands only if it is known to be safe.
+        if destroys && matches!(plan.safety, Some(Safety::Unknown(_))) {
             plan.hints.clear();
             plan.withhold_commands(&[StepKind::Backup, StepKind::Repair]);
         }
@@ -194,30 +196,19 @@ impl Plan {
 
     /// Ends a repair with another diagnosis. `remaining` has the faults that it leaves.
     pub(crate) fn end_with_diagnosis(&mut self, remaining: &[String]) {
-        let Some(last) = self
-            .next
-            .iter()
-            .rposition(|step| step.kind == StepKind::Repair)
-        else {
+        let is_repair = |step: &PlanStep| step.kind == StepKind::Repair;
+        let Some(last_repair) = self.next.iter().rposition(is_repair) else {
             return;
         };
+
         let text = if remaining.is_empty() {
             "Diagnose again, to confirm that nothing is left.".to_string()
         } else {
-            format!(
-                "Diagnose again for the next repair: this one leaves {}.",
-                remaining.join(" and ")
-            )
+            let faults = remaining.join(" and ");
+            format!("Diagnose again for the next repair: this one leaves {faults}.")
         };
-        let step = Step {
-            kind: StepKind::Check,
-            text,
-            command: None,
-            command_name: None,
-            on: None,
-            loses: None,
-        };
-        self.next.insert(last + 1, step);
+        self.next
+            .insert(last_repair + 1, PlanStep::in_words(StepKind::Check, text));
     }
 
     /// Returns the sentences that come before the steps.
@@ -258,59 +249,54 @@ impl Plan {
         situation: &Situation<'_>,
         target: &Member,
     ) {
-        // A step about a setting that this system lacks is left out.
-        let text = fill_in(
-            &template.say.replace("{server}", "\0"),
-            &api(situation.system).words,
-        );
+        // A step about a setting that this system lacks is left out. The server's name goes in only after that check,
+        // because it may contain a brace itself.
+        let text = template.say.replace("{server}", "\0");
+        let text = fill_in(&text, &api(situation.system).words);
         if text.contains('{') {
             return;
         }
+        let mut step = PlanStep::in_words(kind, text.replace('\0', &target.name));
+        step.loses.clone_from(&template.loses);
 
-        let text = text.replace('\0', &target.name);
-        let loses = template.loses.clone();
-        let mut step = Step {
-            kind,
-            text,
-            command: None,
-            command_name: None,
-            on: None,
-            loses,
-        };
-        if let Some(name) = &template.run {
-            let found = situation.command(name, target);
-            let filled = found
-                .as_ref()
-                .map(|(_, command)| values::fill(command, &situation.values(target)));
-            match filled {
-                Some(Ok(command)) => {
+        if let Some(name) = &template.run
+            && let Some((full_name, command)) = situation.command(name, target)
+        {
+            match values::fill(command, &situation.values(target)) {
+                Ok(command) => {
                     step.command = Some(command);
-                    step.command_name = found.map(|(full_name, _)| full_name);
+                    step.command_name = Some(full_name);
                     step.on = template.there.then(|| values::machine(target));
                 }
-                Some(Err("unit")) => self.hint("For commands that use systemd, add --unit NAME."),
-                Some(Err("wal-path")) => {
-                    self.lacks_path = true;
-                    self.hint(&format!(
-                        "The repair has no commands without the absolute path of the write-ahead log of {}. Diagnose on \
-                         its machine, or with its log and --data-dir DIR.",
-                        target.name
-                    ));
-                }
-                Some(Err("data-dir")) if target.setup.supervisor != Supervisor::K3s => {
-                    self.lacks_path |= step.loses.is_some();
-                    self.hint(&format!(
-                        "For commands on the data of {}, add --data-dir DIR.",
-                        target.name
-                    ));
-                }
-                _ => {}
+                Err(placeholder) => self.note_unknown(placeholder, &step, target),
             }
         }
 
         // A last resort is about the whole cluster, however many servers are affected.
         if kind != StepKind::LastResort || !self.next.contains(&step) {
             self.next.push(step);
+        }
+    }
+
+    /// Notes that a step has no command because a value is not known, and says how the user can supply it.
+    fn note_unknown(&mut self, placeholder: &str, step: &PlanStep, target: &Member) {
+        let name = &target.name;
+        match placeholder {
+            "unit" => self.hint("For commands that use systemd, add --unit NAME."),
+            "wal-path" => {
+                self.lacks_path = true;
+                self.hint(&format!(
+                    "The repair has no commands without the absolute path of the write-ahead log \
+                     of {name}. Diagnose on its machine, or with its log and --data-dir DIR."
+                ));
+            }
+            "data-dir" if target.setup.supervisor != Supervisor::K3s => {
+                self.lacks_path |= step.loses.is_some();
+                self.hint(&format!(
+                    "For commands on the data of {name}, add --data-dir DIR."
+                ));
+            }
+            _ => {}
         }
     }
 
@@ -337,36 +323,40 @@ impl Plan {
 impl Situation<'_> {
     /// Returns whether a step applies to this system and this server.
     fn needs(&self, template: &Template, target: &Member) -> bool {
+        let fits_system = template
+            .only
+            .as_ref()
+            .is_none_or(|systems| systems.contains(&self.system));
+        fits_system
+            && template
+                .when
+                .iter()
+                .all(|condition| self.holds(*condition, target))
+    }
+
+    fn holds(&self, condition: Condition, target: &Member) -> bool {
         let cluster = &self.input.cluster;
-        let holds = |condition: &Condition| match condition {
+        match condition {
             Condition::Leads => !cluster.is_listed || self.affected.iter().any(Member::leads),
             Condition::Listed => !cluster.is_listed || target.id.is_some(),
             // A server that tells nothing is probably set up like the others.
             Condition::WalDir => {
-                let others_have_one = cluster
-                    .members
-                    .iter()
-                    .any(|member| member.setup.wal_dir.is_some());
-                target.setup.wal_dir.is_some()
-                    || target.setup.arguments.is_empty() && others_have_one
+                let has_wal_dir = |member: &Member| member.setup.wal_dir.is_some();
+                let tells_nothing = target.setup.arguments.is_empty();
+                has_wal_dir(target) || tells_nothing && cluster.members.iter().any(has_wal_dir)
             }
             Condition::Uncompared => target.id.is_some() && target.digest.is_none(),
             Condition::K3s => target.setup.supervisor == Supervisor::K3s,
             Condition::NotK3s => target.setup.supervisor != Supervisor::K3s,
             Condition::LastOdd => {
-                let is_good =
+                let will_be_good =
                     |member: &Member| member.has_good_data == Some(true) || member.id == target.id;
-                cluster.has_corrupt_alarm && cluster.listed().all(is_good)
+                cluster.has_corrupt_alarm && cluster.listed().all(will_be_good)
             }
             Condition::History => {
                 cluster.revision.is_none() || cluster.compact_revision < cluster.revision
             }
-        };
-        template
-            .only
-            .as_ref()
-            .is_none_or(|only| only.contains(&self.system))
-            && template.when.iter().all(holds)
+        }
     }
 
     /// Returns the full name and the text of a command for this server, if the table has one.
@@ -387,11 +377,11 @@ impl Situation<'_> {
             .then_some(supervisor)
             .into_iter()
             .chain([system, "any"]);
-        groups.into_iter().find_map(|group| {
-            Some((
-                format!("{group}.{name}"),
-                COMMANDS[group].get(name)?.as_str(),
-            ))
-        })
+        for group in groups {
+            if let Some(command) = COMMANDS[group].get(name) {
+                return Some((format!("{group}.{name}"), command));
+            }
+        }
+        None
     }
 }

@@ -61,20 +61,16 @@ pub fn is_secret_name(name: &str) -> bool {
 
 /// Returns the text with `***` in place of everything that looks like a secret, and of the `known` ones.
 pub fn hide(text: &str, known: &[String]) -> String {
-    let text = known
-        .iter()
-        .fold(text.to_string(), |text, secret| text.replace(secret, "***"));
+    let mut text = text.to_string();
+    for secret in known {
+        text = text.replace(secret, "***");
+    }
+
     let masked = |found: &Captures<'_>| {
-        let before = found
-            .iter()
-            .skip(1)
-            .flatten()
-            .next()
-            .map_or("", |group| group.as_str());
-        format!(
-            "{before}***{}",
-            found.name("at").map_or("", |group| group.as_str())
-        )
+        let label = found.iter().skip(1).flatten().next();
+        let before = label.map_or("", |group| group.as_str());
+        let after = found.name("at").map_or("", |group| group.as_str());
+        format!("{before}***{after}")
     };
     SECRET.replace_all(&text, masked).into_owned()
 }
@@ -84,13 +80,13 @@ pub fn shorten(text: &str, bytes: usize) -> String {
     if text.len() <= bytes {
         return text.to_string();
     }
-    let spaces = || text.match_indices(' ').map(|(at, _)| at);
+    let spaces = || text.match_indices(' ').map(|(index, _)| index);
     let head = spaces()
-        .take_while(|at| *at <= bytes * 3 / 5)
+        .take_while(|index| *index <= bytes * 3 / 5)
         .last()
         .unwrap_or(0);
     let tail = spaces()
-        .find(|at| text.len() - at <= bytes * 2 / 5)
+        .find(|index| text.len() - index <= bytes * 2 / 5)
         .unwrap_or(text.len());
     format!("{} …{}", &text[..head], &text[tail..])
 }

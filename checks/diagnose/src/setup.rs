@@ -68,23 +68,25 @@ impl Setup {
         setup
     }
 
-    /// Returns the last value of a flag, in any of Go's spellings. That of a switch is empty.
+    /// Returns the last value of a flag, in any of Go's spellings. The value of a switch is empty.
     pub fn flag(&self, name: &str) -> Option<String> {
         let mut value = None;
-        for (index, argument) in self
-            .arguments
-            .iter()
-            .enumerate()
-            .filter(|(_, it)| it.starts_with('-'))
-        {
-            let next = self
-                .arguments
-                .get(index + 1)
-                .filter(|next| !next.starts_with('-'));
-            match argument.trim_start_matches('-').strip_prefix(name) {
-                Some("") => value = Some(next.cloned().unwrap_or_default()),
-                Some(rest) => value = rest.strip_prefix('=').map(str::to_string).or(value),
-                None => {}
+        for (index, argument) in self.arguments.iter().enumerate() {
+            if !argument.starts_with('-') {
+                continue;
+            }
+            let Some(rest) = argument.trim_start_matches('-').strip_prefix(name) else {
+                continue;
+            };
+
+            if let Some(attached) = rest.strip_prefix('=') {
+                value = Some(attached.to_string());
+            } else if rest.is_empty() {
+                let next = self
+                    .arguments
+                    .get(index + 1)
+                    .filter(|next| !next.starts_with('-'));
+                value = Some(next.cloned().unwrap_or_default());
             }
         }
         value
@@ -157,13 +159,16 @@ impl Setup {
 
     /// Sets the absolute path of the data directory. Beside a relative one, it shows the working directory, too.
     pub fn set_data_dir(&mut self, absolute: &str) {
-        let relative = self.data_dir.as_deref().filter(|dir| !dir.starts_with('/'));
-        let suffix =
-            relative.map(|dir| format!("/{}", dir.trim_start_matches("./").trim_end_matches('/')));
-        if let Some(base) =
-            suffix.and_then(|suffix| absolute.trim_end_matches('/').strip_suffix(&suffix))
+        if let Some(relative) = &self.data_dir
+            && !relative.starts_with('/')
         {
-            self.resolve_paths(Path::new(&format!("{base}/")));
+            let suffix = format!(
+                "/{}",
+                relative.trim_start_matches("./").trim_end_matches('/')
+            );
+            if let Some(working_dir) = absolute.trim_end_matches('/').strip_suffix(&suffix) {
+                self.resolve_paths(Path::new(&format!("{working_dir}/")));
+            }
         }
         self.data_dir = Some(absolute.to_string());
     }
@@ -185,14 +190,14 @@ impl Setup {
         let our_mounts = fs::read_link("/proc/self/ns/mnt").ok()?;
         fs::read_dir("/proc").ok()?.flatten().find_map(|process| {
             let path = process.path();
-            fs::read_to_string(path.join("cmdline"))
-                .ok()
-                .filter(|found| *found == command_line)?;
+            if fs::read_to_string(path.join("cmdline")).ok()? != command_line {
+                return None;
+            }
 
             // The paths in a container are not those of the machine.
-            fs::read_link(path.join("ns/mnt"))
-                .ok()
-                .filter(|mounts| *mounts == our_mounts)?;
+            if fs::read_link(path.join("ns/mnt")).ok()? != our_mounts {
+                return None;
+            }
             fs::read_link(path.join("cwd")).ok()
         })
     }
@@ -240,7 +245,9 @@ impl Supervisor {
     pub fn of_local_process(program: &str) -> Option<Supervisor> {
         fs::read_dir("/proc").ok()?.flatten().find_map(|process| {
             let read = |file: &str| fs::read_to_string(process.path().join(file)).ok();
-            read("comm").filter(|name| name.trim() == program)?;
+            if read("comm")?.trim() != program {
+                return None;
+            }
             let groups = read("cgroup")?;
 
             // A server that was started by hand is in the unit of the terminal, which must not be stopped.

@@ -78,7 +78,8 @@ impl Budget {
             .unwrap_or_default()
     }
 
-    /// Returns the first few items, each after a label, and says how many more there are.
+    /// Returns the first `count_max` items, each after a label and in at most `rows_max` rows. The last one says how many
+    /// more there are.
     fn take_list(
         &mut self,
         label: &str,
@@ -86,19 +87,15 @@ impl Budget {
         count_max: usize,
         rows_max: usize,
     ) -> String {
+        let left_out = items.len().saturating_sub(count_max);
         let mut text = String::new();
         for (index, item) in items.iter().enumerate().take(count_max) {
-            let more = if index + 1 == count_max {
-                items.len() - count_max
+            let line = if index + 1 == count_max && left_out > 0 {
+                format!("{label}  {item} ({left_out} more with -v)")
             } else {
-                0
+                format!("{label}  {item}")
             };
-            let more = if more > 0 {
-                format!(" ({more} more with -v)")
-            } else {
-                String::new()
-            };
-            text += &self.take_shortened(&format!("{label}  {item}{more}"), rows_max);
+            text += &self.take_shortened(&line, rows_max);
         }
         text
     }
@@ -113,18 +110,16 @@ impl Diagnosis {
     /// Formats the verdict, the members and the first action, in at most 20 rows of a terminal.
     pub fn summary(&self, page: Page) -> String {
         let first = self.named().next();
-        let is_open = first.is_none() && self.health != Health::Healthy;
 
         // The last row points to the rest.
         let mut budget = Budget {
             page,
             rows: ROWS_MAX - 1,
         };
-        let verdict =
-            budget.take_shortened(&format!("DIAGNOSIS {}", hide(&self.conclude(&[]), &[])), 3);
-        let members = budget
-            .take(&member_table(&self.members, MEMBERS_MAX).join("\n"))
-            .unwrap_or_default();
+        let conclusion = hide(&self.conclude(&[]), &[]);
+        let verdict = budget.take_shortened(&format!("DIAGNOSIS {conclusion}"), 3);
+        let table = member_table(&self.members, MEMBERS_MAX).join("\n");
+        let members = budget.take(&table).unwrap_or_default();
 
         // Each warning has rows of its own: shortened together, one would get the date of another.
         let warnings = if self.has_fault() {
@@ -133,77 +128,68 @@ impl Diagnosis {
             budget.take_list("warning", &self.warnings, WARNINGS_MAX, 3)
         };
 
-        // A limit changes what the verdict means, so it comes before the advice unless there is a cause to act on.
-        let mut limits = budget.take_list(
-            "not confirmed",
-            &self.unconfirmed,
-            if first.is_some() { 0 } else { 2 },
-            3,
-        );
-        let (action, steps_shown) = first
-            .map(|cause| first_action(&cause.plan, &mut budget))
-            .unwrap_or_default();
-        let title =
-            first.map(|cause| budget.take_shortened(&format!("  {}", cause.cause.title), 2));
-        let evidence = budget.take_list("  for", &self.main_evidence(), 1, 2);
-        limits += &budget.take_list(
-            "not confirmed",
-            &self.unconfirmed,
-            first.is_some().into(),
-            2,
-        );
-
-        let mut clues = String::new();
-        if is_open {
-            let errors: Vec<String> = self
-                .errors
-                .iter()
-                .map(|(count, line)| format!("{count} × {line}"))
-                .collect();
-            clues += &budget.take_list(
-                "collect next",
-                &self.missing[..self.missing.len().min(1)],
-                1,
-                2,
-            );
-            clues.insert_str(
-                0,
-                &budget.take_list(
-                    "errors",
-                    &errors,
-                    if self.health == Health::NoFault { 0 } else { 2 },
-                    2,
-                ),
-            );
-            clues.insert_str(
-                0,
-                &budget.take_list("last fatal line", self.last_fatal.as_slice(), 1, 2),
-            );
+        // A limit changes what the verdict means, so it gets its rows first unless there is a cause to act on.
+        let mut action = Action::default();
+        let mut title = String::new();
+        let mut limits = String::new();
+        if let Some(first) = first {
+            action = first_action(&first.plan, &mut budget);
+            title = budget.take_shortened(&format!("  {}", first.cause.title), 2);
+        } else {
+            limits = budget.take_list("not confirmed", &self.unconfirmed, 2, 3);
         }
+        let evidence = budget.take_list("  for", &self.main_evidence(), 1, 2);
+        if first.is_some() {
+            limits = budget.take_list("not confirmed", &self.unconfirmed, 1, 2);
+        }
+
+        let is_open = first.is_none() && self.health != Health::Healthy;
+        let clues = if is_open {
+            self.clues(&mut budget)
+        } else {
+            String::new()
+        };
         let findings = if self.has_fault() {
             budget.take_list("impact", &self.impact, 1, 2)
         } else {
             budget.take_list("confirmed", &self.confirmed, 3, 2)
         };
 
-        let rest = match first.map_or(0, |cause| cause.plan.next.len() - steps_shown) {
+        let rest = match first.map_or(0, |cause| cause.plan.next.len() - action.steps) {
             0 => "Add -v for all the evidence.\n".to_string(),
             1 => "Add -v for one more step, and all the evidence.\n".to_string(),
             steps => format!("Add -v for {steps} more steps, and all the evidence.\n"),
         };
         [
             verdict,
-            title.unwrap_or_default(),
+            title,
             evidence,
             members,
             findings,
             warnings,
             limits,
             clues,
-            action,
+            action.text,
             rest,
         ]
         .concat()
+    }
+
+    /// Formats what may lead a person to the cause if none is named: lines of the logs, and the data to collect next.
+    fn clues(&self, budget: &mut Budget) -> String {
+        let most_helpful = &self.missing[..self.missing.len().min(1)];
+        let collect_next = budget.take_list("collect next", most_helpful, 1, 2);
+
+        let lines: Vec<String> = self
+            .errors
+            .iter()
+            .map(|(count, line)| format!("{count} × {line}"))
+            .collect();
+        let count_max = if self.health == Health::NoFault { 0 } else { 2 };
+        let errors = budget.take_list("errors", &lines, count_max, 2);
+
+        let fatal = budget.take_list("last fatal line", self.last_fatal.as_slice(), 1, 2);
+        [fatal, errors, collect_next].concat()
     }
 
     /// Returns the evidence for the first cause, if it is at least possible. The strongest comes first.
@@ -227,58 +213,60 @@ impl Diagnosis {
     }
 }
 
-/// Formats whether the repair is safe, and its steps up to the first command. Returns the number of these steps, too.
-fn first_action(plan: &Plan, budget: &mut Budget) -> (String, usize) {
-    let heading = if plan.next.is_empty() {
-        None
-    } else {
-        budget.take("next")
+/// The start of a plan, as the short report prints it.
+#[derive(Default)]
+struct Action {
+    text: String,
+    /// Number of the plan's steps in the text.
+    steps: usize,
+}
+
+/// Formats whether the repair is safe, and its steps up to the first command.
+fn first_action(plan: &Plan, budget: &mut Budget) -> Action {
+    if plan.next.is_empty() {
+        return Action::default();
+    }
+    let Some(mut text) = budget.take("next") else {
+        return Action::default();
     };
-    let Some(mut text) = heading else {
-        return Default::default();
-    };
-    text.extend(
-        plan.safety
-            .iter()
-            .map(|safety| budget.take_shortened(&format!("  {safety}"), 3)),
-    );
+    if let Some(safety) = &plan.safety {
+        text += &budget.take_shortened(&format!("  {safety}"), 3);
+    }
 
     // No step is skipped: a later one may rely on it.
-    let mut steps = String::new();
-    let mut count = 0;
-    for step in plan
+    let mut shown = Vec::new();
+    let steps = plan
         .next
         .iter()
-        .filter(|step| step.kind != StepKind::LastResort)
-        .take(2)
-    {
+        .filter(|step| step.kind != StepKind::LastResort);
+    for step in steps.take(2) {
         let Some(lines) = budget.take(&format!("  {}", step.lines(step.kind))) else {
             break;
         };
-        steps += &lines;
-        count += 1;
+        shown.push(lines);
         if step.command.is_some() {
             break;
         }
     }
 
-    text.extend(
-        plan.hints
-            .iter()
-            .filter_map(|hint| budget.take(&format!("  {hint}"))),
-    );
-    (text + &steps, count)
+    // The hints are printed before the steps, but get only the rows that those leave.
+    for hint in &plan.hints {
+        text += &budget.take(&format!("  {hint}")).unwrap_or_default();
+    }
+    Action {
+        text: text + &shown.concat(),
+        steps: shown.len(),
+    }
 }
 
 /// Formats the members as the rows of a table, without the columns that are empty.
 pub fn member_table(members: &[Member], count_max: usize) -> Vec<String> {
+    // If not all fit, prefer those with a problem, and then the leader.
     let mut shown: Vec<&Member> = members.iter().collect();
     if members.len() > count_max {
         shown.sort_by_key(|member| {
-            (
-                member.state == MemberState::Up && member.has_good_data != Some(false),
-                !member.leads(),
-            )
+            let is_fine = member.state == MemberState::Up && member.has_good_data != Some(false);
+            (is_fine, !member.leads())
         });
         shown.truncate(count_max - 1);
     }
@@ -294,29 +282,29 @@ pub fn member_table(members: &[Member], count_max: usize) -> Vec<String> {
         .iter()
         .map(|member| cells(member, is_listed, shows_revision))
         .collect();
+
+    let mut lines = aligned(["MEMBER", "ADDRESS", "ROLE", "STATE", "DATA"], &rows);
+    if shown.len() < members.len() {
+        lines.push(format!("  and {} more", members.len() - shown.len()));
+    }
+    lines
+}
+
+/// Aligns the cells of a table under their headings. Empty columns and rows are left out.
+fn aligned(headings: [&str; 5], rows: &[[String; 5]]) -> Vec<String> {
     let mut lines = vec![String::new(); rows.len() + 1];
-    for (column, heading) in ["MEMBER", "ADDRESS", "ROLE", "STATE", "DATA"]
-        .into_iter()
-        .enumerate()
-    {
+    for (column, heading) in headings.into_iter().enumerate() {
         let cells = || rows.iter().map(|row| row[column].as_str());
-        let Some(widest) = cells()
-            .map(|cell| cell.chars().count())
-            .max()
-            .filter(|width| *width > 0)
-        else {
+        let widest = cells().map(|cell| cell.chars().count()).max().unwrap_or(0);
+        if widest == 0 {
             continue;
-        };
+        }
+
         let width = widest.max(heading.len());
         for (line, cell) in lines.iter_mut().zip([heading].into_iter().chain(cells())) {
             let _ = write!(line, "  {cell:width$}");
         }
     }
-
-    lines.extend(
-        (shown.len() < members.len())
-            .then(|| format!("  and {} more", members.len() - shown.len())),
-    );
     lines
         .iter()
         .map(|line| line.trim_end().to_string())
@@ -329,12 +317,13 @@ fn cells(member: &Member, is_listed: bool, shows_revision: bool) -> [String; 5] 
         .url
         .as_deref()
         .map(authority)
-        .filter(|it| *it != member.name);
+        .filter(|address| *address != member.name);
     let role = match member.role {
         _ if is_listed && member.id.is_none() => "no member".to_string(),
         _ if member.is_learner => "learner".to_string(),
         role => role.map(|role| role.to_string()).unwrap_or_default(),
     };
+
     let revision = member
         .digest
         .and_then(|digest| digest.last_revision)
@@ -350,6 +339,7 @@ fn cells(member: &Member, is_listed: bool, shows_revision: bool) -> [String; 5] 
             .hash
             .map_or("differs".into(), |hash| format!("hash {hash}")),
     };
+
     [
         clipped(&member.name),
         clipped(address.unwrap_or_default()),

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::causes::FLAPS;
 use crate::facts::replication::{LAG_ELECTIONS, PENDING_MANY, PENDING_MIN, WAIT_HEARTBEATS};
-use crate::facts::server::Server;
+use crate::facts::server::ServerFacts;
 use crate::facts::{Data, Facts, grouped, listed};
 use crate::input::Terms;
 
@@ -24,82 +24,77 @@ pub struct Symptom {
 
 /// Returns the measurements of all kinds for which there is data, and the thresholds that they were compared with.
 pub fn symptoms(facts: &Facts) -> Vec<Symptom> {
-    let each = |measure: fn(&Facts, &Server) -> Option<String>| -> Vec<String> {
+    let per_server = |measure: fn(&Facts, &ServerFacts) -> Option<String>| -> Vec<String> {
         facts
             .servers
             .iter()
             .filter_map(|server| Some(format!("{server} {}", measure(facts, server)?)))
             .collect()
     };
-    let (earlier, latest) = facts
-        .leaderships
-        .split_at(facts.leaderships.len().saturating_sub(LEADERS_MAX));
-    let leaders = latest.iter().map(|led| {
+    let mut symptoms = Vec::new();
+    let mut add = |what, values: Vec<String>| {
+        if !values.is_empty() {
+            let text = values.join("; ");
+            symptoms.push(Symptom { what, text });
+        }
+    };
+
+    add("leaders", leaders(facts));
+    let gaps = facts.leaderless.iter().map(|gap| facts.period(*gap));
+    add("no leader", gaps.collect());
+    add("terms", per_server(terms));
+    add("fsync", per_server(fsync));
+    add("waiting", per_server(waiting));
+    add("no majority", per_server(quorum_age));
+    if facts.sees_clients() {
+        let load = &facts.input.load;
+        let done: u64 = load.iter().map(|second| second.done).sum();
+        let text = format!("{done} operations in {} seconds", load.len());
+        add("clients", vec![text]);
+    }
+    add("configuration", configurations(facts));
+    if facts.lacks(Data::Metrics).is_none() {
+        add("thresholds", thresholds(facts));
+    }
+    symptoms
+}
+
+/// Describes the latest leaderships.
+fn leaders(facts: &Facts) -> Vec<String> {
+    let left_out = facts.leaderships.len().saturating_sub(LEADERS_MAX);
+    let mut leaders = Vec::new();
+    if left_out > 0 {
+        leaders.push("…".to_string());
+    }
+
+    for leadership in &facts.leaderships[left_out..] {
         // The end of a leadership is in the leader's own log, which may be missing.
         let when = if facts.has_scrapes() {
-            facts.period(led.span)
+            facts.period(leadership.span)
         } else {
-            format!("since {}", facts.time(led.span.from_us))
+            format!("since {}", facts.time(leadership.span.from_us))
         };
-        format!("{} {when}", facts.leader(led))
-    });
-    let leaders = (!earlier.is_empty())
-        .then(|| "…".to_string())
-        .into_iter()
-        .chain(leaders);
-    let voters = grouped(
-        facts
-            .servers
-            .iter()
-            .filter_map(|server| Some((configuration(server)?, &server.name))),
-    );
-    let done: u64 = facts.input.load.iter().map(|second| second.done).sum();
-    let clients = facts
-        .sees_clients()
-        .then(|| format!("{done} operations in {} seconds", facts.input.load.len()));
-    let all = [
-        ("leaders", leaders.collect()),
-        (
-            "no leader",
-            facts
-                .leaderless
-                .iter()
-                .map(|gap| facts.period(*gap))
-                .collect(),
-        ),
-        ("terms", each(terms)),
-        ("fsync", each(fsync)),
-        ("waiting", each(waiting)),
-        ("no majority", each(quorum_age)),
-        ("clients", Vec::from_iter(clients)),
-        (
-            "configuration",
-            voters
-                .iter()
-                .map(|(voters, at)| format!("{voters} at {}", listed(at)))
-                .collect(),
-        ),
-        (
-            "thresholds",
-            if facts.lacks(Data::Metrics).is_none() {
-                thresholds(facts)
-            } else {
-                Vec::new()
-            },
-        ),
-    ];
-    let known = all.into_iter().filter(|(_, values)| !values.is_empty());
-    known
-        .map(|(what, values)| Symptom {
-            what,
-            text: values.join("; "),
-        })
+        leaders.push(format!("{} {when}", facts.leader(leadership)));
+    }
+    leaders
+}
+
+/// Describes each configuration at the end, with the servers that have it.
+fn configurations(facts: &Facts) -> Vec<String> {
+    let by_server = facts
+        .servers
+        .iter()
+        .filter_map(|server| Some((configuration(server)?, &server.name)));
+    grouped(by_server)
+        .iter()
+        .map(|(voters, servers)| format!("{voters} at {}", listed(servers)))
         .collect()
 }
 
 /// Describes the thresholds. Those for flapping, lag and backlog were found with the drills on etcd.
 fn thresholds(facts: &Facts) -> Vec<String> {
-    let (heartbeat, election) = (duration(facts.heartbeat_us), duration(facts.election_us));
+    let heartbeat = duration(facts.heartbeat_us);
+    let election = duration(facts.election_us);
     let source = if facts.lacks(Data::Timeouts).is_some() {
         "default "
     } else {
@@ -117,53 +112,43 @@ fn thresholds(facts: &Facts) -> Vec<String> {
     ]
 }
 
-fn terms(facts: &Facts, server: &Server) -> Option<String> {
-    let mut terms = server
-        .answers()
-        .filter_map(|sample| sample.term)
-        .filter(|_| facts.input.terms != Terms::Counted);
-    Some(format!(
-        "{} to {}",
-        terms.clone().next()?,
-        terms.next_back()?
-    ))
+fn terms(facts: &Facts, server: &ServerFacts) -> Option<String> {
+    if facts.input.terms == Terms::Counted {
+        return None;
+    }
+    let first = server.answers().find_map(|sample| sample.term)?;
+    let last = server.answers().rev().find_map(|sample| sample.term)?;
+    Some(format!("{first} to {last}"))
 }
 
-fn fsync(_: &Facts, Server { disk, .. }: &Server) -> Option<String> {
+fn fsync(_: &Facts, ServerFacts { disk, .. }: &ServerFacts) -> Option<String> {
     let worst_us = disk.worst_us();
+    if worst_us == 0 {
+        return disk.is_measured.then(|| "not slow".into());
+    }
+
     // Some systems report only the total duration of their fsyncs, no percentiles.
-    let values = [
+    let known = [
         ("p50", disk.p50_us),
         ("p99", disk.p99_us),
         ("max", worst_us),
     ]
-    .into_iter();
-    let known = listed(
-        values
-            .filter(|(_, us)| *us > 0)
-            .map(|(name, us)| format!("{name} {}", duration(us))),
-    );
-    if worst_us > 0 {
-        Some(known)
-    } else {
-        disk.is_measured.then(|| "not slow".into())
-    }
+    .into_iter()
+    .filter(|(_, us)| *us > 0)
+    .map(|(name, us)| format!("{name} {}", duration(us)));
+    Some(listed(known))
 }
 
-fn waiting(facts: &Facts, server: &Server) -> Option<String> {
-    let (most, rejected) = (
-        server.answers().max_by_key(|sample| sample.pending)?,
-        server.growth(|sample| sample.rejected),
-    );
-    Some(format!(
-        "up to {} at {}, {rejected} rejected",
-        most.pending?,
-        facts.time(most.at_us)
-    ))
+fn waiting(facts: &Facts, server: &ServerFacts) -> Option<String> {
+    let busiest = server.answers().max_by_key(|sample| sample.pending)?;
+    let pending = busiest.pending?;
+    let time = facts.time(busiest.at_us);
+    let rejected = server.growth(|sample| sample.rejected);
+    Some(format!("up to {pending} at {time}, {rejected} rejected"))
 }
 
 /// Describes the longest time since a leader's last contact with a majority.
-fn quorum_age(facts: &Facts, server: &Server) -> Option<String> {
+fn quorum_age(facts: &Facts, server: &ServerFacts) -> Option<String> {
     let oldest = server
         .answers()
         .max_by_key(|sample| sample.quorum_age_us())?;
@@ -174,7 +159,7 @@ fn quorum_age(facts: &Facts, server: &Server) -> Option<String> {
     ))
 }
 
-fn configuration(server: &Server) -> Option<String> {
+fn configuration(server: &ServerFacts) -> Option<String> {
     let Sample {
         voters,
         config_index,

@@ -7,6 +7,7 @@ use raftlab_observe::System;
 use regex::Regex;
 use serde::Deserialize;
 
+use crate::names::CauseName;
 use crate::table::{fill_in, parse};
 
 pub static SYSTEMS: LazyLock<Systems> =
@@ -74,7 +75,7 @@ pub struct Check {
     pub path: String,
     pub at: String,
     pub fault: String,
-    pub cause: Option<String>,
+    pub cause: Option<CauseName>,
     pub say: Option<String>,
 }
 

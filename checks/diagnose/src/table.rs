@@ -5,22 +5,29 @@ use std::sync::LazyLock;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use strum::EnumCount;
 
 use crate::evidence::{DECISIVE, STRONG, WEAK};
+use crate::names::{CauseName, LogEvent};
 use crate::repair::{Risk, Template};
 
-/// Number of lines from which on a message with the weight `repeated` is a proof.
+/// Number of lines that a message with the weight `repeated` needs to count as a proof.
 pub const REPEATS: u64 = 3;
 
-pub static TABLE: LazyLock<Table> =
-    LazyLock::new(|| parse("causes.toml", include_str!("causes.toml")));
+pub static TABLE: LazyLock<Table> = LazyLock::new(|| {
+    let table: Table = parse("causes.toml", include_str!("causes.toml"));
+    // Parsing rejects a name that only the table has. These checks reject one that only the code has.
+    assert_eq!(table.causes.len(), CauseName::COUNT, "number of causes");
+    assert_eq!(table.events.len(), LogEvent::COUNT, "number of events");
+    table
+});
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Table {
     #[serde(rename = "cause")]
     pub causes: Vec<Cause>,
-    pub events: BTreeMap<String, Vec<Message>>,
+    pub events: BTreeMap<LogEvent, Vec<Message>>,
     pub lists: BTreeMap<String, String>,
     pub procedures: BTreeMap<String, Vec<Template>>,
 }
@@ -30,7 +37,7 @@ pub struct Table {
 #[serde(deny_unknown_fields)]
 pub struct Cause {
     /// Short name, such as `slow-disk`.
-    pub name: String,
+    pub name: CauseName,
     /// Description in one sentence, for people.
     pub title: String,
     /// The documentation that its steps follow.
@@ -39,10 +46,10 @@ pub struct Cause {
     pub scenario: Option<String>,
     /// Names of the causes that can follow from this one.
     #[serde(default)]
-    pub leads_to: Vec<String>,
+    pub leads_to: Vec<CauseName>,
     /// Names of the events that show that it has ended.
     #[serde(default, skip_serializing)]
-    pub(crate) over: Vec<String>,
+    pub(crate) over: Vec<LogEvent>,
     #[serde(default, skip_serializing)]
     pub(crate) messages: Vec<Message>,
     #[serde(default, skip_serializing)]
@@ -65,17 +72,31 @@ pub struct Message {
     pub has: Vec<String>,
     pub not: Option<String>,
     pub regex: Option<String>,
-    at: String,
+    at: Location,
     pub anywhere: bool,
     #[serde(rename = "late")]
     pub late_s: u64,
     from: String,
 }
 
+/// The place of the cause that a message reports.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Location {
+    /// The server that wrote the line.
+    #[default]
+    Writer,
+    /// The other server that the line mentions.
+    Peer,
+    /// The line does not show where the cause is.
+    Cluster,
+}
+
+/// The strength of a message or a gauge as evidence.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Weight {
-    /// No evidence of a fault, but of one that is near.
+    /// Not evidence of a fault, but a sign that one is near.
     Warning,
     #[default]
     Weak,
@@ -103,14 +124,14 @@ pub fn causes() -> &'static [Cause] {
     &TABLE.causes
 }
 
-/// Parses a table that is built into the program. Every test of the diagnosis shows a mistake in it.
+/// Parses a table that is built into the program. A mistake in it makes every test of the diagnosis fail.
 pub fn parse<T: DeserializeOwned>(name: &str, text: &str) -> T {
     toml::from_str(text).unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
 impl Message {
     pub fn is_about_peer(&self) -> bool {
-        self.at == "peer"
+        self.at == Location::Peer
     }
 
     /// Returns whether programs of any kind can log it, because it comes from Go or from the operating system.
@@ -130,7 +151,7 @@ impl Message {
 
     /// Returns whether every member logs it, whichever of them has the cause.
     pub fn is_about_cluster(&self) -> bool {
-        self.at == "cluster"
+        self.at == Location::Cluster
     }
 }
 

@@ -377,7 +377,7 @@ fn the_evidence_against_a_slow_disk_admits_its_slow_fsyncs() {
     let slow = diagnosis
         .causes
         .iter()
-        .find(|one| one.cause.name == "slow-disk")
+        .find(|assessment| assessment.cause.name.as_str() == "slow-disk")
         .unwrap();
     assert!(
         slow.evidence.contra[0]
@@ -458,7 +458,10 @@ fn alerts_are_valid_and_fire_for_captured_incidents() {
             .filter_map(|line| line.split_once("cause: ")?.1.split(' ').next());
         let mut count = 0;
         for cause in named {
-            assert!(causes().iter().any(|known| known.name == cause), "{cause}");
+            assert!(
+                causes().iter().any(|known| known.name.as_str() == cause),
+                "{cause}"
+            );
             count += 1;
         }
         assert!(

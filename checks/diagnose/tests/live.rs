@@ -233,7 +233,10 @@ fn healthy_needs_the_health_check_the_alarms_and_every_member() {
         json!({"errors": ["memberID:161 alarm:NOSPACE "]}).to_string(),
     );
     assert_eq!(
-        with(Some("n2"), true, vec![alarm]).causes[0].cause.name,
+        with(Some("n2"), true, vec![alarm]).causes[0]
+            .cause
+            .name
+            .as_str(),
         "quota-exceeded"
     );
     let failing = ("/health", 503, json!({"health": "false"}).to_string());

@@ -13,7 +13,7 @@ use super::{assert_golden, diagnose, fixture, fresh};
 fn first(diagnosis: &Diagnosis) -> (&str, &[String]) {
     assert_eq!(diagnosis.health, Health::Explained, "{diagnosis}");
     let first = diagnosis.named().next().expect("a cause is named");
-    (&first.cause.name, &first.evidence.servers)
+    (first.cause.name.as_str(), &first.evidence.servers)
 }
 
 fn diagnosed(run: &str) -> Diagnosis {
@@ -22,11 +22,13 @@ fn diagnosed(run: &str) -> Diagnosis {
 
 /// Returns whether a cause is not named, and there is evidence against it.
 fn is_ruled_out(diagnosis: &Diagnosis, cause: &str) -> bool {
-    !diagnosis.named().any(|item| item.cause.name == cause)
+    !diagnosis
+        .named()
+        .any(|item| item.cause.name.as_str() == cause)
         && diagnosis
             .causes
             .iter()
-            .any(|item| item.cause.name == cause && !item.evidence.contra.is_empty())
+            .any(|item| item.cause.name.as_str() == cause && !item.evidence.contra.is_empty())
 }
 
 #[test]

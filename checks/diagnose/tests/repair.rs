@@ -338,7 +338,8 @@ fn a_repair_goes_on_after_the_damaged_member_was_stopped() {
     );
 
     assert_eq!(
-        diagnosis.causes[0].cause.name, "data-differs",
+        diagnosis.causes[0].cause.name.as_str(),
+        "data-differs",
         "{diagnosis}"
     );
     assert!(
@@ -538,7 +539,11 @@ fn the_supervisor_is_recognized_in_a_log() {
         (format!("etcd {crash}\n"), ""),
     ] {
         let diagnosis = run(&[&log("supervisor", "n1.log", &text)], &Options::default());
-        assert_eq!(diagnosis.causes[0].cause.name, "disk-full", "{diagnosis}");
+        assert_eq!(
+            diagnosis.causes[0].cause.name.as_str(),
+            "disk-full",
+            "{diagnosis}"
+        );
         assert_eq!(commands(&diagnosis).1, expected, "{diagnosis}");
     }
 }

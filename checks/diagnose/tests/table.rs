@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_diagnose::{Step, StepKind, causes};
+use raftlab_diagnose::{CauseName, PlanStep, StepKind, causes};
 use raftlab_observe::System;
 
 /// Words of commands that destroy data, or can cost a majority.
@@ -18,7 +18,7 @@ const DESTRUCTIVE: [&str; 9] = [
     "operator init",
 ];
 
-fn all_steps() -> impl Iterator<Item = (String, Vec<Step>)> {
+fn all_steps() -> impl Iterator<Item = (String, Vec<PlanStep>)> {
     let pairs = System::ALL
         .into_iter()
         .flat_map(|system| causes().iter().map(move |cause| (system, cause)));
@@ -73,7 +73,7 @@ fn a_destructive_command_says_what_is_lost() {
 fn a_step_that_loses_something_follows_a_backup() {
     for (name, steps) in all_steps() {
         let mut has_backup = false;
-        for Step {
+        for PlanStep {
             kind, text, loses, ..
         } in steps
         {
@@ -116,30 +116,27 @@ fn no_command_waits_forever() {
 
 #[test]
 fn no_two_causes_have_one_name() {
-    let names: std::collections::BTreeSet<&String> =
-        causes().iter().map(|cause| &cause.name).collect();
+    let names: std::collections::BTreeSet<CauseName> =
+        causes().iter().map(|cause| cause.name).collect();
     assert_eq!(names.len(), causes().len());
 }
 
 #[test]
 fn no_cause_is_its_own_consequence() {
     for cause in causes() {
-        let mut reached: Vec<&String> = cause.leads_to.iter().collect();
-        let mut at = 0;
-        while let Some(&name) = reached.get(at) {
-            let next = causes()
-                .iter()
-                .filter(|other| other.name == *name)
-                .flat_map(|other| &other.leads_to);
-            let new: Vec<&String> = next.filter(|name| !reached.contains(name)).collect();
-            reached.extend(new);
-            at += 1;
+        let mut reached = std::collections::BTreeSet::new();
+        let mut pending = cause.leads_to.clone();
+        while let Some(name) = pending.pop() {
+            if reached.insert(name) {
+                let consequence = causes().iter().find(|other| other.name == name).unwrap();
+                pending.extend(&consequence.leads_to);
+            }
         }
-        assert!(!reached.contains(&&cause.name), "{}", cause.name);
+        assert!(!reached.contains(&cause.name), "{}", cause.name);
     }
 }
 
-/// The code and the tables refer to causes and events by name, which no compiler checks.
+/// The compiler checks the names of causes and events in the code, but not those that are written as text.
 #[test]
 fn every_name_is_defined_and_every_message_has_its_source() {
     let dir = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
@@ -148,7 +145,9 @@ fn every_name_is_defined_and_every_message_has_its_source() {
         table.contains(&format!("\nname = \"{name}\"")) || table.contains(&format!("\n{name} = ["))
     };
     let uses = r#"(?:\.(?:is|lines|current|add_finding)\(|\b(?:is|all|servers|is_logged)\(|cause = |(?:\.name|topic) == |(?:leads_to|over) = \[)((?:"[a-z-]+"(?:, )?)+)|\(("[a-z-]+"), [a-z]+::"#;
-    let (uses, mut pending) = (regex::Regex::new(uses).unwrap(), vec![dir]);
+    let uses = regex::Regex::new(uses).unwrap();
+
+    let mut pending = vec![dir];
     while let Some(path) = pending.pop() {
         pending.extend(
             std::fs::read_dir(&path)
@@ -158,7 +157,7 @@ fn every_name_is_defined_and_every_message_has_its_source() {
         );
         for (_, [names]) in uses
             .captures_iter(&std::fs::read_to_string(&path).unwrap_or_default())
-            .map(|it| it.extract())
+            .map(|captures| captures.extract())
         {
             assert!(
                 names.split('"').skip(1).step_by(2).all(is_defined),
@@ -167,6 +166,7 @@ fn every_name_is_defined_and_every_message_has_its_source() {
             );
         }
     }
+
     for message in table
         .lines()
         .filter(|line| !line.starts_with('#') && line.contains("has = ["))

@@ -3,54 +3,60 @@
 use raftlab_observe::{Second, Span};
 use raftlab_units::format::duration;
 
-use crate::evidence::{DECISIVE, Evidence, STRONG, WEAK};
+use crate::evidence::{DECISIVE, Evidence, STRONG, WEAK, decisive_if};
 use crate::facts::disk::{SlowPeriod, slow_together};
 use crate::facts::leaders::Change;
-use crate::facts::server::Server;
+use crate::facts::server::ServerFacts;
 use crate::facts::{Facts, listed};
 
 /// Factor between slow and fast: a disk counts as fast if the slow disk's fsyncs took at least this many times as long.
 const FASTER: u64 = 4;
+
+/// A loss of leadership just before which the leader's disk was slow.
+struct SlowLoss<'a> {
+    leader: &'a ServerFacts,
+    change: &'a Change,
+    /// The slowest period of the disk at that time.
+    slow: SlowPeriod,
+}
 
 /// Examines whether one disk was slow: a leader lost leadership while its fsyncs took longer than the heartbeat interval.
 pub fn slow(facts: &Facts, evidence: &mut Evidence) {
     if let Some(why) = follows_leaders(facts).or_else(|| slow_majority(facts)) {
         return evidence.contra(DECISIVE, format!("more than one disk: {why}"));
     }
-    for (leader, change, slow) in slow_losses(facts) {
-        let is_long = slow.fsync_us >= facts.election_us;
-        let weight = if is_long { DECISIVE } else { STRONG };
-        evidence
-            .at([leader])
-            .pro(weight, lost_during(facts, change, slow));
-        if leader.disk.stalled_in(change.window) {
-            evidence.contra(
-                DECISIVE,
-                format!("{leader}: the disk was not slow but stalled, no fsync returned"),
-            );
+
+    for loss in slow_losses(facts) {
+        let leader = loss.leader;
+        let weight = decisive_if(loss.slow.fsync_us >= facts.election_us);
+        evidence.at([leader]).pro(weight, lost_during(facts, &loss));
+        if leader.disk.stalled_in(loss.change.window) {
+            let text = format!("{leader}: the disk was not slow but stalled, no fsync returned");
+            evidence.contra(DECISIVE, text);
         }
     }
+
+    // A slow disk can hurt clients even if no leader lost leadership by it.
     if !facts.sees_clients() && evidence.score() < DECISIVE && evidence.contra.is_empty() {
         any_slow_disk(facts, evidence);
     }
-    if evidence.pro.is_empty()
-        && let Some((leader, text)) = clients_waited(facts)
-    {
-        evidence.at([leader]).pro(DECISIVE, text);
+    if evidence.pro.is_empty() {
+        clients_waited(facts, evidence);
     }
+
+    // This cause is about a single disk, so it matters how many were slow.
     match slow_servers(facts).as_slice() {
         [] => evidence.otherwise(DECISIVE, no_slow_fsync(facts)),
-        [one] if evidence.pro.is_empty() => {
-            evidence.contra(
-                STRONG,
-                format!("the disk of {one} was slow, but no leader lost leadership by it"),
-            );
+        [server] if evidence.pro.is_empty() => {
+            let text =
+                format!("the disk of {server} was slow, but no leader lost leadership by it");
+            evidence.contra(STRONG, text);
         }
-        [one] => evidence.pro(WEAK, only_slow(facts, one)),
-        several => evidence.contra(
-            WEAK,
-            format!("more than one disk was slow: {}", listed(several)),
-        ),
+        [server] => evidence.pro(WEAK, only_slow(facts, server)),
+        several => {
+            let text = format!("more than one disk was slow: {}", listed(several));
+            evidence.contra(WEAK, text);
+        }
     }
 }
 
@@ -60,43 +66,47 @@ fn any_slow_disk(facts: &Facts, evidence: &mut Evidence) {
         let Some(SlowPeriod { span, fsync_us }) = server.disk.slowest() else {
             continue;
         };
-        let (took, period) = (duration(fsync_us), facts.period(span));
+        let took = duration(fsync_us);
+        let period = facts.period(span);
         evidence
             .at([server])
             .pro(DECISIVE, format!("{server}: fsync took {took} {period}"));
     }
 }
 
-/// Describes a slow disk that did not cost its server the leadership, but made clients wait.
-fn clients_waited(facts: &Facts) -> Option<(&Server, String)> {
-    facts.leaderships.iter().find_map(|led| {
-        let leader = facts.server(&led.server)?;
-        // A disk can be slow even if an fsync takes less than a heartbeat interval: every write waits for it.
-        let usual = SlowPeriod {
-            span: led.span,
-            fsync_us: leader.disk.p50_us,
+/// Adds the first slow disk that did not cost its server the leadership, but made clients wait.
+fn clients_waited(facts: &Facts, evidence: &mut Evidence) {
+    for leadership in &facts.leaderships {
+        let Some(leader) = facts.server(&leadership.server) else {
+            continue;
         };
+        let mut periods = leader.disk.slow.clone();
+        periods.retain(|slow| slow.span.meets(leadership.span, 0));
+
+        // A disk can be slow even if an fsync takes less than a heartbeat interval: every write waits for it.
+        let median_us = leader.disk.p50_us;
         let is_slowest = facts
             .others(leader)
-            .all(|other| other.disk.p50_us * FASTER <= usual.fsync_us);
-        let usual = (is_slowest && usual.fsync_us * 2 >= facts.heartbeat_us).then_some(&usual);
-        let slow = leader
-            .disk
-            .slow
-            .iter()
-            .filter(|slow| slow.span.meets(led.span, 0))
-            .chain(usual);
-        let (slow, seconds) = slow
-            .map(|slow| (slow, waited(facts, &[slow.span])))
-            .find(|(_, seconds)| *seconds > 1)?;
-        let (took, period) = (duration(slow.fsync_us), facts.period(slow.span));
-        Some((
-            leader,
-            format!(
-                "leader {leader}: fsync took {took} {period}, and clients waited for {seconds} s"
-            ),
-        ))
-    })
+            .all(|other| other.disk.p50_us * FASTER <= median_us);
+        if is_slowest && median_us * 2 >= facts.heartbeat_us {
+            periods.push(SlowPeriod {
+                span: leadership.span,
+                fsync_us: median_us,
+            });
+        }
+
+        for slow in periods {
+            let seconds = waited(facts, &[slow.span]);
+            if seconds > 1 {
+                let took = duration(slow.fsync_us);
+                let period = facts.period(slow.span);
+                let text = format!(
+                    "leader {leader}: fsync took {took} {period}, and clients waited for {seconds} s"
+                );
+                return evidence.at([leader]).pro(DECISIVE, text);
+            }
+        }
+    }
 }
 
 /// Counts the seconds in these periods without a successful operation, or with a median latency above the heartbeat interval.
@@ -117,106 +127,110 @@ fn waited(facts: &Facts, spans: &[Span]) -> usize {
 
 /// Examines whether the disks of a majority were slow, and leaders lost leadership again and again.
 pub fn shared(facts: &Facts, evidence: &mut Evidence) {
-    let slow = slow_servers(facts);
-    let Some(why) = slow_majority(facts) else {
-        let few = || format!("only the disks of a minority were slow: {}", listed(&slow));
-        return evidence.contra(
-            DECISIVE,
-            if slow.is_empty() {
-                no_slow_fsync(facts)
-            } else {
-                few()
-            },
-        );
+    let servers = slow_servers(facts);
+    let Some(majority) = slow_majority(facts) else {
+        let text = if servers.is_empty() {
+            no_slow_fsync(facts)
+        } else {
+            format!(
+                "only the disks of a minority were slow: {}",
+                listed(&servers)
+            )
+        };
+        return evidence.contra(DECISIVE, text);
     };
     if let Some(why) = follows_leaders(facts) {
-        return evidence.contra(
-            DECISIVE,
-            format!("the disks of a majority were never slow together: {why}"),
-        );
+        let text = format!("the disks of a majority were never slow together: {why}");
+        return evidence.contra(DECISIVE, text);
     }
-    let worst = listed(
-        slow.iter()
-            .filter_map(|server| Some(duration(server.disk.slowest()?.fsync_us))),
-    );
+
+    let slowest = servers.iter().filter_map(|server| server.disk.slowest());
+    let worst = listed(slowest.map(|slow| duration(slow.fsync_us)));
     evidence
-        .at(&slow)
-        .pro(STRONG, format!("{why}: fsync took up to {worst}"));
+        .at(&servers)
+        .pro(STRONG, format!("{majority}: fsync took up to {worst}"));
+
+    // The rest is the harm that the disks did: to leaders, to clients, and to elections.
     match slow_losses(facts).count() {
         0 => {}
         1 => evidence.pro(STRONG, "a leader lost leadership while its disk was slow"),
-        lost => evidence.pro(
-            DECISIVE,
-            format!("{lost} leaders lost leadership while their disks were slow"),
-        ),
+        losses => {
+            let text = format!("{losses} leaders lost leadership while their disks were slow");
+            evidence.pro(DECISIVE, text);
+        }
     }
+
     let spans: Vec<Span> = facts
         .each(|server| &server.disk.slow)
         .map(|(_, slow)| slow.span)
         .collect();
-    match waited(facts, &spans) {
-        0 if facts.sees_clients() => {}
-        0 => evidence.pro(DECISIVE, "every write waits for the disks of a majority"),
-        seconds => evidence.pro(
+    let seconds = waited(facts, &spans);
+    if seconds > 0 {
+        evidence.pro(
             STRONG,
             format!("clients waited in {seconds} of these seconds"),
-        ),
-    }
-    let longest = facts.leaderless.iter().max_by_key(|gap| gap.us());
-    if let Some(gap) = longest.filter(|gap| gap.us() > 3 * facts.election_us) {
-        evidence.pro(
-            STRONG,
-            format!("no leader {}: every election timed out", facts.period(*gap)),
         );
+    } else if !facts.sees_clients() {
+        evidence.pro(DECISIVE, "every write waits for the disks of a majority");
     }
+
+    failed_elections(facts, evidence);
+}
+
+/// Adds the signs that elections timed out. Each vote needs an fsync.
+fn failed_elections(facts: &Facts, evidence: &mut Evidence) {
+    if let Some(gap) = facts.leaderless.iter().max_by_key(|gap| gap.us())
+        && gap.us() > 3 * facts.election_us
+    {
+        let text = format!("no leader {}: every election timed out", facts.period(*gap));
+        evidence.pro(STRONG, text);
+    }
+
     let terms = || facts.answers().filter_map(|sample| sample.term);
-    let (risen, led) = (
-        terms().max().unwrap_or(0) - terms().min().unwrap_or(0),
-        facts.leaderships.len(),
-    );
-    if risen > led as u64 {
-        evidence.pro(
-            STRONG,
-            format!("the term increased by {risen}, but only {led} terms had a leader"),
-        );
+    let increase = terms().max().unwrap_or(0) - terms().min().unwrap_or(0);
+    let leaders = facts.leaderships.len();
+    if increase > leaders as u64 {
+        let text =
+            format!("the term increased by {increase}, but only {leaders} terms had a leader");
+        evidence.pro(STRONG, text);
     }
 }
 
 /// Examines whether the slow disk follows the leader: each leader lost leadership by its own disk, while the other disks
 /// were fast.
 pub fn of_leader(facts: &Facts, evidence: &mut Evidence) {
-    let hung = hung(facts);
+    let losses = long_fsync_losses(facts);
     let Some(why) = follows_leaders(facts) else {
-        let why = match slow_servers(facts).as_slice() {
+        let why_not = match slow_servers(facts).as_slice() {
             [] => no_slow_fsync(facts),
-            _ if hung.is_empty() => {
+            _ if losses.is_empty() => {
                 "no leader lost leadership by an fsync longer than the election timeout".into()
             }
-            [one] => only_slow(facts, one),
-            slow => format!(
+            [server] => only_slow(facts, server),
+            several => format!(
                 "disks of {} were slow, not only those of leaders",
-                listed(slow)
+                listed(several)
             ),
         };
-        return evidence.contra(DECISIVE, why);
+        return evidence.contra(DECISIVE, why_not);
     };
+
     // Two slow disks in a row may be a coincidence.
-    evidence.pro(if hung.len() > 2 { DECISIVE } else { STRONG }, why);
-    for (leader, change, slow) in &hung {
+    evidence.pro(decisive_if(losses.len() > 2), why);
+    for loss in &losses {
         evidence
-            .at([leader])
-            .pro(WEAK, lost_during(facts, change, *slow));
+            .at([loss.leader])
+            .pro(WEAK, lost_during(facts, loss));
     }
-    let elected = hung
+
+    let elections = losses
         .iter()
-        .filter(|(_, change, slow)| change.gap.until_us <= slow.span.until_us)
+        .filter(|loss| loss.change.gap.until_us <= loss.slow.span.until_us)
         .count();
-    if elected > 0 {
+    if elections > 0 {
         let why = "Votes need an fsync, so the disks of a majority were fast";
-        evidence.pro(
-            STRONG,
-            format!("{elected} times another server won an election at that time. {why}"),
-        );
+        let text = format!("{elections} times another server won an election at that time. {why}");
+        evidence.pro(STRONG, text);
     }
 }
 
@@ -224,33 +238,38 @@ pub fn of_leader(facts: &Facts, evidence: &mut Evidence) {
 ///
 /// Shared storage looks different: it is slow for followers too, because they write the same entries, and their votes.
 fn follows_leaders(facts: &Facts) -> Option<String> {
-    let hung = hung(facts);
-    let were_alone = hung.iter().all(|(leader, _, slow)| {
+    let losses = long_fsync_losses(facts);
+    let first_leader = losses.first()?.leader;
+    if losses
+        .iter()
+        .all(|loss| loss.leader.name == first_leader.name)
+    {
+        return None;
+    }
+
+    let others_were_fast = losses.iter().all(|SlowLoss { leader, slow, .. }| {
         facts
             .others(leader)
             .all(|other| other.disk.worst_in(slow.span) <= slow.fsync_us / FASTER)
     });
     // If a follower's disk is slow too, the slow disk does not follow the leader.
-    let were_leaders = facts
+    let has_slow_follower = facts
         .each(|server| &server.disk.slow)
-        .all(|(server, slow)| {
-            let led = facts
-                .leaderships
-                .iter()
-                .any(|led| led.server == server.name && led.span.meets(slow.span, 0));
-            led || slow.fsync_us < facts.election_us
+        .any(|(server, slow)| {
+            let was_leader = facts.leaderships.iter().any(|leadership| {
+                leadership.server == server.name && leadership.span.meets(slow.span, 0)
+            });
+            !was_leader && slow.fsync_us >= facts.election_us
         });
-    let are_several = hung
-        .iter()
-        .any(|(leader, ..)| leader.name != hung[0].0.name);
-    let leaders = listed(hung.iter().map(|(leader, ..)| leader));
-    (are_several
-        && were_leaders
-        && were_alone
-        && slow_together(facts, |server| &server.disk.slow).is_empty())
-    .then(|| {
-        format!("{leaders} led in a row, and each lost leadership while only its own disk was slow")
-    })
+    let were_slow_together = !slow_together(facts, |server| &server.disk.slow).is_empty();
+    if !others_were_fast || has_slow_follower || were_slow_together {
+        return None;
+    }
+
+    let leaders = listed(losses.iter().map(|loss| loss.leader));
+    Some(format!(
+        "{leaders} led in a row, and each lost leadership while only its own disk was slow"
+    ))
 }
 
 /// Examines whether a disk stalled: no fsync returned for a long time, although there was something to write.
@@ -259,29 +278,27 @@ pub fn stalled(facts: &Facts, evidence: &mut Evidence) {
     if let Some(why) = slow_majority(facts) {
         return evidence.contra(DECISIVE, why);
     }
+
     for (server, stall) in facts.each(|server| &server.disk.stalls) {
-        let text = format!(
-            "{server}: no fsync returned {}, although it had to write",
-            facts.period(*stall)
-        );
+        let period = facts.period(*stall);
+        let text = format!("{server}: no fsync returned {period}, although it had to write");
         evidence.at([server]).pro(STRONG, text);
-        if let Some(change) = facts
+
+        let loss = facts
             .losses_of(server)
-            .find(|change| stall.meets(change.window, facts.election_us))
-        {
+            .find(|change| stall.meets(change.window, facts.election_us));
+        if let Some(change) = loss {
             let time = facts.time(change.gap.from_us);
-            evidence.pro(
-                DECISIVE,
-                format!("{server} lost leadership at {time} during the stall"),
-            );
+            let text = format!("{server} lost leadership at {time} during the stall");
+            evidence.pro(DECISIVE, text);
         } else if facts.is_ongoing(*stall) {
             evidence.pro(STRONG, format!("{server}: the disk is still stalled"));
         }
+
+        // A disk that is usually fast is more likely stalled than slow.
         if server.disk.p50_us < facts.heartbeat_us / 2 {
-            evidence.pro(
-                WEAK,
-                format!("its median fsync takes {}", duration(server.disk.p50_us)),
-            );
+            let median = duration(server.disk.p50_us);
+            evidence.pro(WEAK, format!("its median fsync takes {median}"));
         }
     }
     evidence.otherwise(
@@ -290,21 +307,27 @@ pub fn stalled(facts: &Facts, evidence: &mut Evidence) {
     );
 }
 
-/// Returns the losses of leadership just before which the leader's disk was slow, each with the slowest period.
-fn slow_losses(facts: &Facts) -> impl Iterator<Item = (&Server, &Change, SlowPeriod)> {
-    facts
-        .losses()
-        .filter_map(|(leader, change)| Some((leader, change, leader.disk.slow_in(change.window)?)))
+/// Returns the losses of leadership just before which the leader's disk was slow.
+fn slow_losses(facts: &Facts) -> impl Iterator<Item = SlowLoss<'_>> {
+    facts.losses().filter_map(|(leader, change)| {
+        let slow = leader.disk.slow_in(change.window)?;
+        Some(SlowLoss {
+            leader,
+            change,
+            slow,
+        })
+    })
 }
 
 /// Returns the losses of leadership during an fsync that took longer than the election timeout, but did not stall.
-fn hung(facts: &Facts) -> Vec<(&Server, &Change, SlowPeriod)> {
-    let long = slow_losses(facts).filter(|(.., slow)| slow.fsync_us >= facts.election_us);
-    long.filter(|(leader, change, _)| !leader.disk.stalled_in(change.window))
+fn long_fsync_losses(facts: &Facts) -> Vec<SlowLoss<'_>> {
+    slow_losses(facts)
+        .filter(|loss| loss.slow.fsync_us >= facts.election_us)
+        .filter(|loss| !loss.leader.disk.stalled_in(loss.change.window))
         .collect()
 }
 
-fn slow_servers(facts: &Facts) -> Vec<&Server> {
+fn slow_servers(facts: &Facts) -> Vec<&ServerFacts> {
     facts
         .servers
         .iter()
@@ -319,9 +342,11 @@ pub fn slow_majority(facts: &Facts) -> Option<String> {
         .then(|| format!("the disks of {} were slow", listed(slow)))
 }
 
-fn lost_during(facts: &Facts, change: &Change, slow: SlowPeriod) -> String {
-    let (leader, time) = (&change.from.server, facts.time(change.gap.from_us));
-    let (took, election) = (duration(slow.fsync_us), duration(facts.election_us));
+fn lost_during(facts: &Facts, loss: &SlowLoss<'_>) -> String {
+    let leader = loss.leader;
+    let time = facts.time(loss.change.gap.from_us);
+    let took = duration(loss.slow.fsync_us);
+    let election = duration(facts.election_us);
     format!(
         "{leader}: fsync took {took} (election timeout {election}) when it lost leadership at {time}"
     )
@@ -335,7 +360,8 @@ fn no_slow_fsync(facts: &Facts) -> String {
         .map(|server| server.disk.worst_us())
         .max()
         .unwrap_or(0);
-    let (limit, worst) = (duration(facts.heartbeat_us), duration(worst_us));
+    let limit = duration(facts.heartbeat_us);
+    let worst = duration(worst_us);
     if worst_us < facts.heartbeat_us {
         format!("no disk kept taking longer than the heartbeat interval ({limit}) for an fsync")
     } else {
@@ -346,7 +372,7 @@ fn no_slow_fsync(facts: &Facts) -> String {
 }
 
 /// Compares the only slow disk with the others.
-fn only_slow(facts: &Facts, slow: &Server) -> String {
+fn only_slow(facts: &Facts, slow: &ServerFacts) -> String {
     let others = facts.others(slow).map(|other| match other.disk.p50_us {
         0 if !other.disk.is_measured => format!("{other} reports no fsyncs"),
         0 => format!("{other} shows no slow fsync"),

@@ -8,34 +8,35 @@ use raftlab_observe::Role;
 use super::Assessment;
 use crate::evidence::{DECISIVE, Evidence, STRONG, WEAK};
 use crate::facts::network::campaigns;
-use crate::facts::{Facts, Server, grouped, listed, planned};
+use crate::facts::{Facts, ServerFacts, grouped, listed, planned};
 use crate::input::logs::log::LogLine;
 use crate::input::logs::wording::go_duration_us;
+use crate::names::{CauseName, LogEvent};
 use crate::table::{Cause, REPEATS, Weight};
 
 /// Time for which a cause must have lasted, in microseconds, to be mentioned after its end. Every start has shorter ones.
 const EPISODE_US: u64 = 20_000_000;
 
-/// Duration from which on etcd logs an fsync as slow, in microseconds.
+/// Shortest fsync that etcd logs as slow, in microseconds.
 const LOGGED_FSYNC_US: u64 = 1_000_000;
 
 /// Returns the evidence of the lines with the messages of a cause that has not ended.
 pub fn weigh(cause: &Cause, facts: &Facts) -> Evidence {
-    let is_planned = |line: &LogLine| line.is("member-removed") && planned::is_removal(facts, line);
+    let is_planned =
+        |line: &LogLine| line.is(CauseName::MemberRemoved) && planned::is_removal(facts, line);
     let mut lines: Vec<&LogLine> = facts
-        .current(&cause.name)
+        .current(cause.name)
         .filter(|line| !is_planned(line))
         .collect();
 
+    // A few hiccups prove nothing, unless a person has picked them out or a stronger message backs them.
     let hiccups: u64 = lines
         .iter()
         .filter(|line| is_hiccup(line))
         .map(|line| line.count)
         .sum();
-    if hiccups < REPEATS
-        && !facts.is_excerpt()
-        && lines.iter().all(|line| is_hiccup(line) || is_weak(line))
-    {
+    let has_nothing_stronger = lines.iter().all(|line| is_hiccup(line) || is_weak(line));
+    if hiccups < REPEATS && has_nothing_stronger && !facts.is_excerpt() {
         lines.retain(|line| is_weak(line));
     }
     of_lines(lines)
@@ -44,11 +45,11 @@ pub fn weigh(cause: &Cause, facts: &Facts) -> Evidence {
 /// Returns whether healthy servers log such a line now and then: a delay of less than a second, or the request for
 /// votes of a server that has just started.
 fn is_hiccup(line: &LogLine) -> bool {
-    line.is("server-cut-off") || delay_us(line).is_some_and(|us| us < LOGGED_FSYNC_US)
+    line.is(CauseName::ServerCutOff) || delay_us(line).is_some_and(|us| us < LOGGED_FSYNC_US)
 }
 
 fn is_weak(line: &LogLine) -> bool {
-    line.rule.message.weight == Weight::Weak
+    line.matcher.message.weight == Weight::Weak
 }
 
 /// Returns the delay that a line about a late heartbeat or a slow request reports, in microseconds.
@@ -58,26 +59,29 @@ fn delay_us(line: &LogLine) -> Option<u64> {
 
 /// Returns one piece of evidence for each message, the strongest first.
 fn of_lines(mut lines: Vec<&LogLine>) -> Evidence {
-    lines.sort_by_key(|line| std::ptr::from_ref(line.rule));
-    let mut kinds: Vec<_> = lines
-        .chunk_by(|one, other| std::ptr::eq(one.rule, other.rule))
+    // Group the lines by their message. The addresses of the matchers have the order of the table.
+    lines.sort_by_key(|line| std::ptr::from_ref(line.matcher));
+    let mut groups: Vec<_> = lines
+        .chunk_by(|line, next| std::ptr::eq(line.matcher, next.matcher))
         .collect();
-    let count = |kind: &[&LogLine]| kind.iter().map(|line| line.count).sum::<u64>();
-    let weight = |kind: &[&LogLine]| kind[0].rule.message.weight.of(count(kind));
-    kinds.sort_by_key(|kind| -weight(kind));
+
+    let count = |group: &[&LogLine]| group.iter().map(|line| line.count).sum::<u64>();
+    let weight = |group: &[&LogLine]| group[0].matcher.message.weight.of(count(group));
+    groups.sort_by_key(|group| -weight(group));
+
     let mut evidence = Evidence::default();
-    for kind in &kinds {
+    for group in &groups {
         // Weaker messages are often about other servers, or name the same one differently.
-        evidence.at(kind
-            .iter()
-            .filter_map(|line| line.at())
-            .filter(|_| weight(kind) == weight(kinds[0])));
-        let times = if count(kind) > 1 {
-            format!(" ({} such lines)", count(kind))
-        } else {
-            String::new()
+        if weight(group) == weight(groups[0]) {
+            evidence.at(group.iter().filter_map(|line| line.at()));
+        }
+
+        let quote = &group[0].quote;
+        let text = match count(group) {
+            0 | 1 => quote.to_string(),
+            times => format!("{quote} ({times} such lines)"),
         };
-        evidence.pro(weight(kind), format!("{}{times}", kind[0].quote));
+        evidence.pro(weight(group), text);
     }
     evidence
 }
@@ -94,145 +98,166 @@ pub fn earlier(causes: &[Assessment], facts: &Facts) -> Vec<String> {
         .collect()
 }
 
-/// Describes a cause if it has ended. It has not for the servers that are `affected` by a named cause now.
+/// Describes a cause if it has ended. It has not ended at the servers that are `affected` by a named cause now.
 fn ended(cause: &Cause, facts: &Facts, affected: &[&String]) -> Option<String> {
-    // A server that is stopped or removed on purpose is missed, and is sealed when it starts.
-    let all = || facts.input.lines.iter();
-    let topics: &[&str] = match cause.name.as_str() {
-        "slow-disk" => &["defragmentation"],
-        _ if cause.over.is_empty() => &[],
-        _ => &["member-left", "shutdown"],
-    };
-    let work: Vec<&LogLine> = all()
-        .filter(|line| topics.contains(&line.rule.topic))
-        .collect();
-    let explains = |work: &LogLine, line: &LogLine| match work.rule.topic {
-        "defragmentation" => (work.at_us()..work.at_us() + EPISODE_US).contains(&line.at_us()),
-        "shutdown" => work.at_us() <= line.at_us(),
-        _ => true,
-    };
-    let is_planned = |line: &LogLine| {
-        work.iter()
-            .any(|work| work.at() == line.at() && explains(work, line))
-    };
-    let mut lines: Vec<&LogLine> = all()
-        .filter(|line| line.is(&cause.name) && !is_planned(line))
-        .collect();
+    let mut lines = unplanned_lines(cause, facts);
 
     // Unless the running servers pass their checks, a message that nothing has ended is about the present.
-    let present: Vec<_> = facts
-        .current(&cause.name)
-        .filter(|_| !facts.is_confirmed())
-        .map(LogLine::at)
-        .collect();
-    let is_affected = |line: &LogLine| {
-        !cause.over.is_empty() && line.at().is_some_and(|at| affected.contains(&at))
-    };
-    lines.retain(|line| !present.contains(&line.at()) && !is_affected(line));
+    if !facts.is_confirmed() {
+        let present: Vec<_> = facts.current(cause.name).map(LogLine::at).collect();
+        lines.retain(|line| !present.contains(&line.at()));
+    }
+    if !cause.over.is_empty() {
+        lines.retain(|line| line.at().is_none_or(|server| !affected.contains(&server)));
+    }
 
     let last = facts.time(lines.last()?.at_us());
     lines.sort_by_key(|line| &line.server);
-    // The first line stands for those that were not kept. Two short episodes, such as two starts, are not a long one.
-    let is_near =
-        |one: &LogLine, next: &LogLine| one.count > 1 || next.at_us() < one.at_us() + EPISODE_US;
-    let mut episodes = lines.chunk_by(|one, next| one.server == next.server && is_near(one, next));
-    let is_long = episodes.any(|all| all[all.len() - 1].at_us() >= all[0].at_us() + EPISODE_US);
-    let name = if cause.name == "majority-lost" {
-        why_leaderless(facts, &lines)
+    if !cause.over.is_empty() && !has_long_episode(&lines) {
+        return None;
+    }
+
+    let name = if cause.name == CauseName::MajorityLost {
+        why_leaderless(facts, &lines).map_or("no leader", CauseName::as_str)
     } else {
-        &cause.name
+        cause.name.as_str()
     };
     let evidence = of_lines(lines);
-    let is_mentioned = evidence.score() >= DECISIVE && (is_long || cause.over.is_empty());
-    is_mentioned.then(|| format!("{name}{}, last at {last}", evidence.place()))
+    (evidence.score() >= DECISIVE).then(|| format!("{name}{}, last at {last}", evidence.place()))
 }
 
-/// Names the reason for lines about a missing leader. An isolated follower logs the same as the survivor of a majority.
-fn why_leaderless(facts: &Facts, lines: &[&LogLine]) -> &'static str {
+/// Returns all lines with the messages of a cause, except those that planned work on the same server explains.
+fn unplanned_lines<'a>(cause: &Cause, facts: &'a Facts) -> Vec<&'a LogLine> {
+    // A server that is stopped or removed on purpose is missed, and is sealed when it starts.
+    let excuses: &[LogEvent] = if cause.name == CauseName::SlowDisk {
+        &[LogEvent::Defragmentation]
+    } else if cause.over.is_empty() {
+        &[]
+    } else {
+        &[LogEvent::MemberLeft, LogEvent::Shutdown]
+    };
+    let lines = &facts.input.lines;
+    let planned_work: Vec<&LogLine> = lines
+        .iter()
+        .filter(|line| excuses.iter().any(|event| line.is(*event)))
+        .collect();
+
+    let fits_in_time = |work: &LogLine, line: &LogLine| {
+        if work.is(LogEvent::Defragmentation) {
+            (work.at_us()..work.at_us() + EPISODE_US).contains(&line.at_us())
+        } else {
+            work.is(LogEvent::MemberLeft) || work.at_us() <= line.at_us()
+        }
+    };
+    let is_planned = |line: &LogLine| {
+        planned_work
+            .iter()
+            .any(|work| work.at() == line.at() && fits_in_time(work, line))
+    };
+    lines
+        .iter()
+        .filter(|line| line.is(cause.name) && !is_planned(line))
+        .collect()
+}
+
+/// Returns whether a server kept logging for a long time. The lines must be ordered by server, and then by time.
+///
+/// Two short episodes, such as two starts, are not a long one.
+fn has_long_episode(lines: &[&LogLine]) -> bool {
+    let mut episodes = lines.chunk_by(|line, next| {
+        // The first line stands for those that were not kept.
+        let is_near = line.count > 1 || next.at_us() < line.at_us() + EPISODE_US;
+        line.server == next.server && is_near
+    });
+    episodes.any(|episode| episode[episode.len() - 1].at_us() >= episode[0].at_us() + EPISODE_US)
+}
+
+/// Returns the reason for lines about a missing leader, if the other logs show it. An isolated follower logs the same as
+/// the survivor of a lost majority.
+fn why_leaderless(facts: &Facts, lines: &[&LogLine]) -> Option<CauseName> {
     // Every start has a few such lines, so only a server that went on complaining counts.
     let latest = lines
         .iter()
-        .max_by_key(|line| (line.count > 1, line.at_us()));
-    let Some(latest) = latest else {
-        return "no leader";
-    };
-    let of_server = lines.iter().filter(|line| line.server == latest.server);
-    let times: Vec<u64> = of_server.map(|line| line.at_us()).collect();
-    let during = times[times.len() / 2].saturating_sub(EPISODE_US / 4)
-        ..=times[times.len() / 2] + EPISODE_US / 4;
+        .max_by_key(|line| (line.count > 1, line.at_us()))?;
+    let complainer = &latest.server;
+    let times: Vec<u64> = lines
+        .iter()
+        .filter(|line| line.server == *complainer)
+        .map(|line| line.at_us())
+        .collect();
 
-    let is_other = |line: &LogLine| line.server != latest.server && during.contains(&line.at_us());
-    let leader = facts
-        .leader_at(times[times.len() / 2])
-        .filter(|leader| leader.name != latest.server);
-    let was_running = |leader: &Server| {
-        let mut logged = facts
+    // See what the other servers logged in the middle of these complaints.
+    let middle_us = times[times.len() / 2];
+    let during = middle_us.saturating_sub(EPISODE_US / 4)..=middle_us + EPISODE_US / 4;
+    let is_witness = |line: &LogLine| line.server != *complainer && during.contains(&line.at_us());
+    let was_running = |leader: &ServerFacts| {
+        facts
             .input
             .lines
             .iter()
-            .filter(|line| line.server == leader.name);
-        logged.any(is_other)
+            .any(|line| line.server == leader.name && is_witness(line))
     };
 
-    if leader.is_some_and(was_running) {
-        "server-cut-off"
-    } else if lines.iter().any(|line| is_other(line)) {
-        "majority-lost"
+    if facts.leader_at(middle_us).is_some_and(was_running) {
+        Some(CauseName::ServerCutOff)
+    } else if lines.iter().any(|line| is_witness(line)) {
+        Some(CauseName::MajorityLost)
     } else {
-        "no leader"
+        None
     }
 }
 
 /// Returns the peers that Raft's own messages do not reach. A log may know one by its ID and by its address.
 fn lost_peers(facts: &Facts) -> Vec<&String> {
     let peers = facts
-        .current("server-down")
+        .current(CauseName::ServerDown)
         .filter_map(|line| line.peer.as_ref());
-    let kinds =
-        grouped(peers.map(|peer| (peer.contains(':') || facts.server(peer).is_some(), peer)));
-    kinds
+
+    // So that no peer counts twice, take either the names and addresses or the bare IDs, whichever are more.
+    let is_named = |peer: &str| peer.contains(':') || facts.server(peer).is_some();
+    let groups = grouped(peers.map(|peer| (is_named(peer), peer)));
+    let largest = groups
         .into_iter()
-        .max_by_key(|(is_named, peers)| (peers.len(), *is_named))
-        .unwrap_or_default()
-        .1
+        .max_by_key(|(are_named, peers)| (peers.len(), *are_named));
+    largest.map(|(_, peers)| peers).unwrap_or_default()
 }
 
 fn is_leaderless(facts: &Facts) -> bool {
-    facts.current("majority-lost").next().is_some() && leader(facts).is_none()
+    facts.current(CauseName::MajorityLost).next().is_some() && leader(facts).is_none()
 }
 
 /// Returns evidence that there is a leader, although some server has none.
 fn leader(facts: &Facts) -> Option<String> {
-    let complaints = || facts.current("majority-lost");
-    let since_us = complaints()
-        .map(LogLine::at_us)
-        .max()
-        .unwrap_or(0)
-        .saturating_sub(2 * facts.election_us);
-    let running = facts
-        .input
-        .logs
-        .iter()
-        .filter(|log| log.last.at_us >= since_us && log.fatal.is_none());
-    let mut with_leader = running.filter(|log| complaints().all(|line| line.server != log.server));
-    let logged = with_leader.find(|log| {
-        log.role_changes
-            .back()
-            .is_some_and(|last| last.role == Role::Leader)
-    });
-    let scraped = facts
-        .leader_at(facts.span.until_us)
-        .map(|leader| &leader.name);
     let leader = if facts.has_scrapes() {
-        scraped
+        facts
+            .leader_at(facts.span.until_us)
+            .map(|leader| &leader.name)
     } else {
-        logged.map(|log| &log.server)
+        logged_leader(facts)
     };
-    let refusal = facts
-        .current("server-cut-off")
-        .next()
-        .map(|line| line.quote.to_string());
-    leader.map(|leader| format!("{leader} leads")).or(refusal)
+    if let Some(leader) = leader {
+        return Some(format!("{leader} leads"));
+    }
+
+    // A server that refuses its vote because it has a leader is a witness, too.
+    let refusal = facts.current(CauseName::ServerCutOff).next()?;
+    Some(refusal.quote.to_string())
+}
+
+/// Returns a server that leads according to its own log, and still ran when the others last missed a leader.
+fn logged_leader(facts: &Facts) -> Option<&String> {
+    let complaints = || facts.current(CauseName::MajorityLost);
+    let last_complaint_us = complaints().map(LogLine::at_us).max().unwrap_or(0);
+    let since_us = last_complaint_us.saturating_sub(2 * facts.election_us);
+
+    let log = facts.input.logs.iter().find(|log| {
+        let is_running = log.last.at_us >= since_us && log.fatal.is_none();
+        let last_role = log.role_changes.back().map(|change| change.role);
+        is_running
+            && last_role == Some(Role::Leader)
+            && complaints().all(|line| line.server != log.server)
+    })?;
+    Some(&log.server)
 }
 
 /// Rules out a lost majority if a server leads. Otherwise adds the peers that are missing.
@@ -263,20 +288,19 @@ pub fn not_bootstrapped(facts: &Facts, evidence: &mut Evidence) {
         return evidence.contra(evidence.score(), format!("there is a leader: {why}"));
     }
 
-    let signs = ["founded", "configuration", "has-leader", "server-down"];
-    let has_voters = signs
-        .into_iter()
-        .any(|topic| facts.lines(topic).next().is_some())
-        || facts
-            .input
-            .role_changes
+    let role_changes = &facts.input.role_changes;
+    let had_voters = facts.has_line(LogEvent::Founded)
+        || facts.has_line(LogEvent::Configuration)
+        || facts.has_line(LogEvent::HasLeader)
+        || facts.has_line(CauseName::ServerDown)
+        || role_changes
             .iter()
             .any(|change| change.role != Role::Follower);
-    let waiting = facts
-        .lines("expects-founders")
-        .next()
-        .filter(|_| is_leaderless(facts) && !has_voters);
-    if let Some(line) = waiting {
+    if had_voters || !is_leaderless(facts) {
+        return;
+    }
+
+    if let Some(line) = facts.lines(LogEvent::ExpectsFounders).next() {
         let text = format!(
             "{}; there is no leader, and no line shows that there ever were voters",
             line.quote
@@ -288,10 +312,10 @@ pub fn not_bootstrapped(facts: &Facts, evidence: &mut Evidence) {
 /// Doubts a slow disk if heartbeats were late by seconds: the server would have logged an fsync that took so long.
 pub fn slow_disk(facts: &Facts, evidence: &mut Evidence) {
     let was_paused = facts
-        .lines("late-heartbeat")
+        .lines(LogEvent::LateHeartbeat)
         .filter_map(delay_us)
         .any(|us| us >= LOGGED_FSYNC_US);
-    if was_paused && facts.lines("slow-fsync").next().is_none() && evidence.score() > STRONG {
+    if was_paused && !facts.has_line(LogEvent::SlowFsync) && evidence.score() > STRONG {
         evidence.contra(
             evidence.score() - STRONG,
             "no fsync is logged as slow: the process may have been paused",
@@ -301,17 +325,15 @@ pub fn slow_disk(facts: &Facts, evidence: &mut Evidence) {
 
 /// Adds the voters on loopback that a server with a routable address cannot reach.
 pub fn address_unusable(facts: &Facts, evidence: &mut Evidence) {
-    for line in facts.current("server-down") {
+    for line in facts.current(CauseName::ServerDown) {
         let Some(peer) = line.peer.as_ref().filter(|peer| peer.starts_with("127.")) else {
             continue;
         };
-        let logs = facts
-            .input
-            .logs
-            .iter()
-            .filter(|log| log.server == line.server);
-        let mut addresses =
-            logs.filter_map(|log| log.role_changes.back()?.server.parse::<SocketAddrV4>().ok());
+
+        // The changes of role of hashicorp/raft have the server's own address.
+        let mut addresses = facts
+            .logs_of(&line.server)
+            .filter_map(|log| log.role_changes.back()?.server.parse::<SocketAddrV4>().ok());
         let routable =
             addresses.find(|address| !address.ip().is_loopback() && !address.ip().is_unspecified());
         if let Some(address) = routable {
@@ -326,35 +348,33 @@ pub fn address_unusable(facts: &Facts, evidence: &mut Evidence) {
 
 /// Adds the servers that start elections while another one leads.
 pub fn server_cut_off(facts: &Facts, evidence: &mut Evidence) {
-    let lines = || {
-        facts
-            .current("server-down")
-            .chain(facts.current("server-cut-off"))
+    let Some(why) = leader(facts) else {
+        return;
     };
-    let is_missed = |server: &&Server| lines().any(|line| line.at() == Some(&server.name));
-    let is_lost = |server: &&Server| {
+
+    let is_campaigning = |server: &ServerFacts| {
         server
             .role_changes
             .last()
-            .is_some_and(|last| campaigns(last.role))
+            .is_some_and(|change| campaigns(change.role))
     };
-    if let Some((server, why)) = facts
-        .servers
-        .iter()
-        .filter(is_lost)
-        .find(is_missed)
-        .zip(leader(facts))
-    {
-        evidence.at([server]).pro(
-            DECISIVE,
-            format!("{server} starts elections, but there is a leader: {why}"),
-        );
+    let is_missed = |server: &ServerFacts| {
+        let mut lines = facts
+            .current(CauseName::ServerDown)
+            .chain(facts.current(CauseName::ServerCutOff));
+        lines.any(|line| line.at() == Some(&server.name))
+    };
+
+    let mut servers = facts.servers.iter();
+    if let Some(server) = servers.find(|server| is_campaigning(server) && is_missed(server)) {
+        let text = format!("{server} starts elections, but there is a leader: {why}");
+        evidence.at([server]).pro(DECISIVE, text);
     }
 }
 
 /// Doubts a firewall if a cluster that once worked has lost several machines: they are more often off or gone.
 pub fn unreachable(facts: &Facts, evidence: &mut Evidence) {
-    let is_new = facts.lines("new-cluster").next().is_some();
+    let is_new = facts.has_line(LogEvent::NewCluster);
     if evidence.score() >= DECISIVE
         && lost_peers(facts).len() > 1
         && is_leaderless(facts)
@@ -370,46 +390,49 @@ pub fn unreachable(facts: &Facts, evidence: &mut Evidence) {
 /// Adds the servers without a leader whose own address is not among the voters that they have stored, or is on loopback
 /// while the voters that they miss are not.
 pub fn address_changed(facts: &Facts, evidence: &mut Evidence) {
-    let is_local = |address: &str| address.starts_with("127.");
-    let lost = lost_peers(facts)
+    if !is_leaderless(facts) {
+        return;
+    }
+    let is_loopback = |address: &str| address.starts_with("127.");
+    let remote_peer = lost_peers(facts)
         .into_iter()
-        .find(|peer| peer.contains('.') && !is_local(peer));
-    for log in facts.input.logs.iter().filter(|_| is_leaderless(facts)) {
+        .find(|peer| peer.contains('.') && !is_loopback(peer));
+
+    for log in &facts.input.logs {
         // Vault calls itself by its ID, or by the address on which it listens.
-        let own = log
-            .role_changes
-            .back()
-            .map(|last| &last.server)
-            .filter(|own| own.parse::<SocketAddrV4>().is_ok());
-        let Some(own) = own.filter(|own| !own.starts_with("0.")) else {
+        let Some(address) = log.role_changes.back().map(|change| &change.server) else {
             continue;
         };
+        if address.parse::<SocketAddrV4>().is_err() || address.starts_with("0.") {
+            continue;
+        }
+
+        // A line that was shortened may have lost the address.
         let stored = facts
-            .lines("configuration")
+            .lines(LogEvent::Configuration)
             .filter(|line| line.server == log.server)
             .last();
-        let without =
-            stored.filter(|line| !line.quote.text.contains(own) && !line.quote.text.contains('…'));
-        let other = lost
-            .filter(|_| is_local(own))
-            .map(|peer| format!("it waits for {peer}"));
-        if let Some(why) = without.map(|line| line.quote.to_string()).or(other) {
-            evidence
-                .at([&log.server])
-                .pro(DECISIVE, format!("{} is at {own}, but {why}", log.server));
-        }
+        let lacks_address = |text: &str| !text.contains(address) && !text.contains('…');
+        let why = match (stored, remote_peer) {
+            (Some(line), _) if lacks_address(&line.quote.text) => line.quote.to_string(),
+            (_, Some(peer)) if is_loopback(address) => format!("it waits for {peer}"),
+            _ => continue,
+        };
+
+        let text = format!("{} is at {address}, but {why}", log.server);
+        evidence.at([&log.server]).pro(DECISIVE, text);
     }
 }
 
 /// Returns the voters that a pasted list of servers lacks, if there are any, and the number of all voters.
 fn unlisted_voters(facts: &Facts) -> Option<(Vec<&str>, usize)> {
     let host = |address: &str| address.rsplit_once(':').map(|(host, _)| host.to_string());
-    let rows = facts.lines("server-listed");
+    let rows = facts.lines(LogEvent::ServerListed);
     let hosts: Vec<String> = rows
         .filter_map(|row| host(row.quote.text.split_whitespace().nth(1)?))
         .collect();
 
-    let configuration = &facts.lines("configuration").last()?.quote.text;
+    let configuration = &facts.lines(LogEvent::Configuration).last()?.quote.text;
     let members = configuration
         .split('{')
         .filter(|member| member.starts_with("Suffrage:Voter"));
@@ -424,38 +447,42 @@ fn unlisted_voters(facts: &Facts) -> Option<(Vec<&str>, usize)> {
 
 /// Compares the voters that cannot be reached with the servers that gossip knows.
 pub fn stale_voters(facts: &Facts, evidence: &mut Evidence) {
-    let seen: BTreeSet<&String> = facts.lines("peer-seen").filter_map(LogLine::at).collect();
-    let lost: Vec<&String> = lost_peers(facts)
-        .into_iter()
-        .filter(|peer| peer.contains(':'))
-        .collect();
-    let stale: Vec<_> = lost.iter().filter(|peer| !seen.contains(**peer)).collect();
-    if facts
-        .input
-        .checks
-        .as_ref()
-        .is_some_and(|checks| checks.has_members)
-    {
-        // The running cluster has said which members it misses.
+    // The running cluster has said which members it misses.
+    if facts.input.has_member_list() {
         *evidence = Evidence::default();
-    } else if let Some((unlisted, voters)) = unlisted_voters(facts) {
-        let text = format!(
-            "of {voters} voters, {} are not in the list of servers",
-            listed(&unlisted)
-        );
-        evidence.at(unlisted).pro(DECISIVE, text);
-    } else if seen.len() > 1 && !stale.is_empty() {
+        return;
+    }
+
+    if let Some((unlisted, voters)) = unlisted_voters(facts) {
+        let names = listed(&unlisted);
+        let text = format!("of {voters} voters, {names} are not in the list of servers");
+        return evidence.at(unlisted).pro(DECISIVE, text);
+    }
+
+    let seen: BTreeSet<&String> = facts
+        .lines(LogEvent::PeerSeen)
+        .filter_map(LogLine::at)
+        .collect();
+    let mut lost_addresses = lost_peers(facts);
+    lost_addresses.retain(|peer| peer.contains(':'));
+    let stale: Vec<_> = lost_addresses
+        .iter()
+        .filter(|peer| !seen.contains(**peer))
+        .collect();
+
+    if seen.len() > 1 && !stale.is_empty() {
         let text = format!(
             "Raft waits for {}, but the servers that run are {}",
             listed(&stale),
             listed(seen)
         );
         evidence.at(stale).pro(DECISIVE, text);
-    } else if stale.is_empty() && !lost.is_empty() {
-        evidence.contra(
-            STRONG,
-            format!("gossip has found {} at that address", listed(lost)),
+    } else if stale.is_empty() && !lost_addresses.is_empty() {
+        let text = format!(
+            "gossip has found {} at that address",
+            listed(lost_addresses)
         );
+        evidence.contra(STRONG, text);
     }
 }
 
@@ -482,7 +509,7 @@ pub fn data_differs(facts: &Facts, evidence: &mut Evidence) {
 
     let name = &suspect.name;
     if facts
-        .current("data-differs")
+        .current(CauseName::DataDiffers)
         .any(|line| line.server == suspect.alias && is_last_word(facts, line))
     {
         let text =
@@ -496,14 +523,8 @@ pub fn data_differs(facts: &Facts, evidence: &mut Evidence) {
 
 /// Returns whether a line is the last fatal one of its server.
 pub fn is_last_word(facts: &Facts, line: &LogLine) -> bool {
-    let mut logs = facts
-        .input
-        .logs
-        .iter()
-        .filter(|log| log.server == line.server);
-    logs.any(|log| {
-        log.fatal
-            .as_ref()
-            .is_some_and(|fatal| fatal.moment == line.quote.moment)
-    })
+    facts
+        .logs_of(&line.server)
+        .filter_map(|log| log.fatal.as_ref())
+        .any(|fatal| fatal.moment == line.quote.moment)
 }

@@ -7,20 +7,23 @@ use super::network::flapping;
 use crate::evidence::{DECISIVE, Evidence, STRONG, WEAK};
 use crate::facts::Facts;
 use crate::facts::leaders::Deposed;
+use crate::names::LogEvent;
 
 /// Examines whether a server rejoined with a higher term, and deposed a healthy leader.
 pub fn rejoin(facts: &Facts, evidence: &mut Evidence) {
     if let Some(why) = flapping(facts) {
         return evidence.contra(DECISIVE, why);
     }
-    match facts.lines("higher-term").next() {
+
+    if let Some(line) = facts.lines(LogEvent::HigherTerm).next() {
         // A leader that was paused gets such answers, too.
-        Some(line) if facts.has_scrapes() || facts.lines("late-heartbeat").next().is_some() => {
+        if facts.has_scrapes() || facts.has_line(LogEvent::LateHeartbeat) {
             evidence.pro(STRONG, line.quote.to_string());
+        } else {
+            evidence.at(line.at()).pro(DECISIVE, line.quote.to_string());
         }
-        Some(line) => evidence.at(line.at()).pro(DECISIVE, line.quote.to_string()),
-        None => {}
     }
+
     if facts.deposed.is_empty() && !facts.sees_peers {
         returned(facts, evidence);
     }
@@ -38,22 +41,24 @@ fn returned(facts: &Facts, evidence: &mut Evidence) {
     for (leader, change) in facts.losses() {
         let is_healthy =
             leader.disk.slow_in(change.window).is_none() && leader.silence_in(change.gap).is_none();
+        if !is_healthy {
+            continue;
+        }
+
         // The isolation need not end exactly at the leader change: a returned server has no leader while it campaigns.
-        let back = facts
+        let rejoined = facts
             .each(|server| &server.isolations)
             .find(|(server, isolation)| {
                 let was_away = isolation.span.from_us + 2 * facts.election_us <= change.gap.from_us;
-                server.name != leader.name
-                    && was_away
-                    && isolation.span.meets(change.gap, 3 * facts.election_us)
+                let is_back = isolation.span.meets(change.gap, 3 * facts.election_us);
+                server.name != leader.name && was_away && is_back
             });
-        let Some((server, isolation)) = back.filter(|_| is_healthy) else {
+        let Some((server, isolation)) = rejoined else {
             continue;
         };
-        let (since, time) = (
-            facts.time(isolation.span.from_us),
-            facts.time(change.gap.from_us),
-        );
+
+        let since = facts.time(isolation.span.from_us);
+        let time = facts.time(change.gap.from_us);
         let text = format!(
             "{server} was isolated since {since}; {leader} lost leadership at {time}, when it returned"
         );
@@ -62,62 +67,63 @@ fn returned(facts: &Facts, evidence: &mut Evidence) {
     }
 }
 
-fn examine(
-    facts: &Facts,
-    Deposed {
-        leader: led,
-        by,
-        span,
-        term,
-    }: &Deposed,
-    evidence: &mut Evidence,
-) {
-    let (Some(leader), Some(by)) = (facts.server(&led.server), facts.server(by)) else {
+/// Adds the evidence about one leader that a higher term has deposed.
+fn examine(facts: &Facts, deposed: &Deposed, evidence: &mut Evidence) {
+    let Deposed { span, term, .. } = *deposed;
+    let Some(leader) = facts.server(&deposed.leader.server) else {
         return;
     };
-    let (time, ahead) = (facts.time(span.until_us), duration(span.us()));
+    let Some(rival) = facts.server(&deposed.by) else {
+        return;
+    };
+
+    let time = facts.time(span.until_us);
+    let ahead = duration(span.us());
     let text = format!(
-        "{} led until {time}; {by} had reached term {term}, and was ahead for {ahead}",
-        facts.leader(led)
+        "{} led until {time}; {rival} had reached term {term}, and was ahead for {ahead}",
+        facts.leader(&deposed.leader)
     );
-    evidence.at([by]).pro(STRONG, text);
-    let isolations = by
+    evidence.at([rival]).pro(STRONG, text);
+
+    // To rejoin, the rival must have been away.
+    let isolations = rival
         .isolations
         .iter()
         .map(|isolation| ("was isolated", isolation.span));
-    let mut absences = isolations.chain(
-        by.silences
-            .iter()
-            .map(|silence| ("did not answer", silence.span)),
-    );
-    match absences.find(|(_, absence)| absence.meets(*span, facts.election_us)) {
-        Some((how, absence)) => {
-            evidence.pro(STRONG, format!("{by} {how} {}", facts.period(absence)))
-        }
-        None => evidence.contra(STRONG, format!("{by} was neither isolated nor down")),
+    let silences = rival
+        .silences
+        .iter()
+        .map(|silence| ("did not answer", silence.span));
+    let mut absences = isolations.chain(silences);
+    if let Some((how, absence)) =
+        absences.find(|(_, absence)| absence.meets(span, facts.election_us))
+    {
+        evidence.pro(STRONG, format!("{rival} {how} {}", facts.period(absence)));
+    } else {
+        evidence.contra(STRONG, format!("{rival} was neither isolated nor down"));
     }
-    match by.answers().next_back().and_then(|sample| sample.pre_vote) {
-        Some(false) => evidence.pro(STRONG, format!("pre-vote is disabled on {by}")),
-        Some(true) => evidence.contra(STRONG, format!("pre-vote is enabled on {by}")),
+
+    // Without pre-vote, each election that it loses while it is away raises its term.
+    match rival
+        .answers()
+        .next_back()
+        .and_then(|sample| sample.pre_vote)
+    {
+        Some(false) => evidence.pro(STRONG, format!("pre-vote is disabled on {rival}")),
+        Some(true) => evidence.contra(STRONG, format!("pre-vote is enabled on {rival}")),
         None => {}
     }
-    if *term > led.term + 1 {
-        evidence.pro(
-            WEAK,
-            format!(
-                "{by} had lost several elections: it was {} terms ahead",
-                term - led.term
-            ),
-        );
+    if term > deposed.leader.term + 1 {
+        let terms = term - deposed.leader.term;
+        let text = format!("{rival} had lost several elections: it was {terms} terms ahead");
+        evidence.pro(WEAK, text);
     }
-    if let Some(slow) = leader.disk.slow_in(Span::new(
-        span.from_us.saturating_sub(2 * facts.election_us),
-        span.until_us,
-    )) {
+
+    // A leader with a slow disk provokes the election itself.
+    let since_us = span.from_us.saturating_sub(2 * facts.election_us);
+    if let Some(slow) = leader.disk.slow_in(Span::new(since_us, span.until_us)) {
         let took = duration(slow.fsync_us);
-        evidence.contra(
-            DECISIVE,
-            format!("leader {leader} was not healthy: its own disk was slow (fsync {took})"),
-        );
+        let text = format!("leader {leader} was not healthy: its own disk was slow (fsync {took})");
+        evidence.contra(DECISIVE, text);
     }
 }

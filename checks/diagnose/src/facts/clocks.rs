@@ -3,7 +3,7 @@
 use raftlab_observe::Span;
 use raftlab_units::format::float;
 
-use super::server::Server;
+use super::server::ServerFacts;
 
 /// Largest clock error that is ignored, in milliseconds: a slow answer to a scrape looks the same.
 const BLUR_MS: f64 = 300.0;
@@ -27,25 +27,30 @@ impl ClockError {
 }
 
 /// Returns the periods in which a server's clock was wrong.
-pub fn errors(server: &Server) -> Vec<ClockError> {
+pub fn errors(server: &ServerFacts) -> Vec<ClockError> {
     let mut errors: Vec<ClockError> = Vec::new();
     for pair in server.pairs() {
-        let (Some(before), Some(after), span) =
-            (pair.one.timers_ms, pair.next.timers_ms, pair.span())
+        let (Some(before_ms), Some(after_ms)) = (pair.before.timers_ms, pair.after.timers_ms)
         else {
             continue;
         };
+
         // The uptime is exact. The time between two scrapes also depends on how long the answers took.
-        let real_ms = float(
-            pair.growth(|sample| sample.uptime_ms)
-                .unwrap_or(span.us() / 1000),
-        );
-        let gained_ms = float(after) - float(before) - real_ms;
+        let span = pair.span();
+        let uptime_ms = pair.growth(|sample| sample.uptime_ms);
+        let real_ms = float(uptime_ms.unwrap_or(span.us() / 1000));
+        let gained_ms = float(after_ms) - float(before_ms) - real_ms;
+        let tolerance_ms = (real_ms / 50.0).max(5.0);
+        if gained_ms.abs() < tolerance_ms {
+            continue;
+        }
+
+        // A drift adds up over consecutive scrapes, while each jump is an error of its own.
         let is_jump = gained_ms.abs() > BLUR_MS.max(real_ms / 2.0);
         match errors.last_mut() {
-            _ if gained_ms.abs() < (real_ms / 50.0).max(5.0) => {}
             Some(last) if !is_jump && !last.is_jump && last.span.until_us == span.from_us => {
-                (last.span.until_us, last.gained_ms) = (span.until_us, last.gained_ms + gained_ms);
+                last.span.until_us = span.until_us;
+                last.gained_ms += gained_ms;
             }
             _ => errors.push(ClockError {
                 span,
@@ -54,8 +59,7 @@ pub fn errors(server: &Server) -> Vec<ClockError> {
             }),
         }
     }
+
+    errors.retain(|error| error.gained_ms.abs() > BLUR_MS);
     errors
-        .into_iter()
-        .filter(|error| error.gained_ms.abs() > BLUR_MS)
-        .collect()
 }

@@ -3,7 +3,7 @@
 use raftlab_observe::{Sample, Span};
 use raftlab_units::format::duration;
 
-use super::server::{Pair, Server};
+use super::server::{Pair, ServerFacts};
 use super::{Facts, median, runs};
 
 /// A slow period matters if it lasts at least this many election timeouts, or this many microseconds.
@@ -44,34 +44,40 @@ pub struct SlowPeriod {
     pub fsync_us: u64,
 }
 
+/// The fsyncs that returned between two scrapes.
+#[derive(Clone, Copy, Default)]
+struct Fsyncs {
+    count: u64,
+    total_us: u64,
+}
+
 impl Disk {
     /// Analyzes the fsyncs of one server.
-    pub fn of(facts: &Facts, server: &Server) -> Disk {
+    pub fn of(facts: &Facts, server: &ServerFacts) -> Disk {
         let spikes = spikes(facts, server);
         let matters = |spike: &SlowPeriod| {
             spike.span.us() >= SLOW_US.min(facts.election_us * SLOW_ELECTIONS)
                 || spike.fsync_us >= facts.election_us
         };
-        let without_fsync =
-            |pair: Pair<'_>| pair.one.fsyncs.is_some() && pair.one.fsyncs == pair.next.fsyncs;
-        let idle = runs(
-            server
-                .pairs()
-                .map(|pair| without_fsync(pair).then_some(pair)),
-        );
+        let slow = spikes.iter().copied().filter(matters).collect();
+
+        let is_idle = |pair: Pair<'_>| {
+            pair.before.fsyncs.is_some() && pair.before.fsyncs == pair.after.fsyncs
+        };
+        let idle_runs = runs(server.pairs().map(|pair| is_idle(pair).then_some(pair)));
+        let stalls = idle_runs
+            .iter()
+            .filter_map(|idle| stall(facts, server, idle))
+            .collect();
+
+        let medians = server.answers().filter_map(|sample| sample.fsync_p50_us);
+        let tails = server.answers().filter_map(|sample| sample.fsync_p99_us);
         Disk {
-            p50_us: median(server.answers().filter_map(|sample| sample.fsync_p50_us)).unwrap_or(0),
-            p99_us: server
-                .answers()
-                .filter_map(|sample| sample.fsync_p99_us)
-                .max()
-                .unwrap_or(0),
-            slow: spikes.iter().copied().filter(matters).collect(),
+            p50_us: median(medians).unwrap_or(0),
+            p99_us: tails.max().unwrap_or(0),
             spikes,
-            stalls: idle
-                .iter()
-                .filter_map(|idle| stall(facts, server, idle))
-                .collect(),
+            slow,
+            stalls,
             is_measured: server.pairs().any(|pair| returned(pair).is_some()),
         }
     }
@@ -109,10 +115,11 @@ impl Disk {
 
     /// Describes how the disk held up its server in `span`, if it was slow or stalled.
     pub fn blocked_in(&self, span: Span) -> Option<String> {
-        let slow = self
-            .slow_in(span)
-            .map(|slow| format!("fsync {}", duration(slow.fsync_us)));
-        slow.or_else(|| self.stalled_in(span).then(|| "stalled".into()))
+        match self.slow_in(span) {
+            Some(slow) => Some(format!("fsync {}", duration(slow.fsync_us))),
+            None if self.stalled_in(span) => Some("stalled".into()),
+            None => None,
+        }
     }
 }
 
@@ -120,27 +127,22 @@ impl Disk {
 /// those that count. Empty unless the group is a majority, and has at least two servers.
 pub fn slow_together(
     facts: &Facts,
-    periods: fn(&Server) -> &Vec<SlowPeriod>,
-) -> Vec<(&Server, SlowPeriod)> {
-    let at = |at_us: u64| {
-        let covering = |server| {
-            Some((
-                server,
-                *periods(server)
-                    .iter()
-                    .find(|slow| slow.span.covers(at_us))?,
-            ))
-        };
-        facts
-            .servers
-            .iter()
-            .filter_map(covering)
-            .collect::<Vec<_>>()
+    periods: fn(&ServerFacts) -> &Vec<SlowPeriod>,
+) -> Vec<(&ServerFacts, SlowPeriod)> {
+    let slow_at = |at_us: u64| {
+        let mut group = Vec::new();
+        for server in &facts.servers {
+            if let Some(slow) = periods(server).iter().find(|slow| slow.span.covers(at_us)) {
+                group.push((server, *slow));
+            }
+        }
+        group
     };
+
     // The largest group exists at the start of one of its periods.
     let largest = facts
         .each(periods)
-        .map(|(_, slow)| at(slow.span.from_us))
+        .map(|(_, slow)| slow_at(slow.span.from_us))
         .max_by_key(Vec::len);
     largest
         .filter(|group| group.len() >= facts.majority().max(2))
@@ -148,94 +150,102 @@ pub fn slow_together(
 }
 
 /// Finds the spikes from the number and total duration of fsyncs between two scrapes.
-fn spikes(facts: &Facts, server: &Server) -> Vec<SlowPeriod> {
+fn spikes(facts: &Facts, server: &ServerFacts) -> Vec<SlowPeriod> {
     let mut spikes: Vec<SlowPeriod> = Vec::new();
-    let mut fast = 0;
+    let mut fast_in_a_row = 0;
     for pair in server.pairs() {
-        let (count, sum) = returned(pair).unwrap_or_default();
-        let outliers = pair.growth(|sample| sample.slow_fsyncs);
+        let Fsyncs { count, total_us } = returned(pair).unwrap_or_default();
+        let slow_count = pair.growth(|sample| sample.slow_fsyncs);
+
         // etcd's times include waiting for a CPU, so a busy server has a few slow fsyncs among many fast ones.
-        let is_noisy =
-            outliers.is_some_and(|slow| slow < OUTLIERS) && sum * 2 < count * facts.heartbeat_us;
+        let is_noisy = slow_count.is_some_and(|slow| slow < OUTLIERS)
+            && total_us * 2 < count * facts.heartbeat_us;
         let limit_us = if is_noisy {
             facts.election_us
         } else {
             facts.heartbeat_us
         };
         let Some(fsync_us) = longest(pair, facts.heartbeat_us).filter(|us| *us >= limit_us) else {
-            fast += count;
+            fast_in_a_row += count;
             continue;
         };
-        let continues = std::mem::take(&mut fast) < RECOVERED && outliers.is_some();
+        let is_still_slow = fast_in_a_row < RECOVERED && slow_count.is_some();
+        fast_in_a_row = 0;
+
         // A pause stretches the fsync that it interrupts. A slow disk shows in other fsyncs, too. Without a count of
         // slow fsyncs, assume the pause.
         let has_woken = server
             .silences
             .iter()
             .any(|silence| pair.span().covers(silence.span.until_us));
-        if has_woken && outliers.is_none_or(|slow| slow <= 1) {
+        if has_woken && slow_count.is_none_or(|slow| slow <= 1) {
             continue;
         }
+
         // An fsync that returned now started earlier.
-        let span = Span::new(pair.one.at_us.saturating_sub(fsync_us), pair.next.at_us);
-        match spikes.last_mut() {
-            Some(last)
-                if continues || span.from_us <= last.span.until_us.saturating_add(fsync_us) =>
-            {
-                (last.span.until_us, last.fsync_us) = (span.until_us, last.fsync_us.max(fsync_us));
-            }
-            _ => spikes.push(SlowPeriod { span, fsync_us }),
+        let span = Span::new(pair.before.at_us.saturating_sub(fsync_us), pair.after.at_us);
+        if let Some(last) = spikes.last_mut()
+            && (is_still_slow || span.from_us <= last.span.until_us.saturating_add(fsync_us))
+        {
+            last.span.until_us = span.until_us;
+            last.fsync_us = last.fsync_us.max(fsync_us);
+        } else {
+            spikes.push(SlowPeriod { span, fsync_us });
         }
     }
     spikes
 }
 
-/// Returns the number of fsyncs that returned between two scrapes, and their total duration in microseconds.
-fn returned(pair: Pair<'_>) -> Option<(u64, u64)> {
-    pair.growth(|sample| sample.fsyncs)
-        .zip(pair.growth(|sample| sample.fsync_sum_us))
+/// Returns the fsyncs that returned between two scrapes, if both have the counters.
+fn returned(pair: Pair<'_>) -> Option<Fsyncs> {
+    Some(Fsyncs {
+        count: pair.growth(|sample| sample.fsyncs)?,
+        total_us: pair.growth(|sample| sample.fsync_sum_us)?,
+    })
 }
 
-/// Returns the latency of the slowest fsync between two scrapes, in microseconds. `None` if none returned.
+/// Estimates the latency of the slowest fsync between two scrapes, in microseconds. `None` if none returned.
 fn longest(pair: Pair<'_>, heartbeat_us: u64) -> Option<u64> {
-    let Some((count, sum)) = returned(pair) else {
+    let Some(Fsyncs { count, total_us }) = returned(pair) else {
         // The p99 is the upper bound of a histogram bucket. The fsync may have taken only half as long.
-        return pair.next.fsync_p99_us.filter(|p99| p99 / 2 >= heartbeat_us);
+        return pair
+            .after
+            .fsync_p99_us
+            .filter(|p99| p99 / 2 >= heartbeat_us);
     };
+    let mut longest_us = total_us.checked_div(count)?;
+
     // The mean hides one slow fsync among many fast ones. The 99th percentile shows it, unless there were too many.
-    let p99 = pair
-        .next
-        .fsync_p99_us
-        .filter(|p99| Some(*p99) > pair.one.fsync_p99_us && *p99 <= sum);
+    if let Some(p99_us) = pair.after.fsync_p99_us
+        && Some(p99_us) > pair.before.fsync_p99_us
+        && p99_us <= total_us
+    {
+        longest_us = longest_us.max(p99_us);
+    }
+
     // A log runs one fsync at a time. So if the total exceeds the time between the scrapes, the first fsync was already
     // running for the rest. A paused process proves nothing about its disk: its scrapes are as far apart as its fsync
     // seems to have taken. The uptime is exact; the time between two scrapes also depends on how long the answers took.
-    let ran_us = pair
-        .growth(|sample| sample.uptime_ms)
-        .map_or(0, |ms| ms.saturating_mul(1000));
-    let under_way = sum.saturating_sub(pair.span().us().max(ran_us));
+    let uptime_ms = pair.growth(|sample| sample.uptime_ms).unwrap_or(0);
+    let elapsed_us = pair.span().us().max(uptime_ms.saturating_mul(1000));
+    longest_us = longest_us.max(total_us.saturating_sub(elapsed_us));
+
     // If at least 1 % of the fsyncs were slow, they make up most of the total: divide it by their number.
-    let slow = pair
-        .growth(|sample| sample.slow_fsyncs)
-        .filter(|slow| slow * 100 >= count);
-    let mean = sum.checked_div(count)?;
-    [
-        Some(mean),
-        p99,
-        Some(under_way),
-        slow.and_then(|slow| sum.checked_div(slow)),
-    ]
-    .into_iter()
-    .max()?
+    if let Some(slow_count) = pair.growth(|sample| sample.slow_fsyncs)
+        && slow_count * 100 >= count
+    {
+        longest_us = longest_us.max(total_us / slow_count);
+    }
+    Some(longest_us)
 }
 
 /// Returns the period of consecutive scrapes without an fsync, if it was a stall.
-fn stall(facts: &Facts, server: &Server, idle: &[Pair<'_>]) -> Option<Span> {
-    let span = Span::new(idle.first()?.one.at_us, idle.last()?.next.at_us);
+fn stall(facts: &Facts, server: &ServerFacts, idle: &[Pair<'_>]) -> Option<Span> {
+    let span = Span::new(idle.first()?.before.at_us, idle.last()?.after.at_us);
     let waits = |pair: &Pair<'_>| {
         // Require pending writes in the second half of the period: earlier ones may have been synced already.
-        pair.next.at_us >= span.middle() && has_work(facts, *pair)
-            || pair.next.at_us >= span.from_us + facts.election_us && is_stuck(facts, pair.next)
+        pair.after.at_us >= span.middle() && has_work(facts, *pair)
+            || pair.after.at_us >= span.from_us + facts.election_us && is_stuck(facts, pair.after)
     };
     let is_long = span.us() >= facts.election_us * STALL_ELECTIONS;
     (is_long && idle.iter().any(waits) && has_hung(server, span)).then_some(span)
@@ -245,38 +255,43 @@ fn stall(facts: &Facts, server: &Server, idle: &[Pair<'_>]) -> Option<Span> {
 ///
 /// The fsync that returns afterwards must have taken that long; otherwise there was nothing to write. If other fsyncs take
 /// about as long, the disk is slow and not stalled.
-fn has_hung(server: &Server, span: Span) -> bool {
-    let took = |pair| {
-        returned(pair)
-            .filter(|(count, _)| *count > 0)
-            .map(|(_, sum)| sum)
+fn has_hung(server: &ServerFacts, span: Span) -> bool {
+    let total_us = |pair| {
+        let fsyncs = returned(pair)?;
+        (fsyncs.count > 0).then_some(fsyncs.total_us)
     };
-    let first = server
+
+    let next_pair = server
         .pairs()
-        .find(|pair| pair.one.at_us >= span.until_us)
-        .and_then(took);
-    let alike = server
+        .find(|pair| pair.before.at_us >= span.until_us);
+    let took_whole_period = next_pair
+        .and_then(total_us)
+        .is_none_or(|took_us| took_us >= span.us() / 5 * 4);
+    let long_fsyncs = server
         .pairs()
-        .filter_map(took)
-        .filter(|took| *took >= span.us() / 2);
-    first.is_none_or(|took| took >= span.us() / 5 * 4) && alike.count() <= 1
+        .filter_map(total_us)
+        .filter(|took_us| *took_us >= span.us() / 2);
+    took_whole_period && long_fsyncs.count() <= 1
 }
 
 /// Returns whether the server had something to write: it appended entries, it leads and has pending proposals, or a
 /// connected leader waits for it to catch up.
-fn has_work(facts: &Facts, Pair { one, next }: Pair<'_>) -> bool {
-    let leader = facts
-        .leader_at(next.at_us)
-        .and_then(|leader| leader.at(next.at_us));
-    let is_awaited = leader.is_some_and(|leader| {
-        let lags = leader
-            .peer(&next.server)
-            .is_some_and(|peer| peer.lag > Some(0));
-        lags && hears(facts, leader, &next.server) && hears(facts, next, &leader.server)
-    });
+fn has_work(facts: &Facts, Pair { before, after }: Pair<'_>) -> bool {
     // HashiCorp's servers refresh their gauges seconds after a write.
-    let has_appended = next.last > one.last && facts.system.profile().reports_role;
-    has_appended || next.is_leader() && next.pending > Some(0) || is_awaited
+    let has_appended = after.last > before.last && facts.system.profile().reports_role;
+    let has_proposals = after.is_leader() && after.pending > Some(0);
+    if has_appended || has_proposals {
+        return true;
+    }
+
+    let leader = facts.leader_at(after.at_us);
+    let Some(leader) = leader.and_then(|leader| leader.at(after.at_us)) else {
+        return false;
+    };
+    let lags = leader
+        .peer(&after.server)
+        .is_some_and(|peer| peer.lag > Some(0));
+    lags && hears(facts, leader, &after.server) && hears(facts, after, &leader.server)
 }
 
 /// Returns whether a leader hears a majority, but does not commit its entries.

@@ -4,7 +4,7 @@ use raftlab_observe::roles::{self, Leadership, Observation, Timeline};
 use raftlab_observe::{Role, Sample, Span};
 
 use super::Facts;
-use super::server::Server;
+use super::server::ServerFacts;
 use crate::input::Terms;
 
 /// A change of leadership, from one leader to the leader of the next higher term.
@@ -48,33 +48,36 @@ pub struct Deposed {
 
 /// Returns all leaderships, ordered by start. One ends when its server stops answering, unless it still leads later.
 pub fn leaderships(facts: &Facts) -> Vec<Leadership> {
-    let timeline = |server: &Server| {
-        let changes = server.role_changes.iter();
-        let roles = changes
-            .clone()
-            .map(|change| Observation::Role(change.at_us, change.role, change.term));
-        let samples = server
-            .answers()
-            .filter(|sample| !server.is_silent(sample.at_us));
-        // If a server logs a change while it answers no scrapes, its state is unknown again right after it.
-        let logged = changes
-            .map(|change| change.at_us)
-            .filter(|at_us| server.is_silent(*at_us));
-        let lost = server
-            .silences
-            .iter()
-            .map(|silence| silence.span.from_us)
-            .chain(logged);
-        let all = roles
-            .chain(samples.map(Observation::Sample))
-            .chain(lost.map(Observation::Lost));
-        Timeline::new(
-            &server.name,
-            Span::new(0, facts.span.until_us),
-            all.collect(),
-        )
-    };
-    roles::leaderships(&facts.servers.iter().map(timeline).collect::<Vec<_>>())
+    let timelines: Vec<Timeline> = facts
+        .servers
+        .iter()
+        .map(|server| timeline(server, facts.span.until_us))
+        .collect();
+    roles::leaderships(&timelines)
+}
+
+/// Returns the roles of a server over time, according to its log and its answers.
+fn timeline(server: &ServerFacts, end_us: u64) -> Timeline {
+    let mut observations = Vec::new();
+    for change in &server.role_changes {
+        observations.push(Observation::Role(change.at_us, change.role, change.term));
+    }
+    for sample in server.answers() {
+        if !server.is_silent(sample.at_us) {
+            observations.push(Observation::Sample(sample));
+        }
+    }
+    for silence in &server.silences {
+        observations.push(Observation::Lost(silence.span.from_us));
+    }
+
+    // If a server logs a change while it answers no scrapes, its state is unknown again right after it.
+    for change in &server.role_changes {
+        if server.is_silent(change.at_us) {
+            observations.push(Observation::Lost(change.at_us));
+        }
+    }
+    Timeline::new(&server.name, Span::new(0, end_us), observations)
 }
 
 /// Returns the periods without a leader. If no leader was scraped, the other servers show whether there was one.
@@ -83,8 +86,7 @@ pub fn leaderless(facts: &Facts) -> Vec<Span> {
     if !facts.leaderships.is_empty() || !facts.has_scrapes() {
         return roles::leaderless(&facts.leaderships, facts.span.until_us);
     }
-    let mut times: Vec<u64> = facts.answers().map(|sample| sample.at_us).collect();
-    times.sort_unstable();
+
     // If a system does not report whether a server has a leader, elections without a result show that it has none.
     let has_elections = facts
         .answers()
@@ -94,25 +96,30 @@ pub fn leaderless(facts: &Facts) -> Vec<Span> {
     let is_new = |sample: &Sample| sample.leader.is_none() && sample.leader_changes == Some(0);
     let follows =
         |sample: &Sample| sample.role == Some(Role::Follower) && !is_new(sample) && !has_no_leader;
-    let is_led = |at_us: u64| {
+    let has_leader_at = |at_us: u64| {
         facts
             .servers
             .iter()
-            .any(|server| server.at(at_us).is_some_and(follows))
+            .filter_map(|server| server.at(at_us))
+            .any(follows)
     };
-    let mut since = times
-        .first()
-        .is_none_or(|first| !is_led(*first))
-        .then_some(facts.span.from_us);
+
+    let mut times: Vec<u64> = facts.answers().map(|sample| sample.at_us).collect();
+    times.sort_unstable();
+    let starts_with_leader = times.first().is_some_and(|at_us| has_leader_at(*at_us));
+    let mut gap_start_us = (!starts_with_leader).then_some(facts.span.from_us);
+
     let mut gaps = Vec::new();
     for at_us in times {
-        if !is_led(at_us) {
-            since.get_or_insert(at_us);
-        } else if let Some(from_us) = since.take() {
+        if !has_leader_at(at_us) {
+            gap_start_us.get_or_insert(at_us);
+        } else if let Some(from_us) = gap_start_us.take() {
             gaps.push(Span::new(from_us, at_us));
         }
     }
-    gaps.extend(since.map(|from_us| Span::new(from_us, facts.span.until_us)));
+    if let Some(from_us) = gap_start_us {
+        gaps.push(Span::new(from_us, facts.span.until_us));
+    }
     gaps
 }
 
@@ -121,74 +128,90 @@ pub fn changes(facts: &Facts) -> Vec<Change> {
     let mut by_term = facts.leaderships.clone();
     by_term.sort_by_key(|leadership| leadership.term);
     // Some logs have only whole seconds.
-    let late_us = if facts.input.terms == Terms::Reported {
+    let slack_us = if facts.input.terms == Terms::Reported {
         0
     } else {
         facts.election_us
     };
-    let change = |pair: &[Leadership]| {
-        let (from, to) = (pair[0].clone(), pair[1].clone());
-        let gap = Span::new(from.span.until_us.min(to.span.from_us), to.span.from_us);
-        let window = Span::new(
-            gap.from_us.saturating_sub(2 * facts.election_us),
-            gap.until_us + late_us,
-        );
-        Change {
-            from,
-            to,
-            gap,
-            window,
+
+    let mut changes = Vec::new();
+    for (from, to) in by_term.iter().zip(by_term.iter().skip(1)) {
+        let elected_us = to.span.from_us;
+        let lost_us = from.span.until_us.min(elected_us);
+        let earliest_reason_us = lost_us.saturating_sub(2 * facts.election_us);
+        changes.push(Change {
+            from: from.clone(),
+            to: to.clone(),
+            gap: Span::new(lost_us, elected_us),
+            window: Span::new(earliest_reason_us, elected_us + slack_us),
             reason: Reason::Lost,
-        }
-    };
-    by_term.windows(2).map(change).collect()
+        });
+    }
+    changes
 }
 
 /// Returns how a leader was deposed, if it kept running, moved to a higher term, and had a majority until then.
-pub fn deposed(facts: &Facts, leader: &Leadership) -> Option<Deposed> {
-    let (server, end_us) = (facts.server(&leader.server)?, leader.span.until_us);
-    let before = server
+pub fn deposed(facts: &Facts, leadership: &Leadership) -> Option<Deposed> {
+    let leader = facts.server(&leadership.server)?;
+    let end_us = leadership.span.until_us;
+    let before = leader
         .answers()
         .rfind(|sample| sample.at_us < end_us && sample.is_leader())?;
     let was_healthy =
-        !server.is_silent(end_us) && before.quorum_age_us() <= Some(facts.election_us / 2);
+        !leader.is_silent(end_us) && before.quorum_age_us() <= Some(facts.election_us / 2);
+    let has_higher_term = leader.next_answer(end_us)?.term? > leadership.term;
+
     // A leader that steps down after its successor was elected was not deposed: it only learned late.
     let is_late = facts
         .leaderships
         .iter()
-        .any(|next| next.term > leader.term && next.span.from_us <= end_us);
+        .any(|next| next.term > leadership.term && next.span.from_us <= end_us);
     let is_planned = facts
         .changes
         .iter()
-        .any(|change| change.reason != Reason::Lost && change.from == *leader);
-    if !was_healthy || is_late || is_planned || server.next_answer(end_us)?.term? <= leader.term {
+        .any(|change| change.reason != Reason::Lost && change.from == *leadership);
+    if !was_healthy || !has_higher_term || is_late || is_planned {
         return None;
     }
-    let rival = |other: &Server| {
-        let scraped = other
-            .answers()
-            .filter_map(|sample| Some((sample.at_us, sample.term?, true)));
-        let logged = other
-            .role_changes
-            .iter()
-            .map(|change| (change.at_us, change.term, change.role == Role::Candidate));
-        let terms = scraped
-            .chain(logged)
-            .filter(|(at_us, term, _)| *at_us <= end_us && *term > leader.term);
-        let raised = terms.clone().filter(|(at_us, _, counts)| {
-            *counts && (leader.span.from_us + 1..end_us).contains(at_us)
-        });
-        let span = Span::new(raised.min()?.0, end_us);
-        let term = terms.map(|(_, term, _)| term).max()?;
-        Some(Deposed {
-            leader: leader.clone(),
-            by: other.name.clone(),
-            span,
-            term,
-        })
-    };
+
+    // The server that had a higher term first has passed it on to the others.
     facts
-        .others(server)
-        .filter_map(rival)
+        .others(leader)
+        .filter_map(|rival| deposed_by(rival, leadership))
         .min_by_key(|deposed| deposed.span.from_us)
+}
+
+/// Returns how a rival deposed a leader, if it reached a higher term during that leadership.
+fn deposed_by(rival: &ServerFacts, leadership: &Leadership) -> Option<Deposed> {
+    let end_us = leadership.span.until_us;
+    let is_ahead = |at_us: u64, term: u64| at_us <= end_us && term > leadership.term;
+    let samples = rival
+        .answers()
+        .filter(|sample| sample.term.is_some_and(|term| is_ahead(sample.at_us, term)));
+    let changes = rival
+        .role_changes
+        .iter()
+        .filter(|change| is_ahead(change.at_us, change.term));
+
+    // In a log, only a candidate raises its own term. Other roles take it from a peer.
+    let candidacies = changes
+        .clone()
+        .filter(|change| change.role == Role::Candidate);
+    let raised_us = samples
+        .clone()
+        .map(|sample| sample.at_us)
+        .chain(candidacies.map(|change| change.at_us))
+        .filter(|at_us| leadership.span.from_us < *at_us && *at_us < end_us)
+        .min()?;
+    let term = samples
+        .filter_map(|sample| sample.term)
+        .chain(changes.map(|change| change.term))
+        .max()?;
+
+    Some(Deposed {
+        leader: leadership.clone(),
+        by: rival.name.clone(),
+        span: Span::new(raised_us, end_us),
+        term,
+    })
 }

@@ -3,7 +3,7 @@
 use raftlab_observe::{Role, Sample, Span};
 use raftlab_units::format::float;
 
-use super::server::{Pair, Server};
+use super::server::{Pair, ServerFacts};
 use super::{Facts, grouped, median, runs};
 
 /// Minimum length of a window in which lost datagrams are counted, in microseconds.
@@ -36,20 +36,44 @@ pub struct Link<'a> {
     pub to: &'a str,
     /// Median round-trip time, in microseconds.
     pub median_us: u64,
-    /// Longest round-trip time in microseconds, and the time of its sample.
-    pub slowest: (u64, u64),
-    /// Highest share of datagrams that were lost in any window, from 0 to 1, and the end of that window.
-    pub lost: (f64, u64),
+    pub slowest: RoundTrip,
+    /// The window in which the highest share of datagrams was lost.
+    pub worst_loss: Loss,
+}
+
+/// One measurement of a round-trip time. Measurements are ordered by their duration.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RoundTrip {
+    pub took_us: u64,
+    /// Time of the sample.
+    pub at_us: u64,
+}
+
+/// The datagrams that a link lost in one window of time.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Loss {
+    /// Their share of all datagrams, from 0 to 1.
+    pub share: f64,
+    /// End of the window.
+    pub at_us: u64,
+}
+
+/// A peer that was not scraped, and to which the leader has no connection.
+pub struct LostPeer<'a> {
+    pub leader: &'a ServerFacts,
+    pub peer: &'a str,
+    /// True if the peer is sure to be a member: etcd keeps the metrics of those that were removed.
+    pub is_member: bool,
 }
 
 impl Isolation {
-    /// Creates the isolation that a sample shows.
-    fn until(sample: &Sample, age_ms: u64, is_heard: bool, hears: bool) -> Isolation {
+    /// Creates the isolation that a sample shows, without contact in either direction.
+    fn until(sample: &Sample, age_ms: u64) -> Isolation {
         Isolation {
             span: Span::before(sample.at_us, age_ms * 1000),
             age_us: age_ms * 1000,
-            is_heard,
-            hears,
+            is_heard: false,
+            hears: false,
         }
     }
 
@@ -65,109 +89,134 @@ impl Isolation {
 }
 
 /// Returns the periods in which a server was isolated, according to itself and to the leader.
-pub fn isolations(facts: &Facts, server: &Server) -> Vec<Isolation> {
+pub fn isolations(facts: &Facts, server: &ServerFacts) -> Vec<Isolation> {
     let detect = if facts.sees_peers {
         without_contact
     } else {
         without_leader
     };
+    let detected = server.answers().map(|sample| detect(facts, server, sample));
+
     // A single sample proves little: a new candidate has not received any answer yet.
-    let runs = runs(server.answers().map(|sample| detect(facts, server, sample))).into_iter();
-    let found = runs
+    runs(detected)
+        .into_iter()
         .filter(|run| run.len() > 1)
-        .filter_map(|run| run.into_iter().reduce(Isolation::and));
-    found
+        .filter_map(|run| run.into_iter().reduce(Isolation::and))
         .filter(|isolation| isolation.span.us() >= facts.election_us)
         .collect()
 }
 
 /// Detects an isolation by the times since the last messages.
-fn without_contact(facts: &Facts, server: &Server, sample: &Sample) -> Option<Isolation> {
-    let is_fresh = |ms: Option<u64>| ms.is_some_and(|ms| ms <= facts.election_us / 1000 * 3 / 4);
-    let peers = sample.peers.as_ref().filter(|peers| !peers.is_empty())?;
-    if let Some(leader) = facts
-        .leader_at(sample.at_us)
-        .filter(|leader| leader.name != server.name)
-    {
-        let of_leader = leader.at(sample.at_us)?;
-        let is_voter = of_leader.voters.as_ref()?.contains(&server.name);
-        // A server that hears another leader has contact, so the network is not the reason.
-        let other = sample
-            .leader
-            .as_ref()
-            .filter(|other| **other != leader.name);
-        let hears_other = is_fresh(other.and_then(|other| sample.heard_ms(other)));
-        let (at_leader, at_server) = (
-            of_leader.heard_ms(&server.name),
-            sample.heard_ms(&leader.name),
-        );
-        // No time of last contact does not mean isolation: a new leader has not heard from every server yet.
-        let age_ms = at_leader
-            .max(at_server)
-            .filter(|ms| is_voter && !hears_other && !is_fresh(Some(*ms)))?;
-        return Some(Isolation::until(
-            sample,
-            age_ms,
-            is_fresh(at_leader),
-            is_fresh(at_server),
-        ));
+fn without_contact(facts: &Facts, server: &ServerFacts, sample: &Sample) -> Option<Isolation> {
+    if sample.peers.as_ref()?.is_empty() {
+        return None;
     }
-    // There is no other leader: the server should hear enough voters for a majority.
+    match facts.leader_at(sample.at_us) {
+        Some(leader) if leader.name != server.name => apart_from_leader(facts, leader, sample),
+        _ => apart_from_voters(facts, server, sample),
+    }
+}
+
+/// Returns whether the last message came recently enough to count as contact.
+fn is_fresh(facts: &Facts, heard_ms: Option<u64>) -> bool {
+    heard_ms.is_some_and(|ms| ms <= facts.election_us / 1000 * 3 / 4)
+}
+
+/// Detects that a voter and its leader have lost contact, in at least one direction.
+fn apart_from_leader(facts: &Facts, leader: &ServerFacts, sample: &Sample) -> Option<Isolation> {
+    let leader_sample = leader.at(sample.at_us)?;
+    if !leader_sample.voters.as_ref()?.contains(&sample.server) {
+        return None;
+    }
+
+    // A server that hears another leader has contact, so the network is not the reason.
+    if let Some(other) = &sample.leader
+        && *other != leader.name
+        && is_fresh(facts, sample.heard_ms(other))
+    {
+        return None;
+    }
+
+    // No time of last contact does not mean isolation: a new leader has not heard from every server yet.
+    let to_leader_ms = leader_sample.heard_ms(&sample.server);
+    let from_leader_ms = sample.heard_ms(&leader.name);
+    let age_ms = to_leader_ms.max(from_leader_ms)?;
+    if is_fresh(facts, Some(age_ms)) {
+        return None;
+    }
+
+    Some(Isolation {
+        is_heard: is_fresh(facts, to_leader_ms),
+        hears: is_fresh(facts, from_leader_ms),
+        ..Isolation::until(sample, age_ms)
+    })
+}
+
+/// Detects that a leader or candidate hears no voter, although one is running.
+fn apart_from_voters(facts: &Facts, server: &ServerFacts, sample: &Sample) -> Option<Isolation> {
+    let peers = sample.peers.as_ref()?;
     let voters = sample.voters.as_ref()?;
-    let hears_voter = peers
-        .iter()
-        .any(|peer| voters.contains(&peer.server) && is_fresh(peer.heard_ms));
     let others = || {
         facts
             .others(server)
             .filter_map(|other| other.at(sample.at_us))
     };
+
+    let hears_voter = peers
+        .iter()
+        .any(|peer| voters.contains(&peer.server) && is_fresh(facts, peer.heard_ms));
     let is_voter_up = others().any(|other| voters.contains(&other.server));
-    let is_heard = others().any(|other| is_fresh(other.heard_ms(&server.name)));
+    if sample.role? == Role::Follower || hears_voter || !is_voter_up {
+        return None;
+    }
+
     let age_ms = peers.iter().filter_map(|peer| peer.heard_ms).min()?;
-    let is_isolated = sample.role? != Role::Follower && !hears_voter && is_voter_up;
-    is_isolated.then(|| Isolation::until(sample, age_ms, is_heard, false))
+    Some(Isolation {
+        is_heard: others().any(|other| is_fresh(facts, other.heard_ms(&server.name))),
+        ..Isolation::until(sample, age_ms)
+    })
 }
 
 /// Detects an isolation without such times: the server has no leader, although another server leads, or although it has
 /// no connection to any other.
-fn without_leader(facts: &Facts, server: &Server, sample: &Sample) -> Option<Isolation> {
-    let peers = sample.peers.as_deref().unwrap_or_default();
-    let is_disconnected =
-        !peers.is_empty() && peers.iter().all(|peer| peer.is_connected == Some(false));
+fn without_leader(facts: &Facts, server: &ServerFacts, sample: &Sample) -> Option<Isolation> {
+    if !sample.role.is_some_and(campaigns) {
+        return None;
+    }
+
     // A leader that does not answer explains by itself why the others start elections.
     let is_leader_silent = |at_us| {
         facts
             .leader_at(at_us)
             .is_some_and(|leader| leader.is_silent(at_us))
     };
-    let is_isolated = match facts.leader_at(sample.at_us) {
-        Some(leader) => leader.name != server.name && !is_leader_silent(sample.at_us),
-        None => {
-            is_disconnected
-                && facts
-                    .others(server)
-                    .any(|other| other.at(sample.at_us).is_some())
-        }
+    let is_isolated = if let Some(leader) = facts.leader_at(sample.at_us) {
+        leader.name != server.name && !is_leader_silent(sample.at_us)
+    } else {
+        let peers = sample.peers.as_deref().unwrap_or_default();
+        let is_disconnected =
+            !peers.is_empty() && peers.iter().all(|peer| peer.is_connected == Some(false));
+        is_disconnected
+            && facts
+                .others(server)
+                .any(|other| other.at(sample.at_us).is_some())
     };
-    (is_isolated && sample.role.is_some_and(campaigns)).then(|| {
-        // While it was paused, it was not isolated.
-        let was_otherwise = |then: &Sample| {
-            then.hangs == Some(true)
-                || is_leader_silent(then.at_us)
-                || then.reachable && !then.role.is_some_and(campaigns)
-        };
-        let led = server
-            .samples
-            .iter()
-            .rfind(|then| then.at_us < sample.at_us && was_otherwise(then));
-        Isolation::until(
-            sample,
-            led.map_or(0, |led| sample.at_us - led.at_us) / 1000,
-            false,
-            false,
-        )
-    })
+    if !is_isolated {
+        return None;
+    }
+
+    // The isolation began after the last sample that shows something else. While it was paused, it was not isolated.
+    let shows_no_isolation = |earlier: &Sample| {
+        earlier.hangs == Some(true)
+            || is_leader_silent(earlier.at_us)
+            || earlier.reachable && !earlier.role.is_some_and(campaigns)
+    };
+    let start = server
+        .samples
+        .iter()
+        .rfind(|earlier| earlier.at_us < sample.at_us && shows_no_isolation(earlier));
+    let age_us = start.map_or(0, |start| sample.at_us - start.at_us);
+    Some(Isolation::until(sample, age_us / 1000))
 }
 
 /// Returns whether a server with this role has no leader, and tries to become one.
@@ -177,126 +226,144 @@ pub fn campaigns(role: Role) -> bool {
 
 /// Finds the silences in which a server started one election after the other, according to its log: it was isolated from
 /// the scraper, too.
-pub fn unheard(facts: &Facts, server: &Server) -> Vec<Isolation> {
-    let is_running = |span: &Span| {
+pub fn unheard(facts: &Facts, server: &ServerFacts) -> Vec<Isolation> {
+    if facts.sees_peers {
+        return Vec::new();
+    }
+
+    let mut isolations = Vec::new();
+    for silence in &server.silences {
+        let span = silence.span;
         let elections = server
             .role_changes
             .iter()
-            .filter(|change| span.covers(change.at_us) && campaigns(change.role));
-        !facts.sees_peers && elections.count() as u64 > 1 + span.us() / (4 * facts.election_us)
-    };
-    let spans = server
-        .silences
-        .iter()
-        .map(|silence| silence.span)
-        .filter(is_running);
-    spans
-        .map(|span| Isolation {
-            span,
-            age_us: span.us(),
-            is_heard: false,
-            hears: false,
-        })
-        .collect()
+            .filter(|change| span.covers(change.at_us) && campaigns(change.role))
+            .count();
+        if elections as u64 > 1 + span.us() / (4 * facts.election_us) {
+            isolations.push(Isolation {
+                span,
+                age_us: span.us(),
+                is_heard: false,
+                hears: false,
+            });
+        }
+    }
+    isolations
 }
 
-/// Returns the peers that were not scraped, and to which the leader has no connection at the end. Each comes after the
-/// leader, and with whether it is sure to be a member: etcd keeps the metrics of those that were removed.
-pub fn lost_peers(facts: &Facts) -> Vec<(&Server, &str, bool)> {
+/// Returns the peers that were not scraped, and to which the leader has no connection at the end.
+pub fn lost_peers(facts: &Facts) -> Vec<LostPeer<'_>> {
     // The list of members of a running cluster says more.
-    let is_listed = facts
-        .input
-        .checks
-        .as_ref()
-        .is_some_and(|checks| checks.has_members);
-    let Some(leader) = facts.leader_at(facts.span.until_us).filter(|_| !is_listed) else {
+    if facts.input.has_member_list() {
+        return Vec::new();
+    }
+    let Some(leader) = facts.leader_at(facts.span.until_us) else {
         return Vec::new();
     };
-    let peers = leader
-        .answers()
-        .next_back()
-        .into_iter()
-        .flat_map(|sample| sample.peers.iter().flatten());
-    let lost = peers
-        .filter(|peer| peer.is_connected == Some(false) && facts.server(&peer.server).is_none());
-    let members = lost.filter_map(|peer| {
-        let tried = leader
-            .pairs()
-            .last()
-            .and_then(|pair| pair.growth(|sample| sample.peer(&peer.server)?.attempts));
-        (tried != Some(0)).then_some((
-            leader,
-            peer.server.as_str(),
-            tried.is_some() || peer.attempts.is_none(),
-        ))
-    });
-    members.collect()
+    let Some(last_answer) = leader.answers().next_back() else {
+        return Vec::new();
+    };
+
+    let last_pair = leader.pairs().last();
+    let mut lost = Vec::new();
+    for peer in last_answer.peers.iter().flatten() {
+        if peer.is_connected != Some(false) || facts.server(&peer.server).is_some() {
+            continue;
+        }
+
+        // A leader that no longer tries to reach a peer has removed it.
+        let new_attempts =
+            last_pair.and_then(|pair| pair.growth(|sample| sample.peer(&peer.server)?.attempts));
+        if new_attempts != Some(0) {
+            lost.push(LostPeer {
+                leader,
+                peer: &peer.server,
+                is_member: new_attempts.is_some() || peer.attempts.is_none(),
+            });
+        }
+    }
+    lost
 }
 
 /// Returns the round-trip times and losses of every link.
 pub fn links(facts: &Facts) -> Vec<Link<'_>> {
     let mut links = Vec::new();
     for server in &facts.servers {
-        let trips = server.answers().flat_map(|sample| {
-            let peers = sample.peers.iter().flatten();
-            peers.filter_map(|peer| {
-                Some((peer.server.as_str(), (peer.round_trip_us?, sample.at_us)))
-            })
-        });
-        links.extend(grouped(trips).into_iter().map(|(from, trips)| Link {
-            from,
-            to: &server.name,
-            median_us: median(trips.iter().map(|(trip_us, _)| *trip_us)).unwrap_or(0),
-            slowest: trips.into_iter().max().unwrap_or_default(),
-            lost: lost(facts, server, from),
-        }));
+        let mut measurements = Vec::new();
+        for sample in server.answers() {
+            let at_us = sample.at_us;
+            for peer in sample.peers.iter().flatten() {
+                if let Some(took_us) = peer.round_trip_us {
+                    measurements.push((peer.server.as_str(), RoundTrip { took_us, at_us }));
+                }
+            }
+        }
+
+        for (from, trips) in grouped(measurements.into_iter()) {
+            links.push(Link {
+                from,
+                to: &server.name,
+                median_us: median(trips.iter().map(|trip| trip.took_us)).unwrap_or(0),
+                slowest: trips.into_iter().max().unwrap_or_default(),
+                worst_loss: worst_loss(facts, server, from),
+            });
+        }
     }
     links
 }
 
-/// Returns the highest share of a peer's datagrams that were lost in any window, and its time.
-///
-/// While one of the two servers was away, all datagrams were lost. Such windows say nothing about the link, and are skipped.
-fn lost(facts: &Facts, server: &Server, from: &str) -> (f64, u64) {
-    let mut away: Vec<Span> = Vec::new();
-    for end in facts.server(from).into_iter().chain([server]) {
-        // A server with a slow disk loses contact again and again, however good its links are.
-        let flickers = end.isolations.len() >= FLICKERS && end.disk.slow.is_empty();
-        away.extend(
-            end.isolations
-                .iter()
-                .filter(|_| !flickers)
-                .map(|isolation| isolation.span),
-        );
-        away.extend(end.silences.iter().map(|silence| silence.span));
-    }
-    let (mut worst, mut since) = ((0.0, 0), None);
-    for Pair { one, next } in server.pairs() {
+/// Returns the window in which the highest share of a peer's datagrams was lost.
+fn worst_loss(facts: &Facts, server: &ServerFacts, from: &str) -> Loss {
+    // While one of the two servers was away, all datagrams were lost. Such windows say nothing about the link.
+    let ends = facts.server(from).into_iter().chain([server]);
+    let absences: Vec<Span> = ends.flat_map(absences).collect();
+
+    let mut worst = Loss::default();
+    let mut window_start = None;
+    for pair in server.pairs() {
+        // Join consecutive scrapes until the window is long enough.
         let window = Pair {
-            one: since.unwrap_or(one),
-            next,
+            before: window_start.unwrap_or(pair.before),
+            after: pair.after,
         };
-        since = Some(window.one);
-        if window.span().us() < WINDOW_US {
+        window_start = Some(window.before);
+        let span = window.span();
+        if span.us() < WINDOW_US {
             continue;
         }
+        window_start = Some(pair.after);
+
         let missing = window.growth(|sample| Some(sample.peer(from)?.missing));
-        let is_near = |away: &Span| {
-            away.meets(window.span(), WINDOW_US)
-                || (window.one.at_us..=next.at_us + WINDOW_US).contains(&away.until_us)
+        let received = window.growth(|sample| sample.received);
+        let (Some(missing), Some(received)) = (missing, received) else {
+            continue;
         };
-        if let Some((missing, received)) = missing.zip(window.growth(|sample| sample.received))
-            && missing >= MISSING_MIN
-            && !away.iter().any(is_near)
-        {
-            let share = float(missing) / float(missing + received);
-            worst = if share > worst.0 {
-                (share, next.at_us)
-            } else {
-                worst
+        let is_near = |absence: &Span| {
+            absence.meets(span, WINDOW_US)
+                || (span.from_us..=span.until_us + WINDOW_US).contains(&absence.until_us)
+        };
+        if missing < MISSING_MIN || absences.iter().any(is_near) {
+            continue;
+        }
+
+        let share = float(missing) / float(missing + received);
+        if share > worst.share {
+            worst = Loss {
+                share,
+                at_us: span.until_us,
             };
         }
-        since = Some(next);
     }
     worst
+}
+
+/// Returns the periods in which a server was silent or isolated, except those that a lossy link explains.
+fn absences(server: &ServerFacts) -> Vec<Span> {
+    let mut spans: Vec<Span> = server.silences.iter().map(|silence| silence.span).collect();
+    // A server with a slow disk loses contact again and again, however good its links are.
+    let has_lossy_link = server.isolations.len() >= FLICKERS && server.disk.slow.is_empty();
+    if !has_lossy_link {
+        spans.extend(server.isolations.iter().map(|isolation| isolation.span));
+    }
+    spans
 }

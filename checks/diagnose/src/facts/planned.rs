@@ -1,12 +1,13 @@
 //! Planned work, which looks like a fault unless it is recognized: transfers, restarts, removals, defragmentation.
 
-use raftlab_observe::{Role, Span};
+use raftlab_observe::{Role, Sample, Span};
 
 use super::leaders::{Change, Reason};
-use super::server::{Pair, Server, SilenceEnd};
+use super::server::{Pair, ServerFacts, SilenceEnd};
 use super::troubles::restart_loops;
 use super::{Facts, grouped, listed};
 use crate::input::logs::log::LogLine;
+use crate::names::{CauseName, LogEvent};
 
 /// Maximum time from `TimeoutNow`, the message that transfers leadership, to the start of the election, in
 /// microseconds.
@@ -19,58 +20,51 @@ const EXIT_US: u64 = 2_000_000;
 const BEFORE_HANDOVER_US: u64 = 3_000_000;
 
 /// Returns the reason for a change of leadership, if an operator asked for it.
-pub fn reason(
-    facts: &Facts,
-    change @ Change {
-        from,
-        to,
-        gap,
-        window,
-        ..
-    }: &Change,
-) -> Option<Reason> {
-    let (old, next) = (facts.server(&from.server)?, facts.server(&to.server)?);
-    let after = next
-        .next_answer(gap.until_us)
-        .filter(|_| from.server != to.server);
-    let before = next
-        .at(gap.from_us.saturating_sub(TRANSFER_US))
-        .and_then(|sample| sample.handovers);
-    let is_asked = next
+pub fn reason(facts: &Facts, change: &Change) -> Option<Reason> {
+    let old = facts.server(&change.from.server)?;
+    let new = facts.server(&change.to.server)?;
+    let after_election = new
+        .next_answer(change.gap.until_us)
+        .filter(|_| old.name != new.name);
+
+    // A transfer shows in the new leader's events, in its count of `TimeoutNow` messages, or in a log.
+    let is_reported = new
         .role_changes
         .iter()
-        .any(|change| change.term == to.term && change.is_transfer)
-        || after.and_then(|after| after.handovers) > before.or(Some(0))
-        || facts
-            .lines("transfer")
-            .any(|line| window.covers(line.at_us()));
+        .any(|role_change| role_change.term == change.to.term && role_change.is_transfer);
+    let before_election = new.at(change.gap.from_us.saturating_sub(TRANSFER_US));
+    let handovers =
+        |sample: Option<&Sample>| sample.and_then(|sample| sample.handovers).unwrap_or(0);
+    let is_counted = handovers(after_election) > handovers(before_election);
+    let is_logged = facts
+        .lines(LogEvent::Transfer)
+        .any(|line| change.window.covers(line.at_us()));
+    if is_reported || is_counted || is_logged {
+        return Some(Reason::Transferred);
+    }
+
     // The log of a leader that was stopped shows its next role only when it starts again.
-    let led = Span::new(from.span.from_us, window.until_us);
-    let is_logged = |topic| {
+    let tenure = Span::new(change.from.span.from_us, change.window.until_us);
+    let happened_to_old = |event: LogEvent| {
         facts
-            .lines(topic)
-            .any(|line| line.at() == Some(&old.name) && led.covers(line.at_us()))
+            .lines(event)
+            .any(|line| line.at() == Some(&old.name) && tenure.covers(line.at_us()))
     };
-    let is_rolled = is_rolling(facts) && old.silence_in(*window).is_some();
-    let voters = after
-        .and_then(|after| after.voters.as_ref())
-        .filter(|voters| !voters.is_empty());
-    let reasons = [
-        (is_asked, Reason::Transferred),
-        (
-            voters.is_some_and(|voters| !voters.contains(&old.name)) || is_logged("member-left"),
-            Reason::Removed,
-        ),
-        (
-            is_logged("shutdown") || is_rolled || left_after_handover(facts, change),
-            Reason::Stopped,
-        ),
-        (is_smooth(facts, old, change), Reason::Transferred),
-    ];
-    reasons
-        .into_iter()
-        .find(|(applies, _)| *applies)
-        .map(|(_, reason)| reason)
+
+    let voters = after_election
+        .and_then(|sample| sample.voters.as_deref())
+        .unwrap_or_default();
+    let is_no_voter = !voters.is_empty() && !voters.contains(&old.name);
+    if is_no_voter || happened_to_old(LogEvent::MemberLeft) {
+        return Some(Reason::Removed);
+    }
+
+    let was_restarted = is_rolling(facts) && old.silence_in(change.window).is_some();
+    if happened_to_old(LogEvent::Shutdown) || was_restarted || left_after_handover(facts, change) {
+        return Some(Reason::Stopped);
+    }
+
+    is_smooth(facts, old, change).then_some(Reason::Transferred)
 }
 
 /// Returns whether another server's log shows that a leader, whose own log is missing, was stopped in the regular way.
@@ -78,38 +72,34 @@ pub fn reason(
 /// Its connections then close just after the election. Those of a crashed leader close before it, and those of a paused
 /// or isolated one time out seconds later.
 fn left_after_handover(facts: &Facts, change: &Change) -> bool {
-    let old = &change.from.server;
     if !is_hearsay(facts, change) {
         return false;
     }
-
+    let old = &change.from.server;
     let elected_us = change.gap.until_us;
-    let returns = facts
-        .lines("peer-back")
-        .filter(|line| line.at() == Some(old))
-        .map(LogLine::at_us);
-    let connected_us = returns
-        .filter(|at_us| *at_us < elected_us)
+
+    // A loss of contact from which the old leader came back says nothing about this change.
+    let connected_us = facts
+        .lines(LogEvent::PeerBack)
+        .filter(|line| line.at() == Some(old) && line.at_us() < elected_us)
+        .map(LogLine::at_us)
         .max()
         .unwrap_or(0);
-    let around = elected_us
+    let since_us = elected_us
         .saturating_sub(BEFORE_HANDOVER_US)
-        .max(connected_us)..=elected_us + EXIT_US;
-    let mut losses = facts
-        .lines("server-down")
-        .filter(|line| line.at() == Some(old));
-    let first = losses.find(|line| around.contains(&line.at_us()));
-    first.is_some_and(|line| line.at_us() >= elected_us && !line.quote.text.contains("timeout"))
+        .max(connected_us);
+    let around = Span::new(since_us, elected_us + EXIT_US);
+
+    let first_loss = facts
+        .lines(CauseName::ServerDown)
+        .find(|line| line.at() == Some(old) && around.covers(line.at_us()));
+    first_loss
+        .is_some_and(|line| line.at_us() >= elected_us && !line.quote.text.contains("timeout"))
 }
 
 /// Returns whether only the logs of other servers tell of the old leader.
 fn is_hearsay(facts: &Facts, change: &Change) -> bool {
-    !facts.has_scrapes()
-        && facts
-            .input
-            .logs
-            .iter()
-            .all(|log| log.server != change.from.server)
+    !facts.has_scrapes() && facts.logs_of(&change.from.server).next().is_none()
 }
 
 /// Returns whether a server has only found a new leader after its own restart. Then nothing shows how the old one ended.
@@ -120,19 +110,20 @@ pub fn is_unwitnessed(facts: &Facts, change: &Change) -> bool {
         .max(change.from.span.from_us)..=elected_us;
     is_hearsay(facts, change)
         && facts
-            .lines("started")
+            .lines(LogEvent::Started)
             .any(|line| before.contains(&line.at_us()))
 }
 
 /// Returns whether leadership moved once without any sign of a fault, in a system whose metrics do not count transfers.
 ///
 /// An election needs an election timeout without heartbeats. Scrapes that are close enough show whatever held them back.
-fn is_smooth(facts: &Facts, old: &Server, change: &Change) -> bool {
-    let is_quiet = |server: &Server| {
+fn is_smooth(facts: &Facts, old: &ServerFacts, change: &Change) -> bool {
+    let is_quiet = |server: &ServerFacts| {
         let troubles = server.silences.len() + server.isolations.len() + server.disk.spikes.len();
         let late = server.growth(|sample| sample.late_heartbeats);
         troubles == 0 && late == 0 && server.growth(|sample| sample.leader_changes) <= 1
     };
+
     let apart_us = old
         .pairs()
         .map(Pair::span)
@@ -140,6 +131,7 @@ fn is_smooth(facts: &Facts, old: &Server, change: &Change) -> bool {
         .map(Span::us)
         .max();
     let is_watched = apart_us.is_some_and(|us| us <= facts.election_us * 3 / 2);
+
     let follows = old
         .answers()
         .next_back()
@@ -151,112 +143,109 @@ fn is_smooth(facts: &Facts, old: &Server, change: &Change) -> bool {
 
 /// Returns whether several servers restarted, once each, and none is known to have crashed.
 fn is_rolling(facts: &Facts) -> bool {
-    let all: Vec<_> = facts.each(|server| &server.silences).collect();
-    let are_restarts = all
-        .iter()
-        .all(|(one, down)| down.end == SilenceEnd::Restarted && one.silences.len() == 1);
-    // Metrics cannot tell a crash from a shutdown, but a log can.
-    let has_log = |server: &Server| facts.input.logs.iter().any(|log| log.server == server.name);
-    let has_stopped = |server: &Server| {
-        facts
-            .lines("shutdown")
-            .any(|line| line.server == server.name)
-    };
-    let has_crashed = all
-        .iter()
-        .any(|(server, _)| has_log(server) && !has_stopped(server));
-    // Servers that fail together are down at the same time.
-    let is_alone = |span: Span| {
-        all.iter()
-            .filter(|(_, other)| other.span.covers(span.middle()))
-            .count()
-            == 1
-    };
-    let are_in_turn = all.iter().all(|(_, down)| is_alone(down.span));
-    all.len() > 1 && are_restarts && are_in_turn && !has_crashed && !facts.input.is_recorded
+    let silences: Vec<_> = facts.each(|server| &server.silences).collect();
+    if silences.len() < 2 || facts.input.is_recorded {
+        return false;
+    }
+
+    silences.iter().all(|(server, silence)| {
+        let restarted_once = silence.end == SilenceEnd::Restarted && server.silences.len() == 1;
+
+        // Metrics cannot tell a crash from a shutdown, but a log can.
+        let has_log = facts.logs_of(&server.name).next().is_some();
+        let has_stopped = facts
+            .lines(LogEvent::Shutdown)
+            .any(|line| line.server == server.name);
+        let has_crashed = has_log && !has_stopped;
+
+        // Servers that fail together are down at the same time.
+        let servers_down = silences
+            .iter()
+            .filter(|(_, other)| other.span.covers(silence.span.middle()))
+            .count();
+        restarted_once && !has_crashed && servers_down == 1
+    })
 }
 
 /// Returns whether the removal that a line reports was planned: a log shows who was removed, or several servers were, and
 /// the server was not started again. A single removal counts as unplanned if the user named that server's address.
 pub fn is_removal(facts: &Facts, line: &LogLine) -> bool {
-    let all = |topic| {
-        facts
-            .input
-            .lines
-            .iter()
-            .filter(move |other| other.is(topic))
-    };
-    let removal = all("member-left").find(|left| left.at() == line.at());
-    let since_us = removal
-        .or(all("member-removed").find(|own| own.at() == line.at()))
-        .map(LogLine::at_us);
-    let is_back =
-        all("started").any(|start| start.at() == line.at() && Some(start.at_us()) >= since_us);
-    let is_one_of_several =
-        all("member-removed").any(|other| other.peer.is_none() && other.at() != line.at());
-    let is_asked_for = facts
+    let lines = &facts.input.lines;
+    let about_server = || lines.iter().filter(|other| other.at() == line.at());
+    let removal = about_server().find(|other| other.is(LogEvent::MemberLeft));
+    let complaint = about_server().find(|other| other.is(CauseName::MemberRemoved));
+
+    let removed_us = removal.or(complaint).map(LogLine::at_us);
+    let was_started_again = about_server()
+        .any(|other| other.is(LogEvent::Started) && Some(other.at_us()) >= removed_us);
+    if was_started_again {
+        return false;
+    }
+
+    let is_one_of_several = lines.iter().any(|other| {
+        other.is(CauseName::MemberRemoved) && other.peer.is_none() && other.at() != line.at()
+    });
+    let is_missed_by_user = facts
         .input
         .checks
         .as_ref()
         .is_some_and(|checks| checks.strangers.len() == 1);
-    (removal.is_some() && !is_asked_for || is_one_of_several) && !is_back
+    removal.is_some() && !is_missed_by_user || is_one_of_several
 }
 
 /// Describes the planned work, one kind in each line.
 pub fn work(facts: &Facts) -> Vec<String> {
-    let servers = |topic| facts.lines(topic).filter_map(LogLine::at);
-    let moved = facts
+    let servers_with = |event: LogEvent| facts.lines(event).filter_map(LogLine::at);
+    let mut work: Vec<(&str, &String)> = Vec::new();
+    let mut add =
+        |kind, servers: Vec<_>| work.extend(servers.into_iter().map(|server| (kind, server)));
+
+    let mut transferred: Vec<&String> = facts
         .changes
         .iter()
-        .filter(|change| change.reason == Reason::Transferred);
-    let mut moved: Vec<&String> = moved.map(|change| &change.from.server).collect();
-    moved.extend(servers("transfer").next().filter(|_| moved.is_empty()));
-    let is_rolling = is_rolling(facts);
-    let is_logged = servers("shutdown").next().is_some();
-    let rolled = facts
-        .each(|server| &server.silences)
-        .map(|(server, _)| &server.name)
-        .chain(servers("shutdown"));
-    let rolled = rolled.filter(|_| is_rolling).collect();
-    let stopped = facts
-        .lines("member-removed")
+        .filter(|change| change.reason == Reason::Transferred)
+        .map(|change| &change.from.server)
+        .collect();
+    if transferred.is_empty() {
+        transferred.extend(servers_with(LogEvent::Transfer).next());
+    }
+    add("a transfer of leadership from", transferred);
+
+    let stopped: Vec<&String> = servers_with(LogEvent::Shutdown).collect();
+    if is_rolling(facts) {
+        let kind = if stopped.is_empty() {
+            "a rolling restart, unless they crashed, of"
+        } else {
+            "a rolling restart of"
+        };
+        let restarted = facts
+            .each(|server| &server.silences)
+            .map(|(server, _)| &server.name);
+        add(kind, restarted.chain(stopped).collect());
+    } else {
+        add("a regular shutdown of", stopped);
+    }
+
+    let told_of_removal = facts
+        .lines(CauseName::MemberRemoved)
         .filter(|line| is_removal(facts, line))
         .filter_map(LogLine::at);
-    let kinds = [
-        ("a transfer of leadership from", moved),
-        (
-            if is_logged {
-                "a rolling restart of"
-            } else {
-                "a rolling restart, unless they crashed, of"
-            },
-            rolled,
-        ),
-        (
-            "a regular shutdown of",
-            servers("shutdown").filter(|_| !is_rolling).collect(),
-        ),
-        (
-            "the removal of",
-            servers("member-left")
-                .chain(&facts.input.removed)
-                .chain(stopped)
-                .collect(),
-        ),
-        ("a defragmentation of", servers("defragmentation").collect()),
-    ];
-    let all = kinds
-        .into_iter()
-        .flat_map(|(kind, all)| all.into_iter().map(move |server| (kind, server)));
+    let removed = servers_with(LogEvent::MemberLeft)
+        .chain(&facts.input.removed)
+        .chain(told_of_removal);
+    add("the removal of", removed.collect());
+    add(
+        "a defragmentation of",
+        servers_with(LogEvent::Defragmentation).collect(),
+    );
 
-    // Nobody plans a restart loop, although each of its stops is orderly.
-    let loops = restart_loops(facts);
-    let all = all.filter(|(_, server)| {
-        !loops
-            .iter()
-            .any(|found| found.is_ongoing && found.server == *server)
-    });
-    grouped(all)
+    // A restart loop is never planned, although each of its stops is orderly.
+    for restart_loop in restart_loops(facts) {
+        if restart_loop.is_ongoing {
+            work.retain(|(_, server)| *server != restart_loop.server);
+        }
+    }
+    grouped(work.into_iter())
         .into_iter()
         .map(|(kind, servers)| format!("{kind} {}", listed(servers)))
         .collect()

@@ -3,7 +3,7 @@
 use raftlab_observe::{Role, Sample, Span};
 use raftlab_units::format::float;
 
-use super::server::{Pair, Server};
+use super::server::{Pair, ServerFacts};
 use super::{Facts, runs};
 
 /// A follower counts as lagging if it is behind by this many election timeouts.
@@ -54,45 +54,62 @@ pub struct Backlog {
 }
 
 /// Returns the periods in which a follower lagged behind.
-pub fn lags(facts: &Facts, server: &Server) -> Vec<Lag> {
-    let lag = |run: Vec<(Span, u64)>| {
-        // Ignore the first election timeout of a lag: a returning server needs time to catch up.
-        let lasting = run
-            .iter()
-            .filter(|(span, _)| span.until_us - run[0].0.until_us >= facts.election_us);
-        let behind_us = lasting.map(|(span, _)| span.us()).max()?;
-        let span = Span::new(run[0].0.from_us, run.last()?.0.until_us);
-        let entries = run.iter().map(|(_, entries)| *entries).max()?;
-        (behind_us >= facts.election_us * LAG_ELECTIONS).then_some(Lag {
-            span,
-            behind_us,
-            entries,
-        })
-    };
-    runs(server.answers().map(|sample| behind(facts, sample)))
-        .into_iter()
-        .filter_map(lag)
+pub fn lags(facts: &Facts, server: &ServerFacts) -> Vec<Lag> {
+    let shortfalls = server.answers().map(|sample| behind(facts, sample));
+    runs(shortfalls)
+        .iter()
+        .filter_map(|run| lag(facts, run))
         .collect()
 }
 
-/// Returns for which period the leader has had an entry that a follower misses, and the number of missing entries.
+/// Returns the lag that consecutive samples show, if it was long enough to count.
+fn lag(facts: &Facts, run: &[Shortfall]) -> Option<Lag> {
+    let first = run.first()?.span;
+    let last = run.last()?.span;
+
+    // Ignore the first election timeout of a lag: a returning server needs time to catch up.
+    let behind_us = run
+        .iter()
+        .filter(|shortfall| shortfall.span.until_us - first.until_us >= facts.election_us)
+        .map(|shortfall| shortfall.span.us())
+        .max()?;
+    if behind_us < facts.election_us * LAG_ELECTIONS {
+        return None;
+    }
+
+    Some(Lag {
+        span: Span::new(first.from_us, last.until_us),
+        behind_us,
+        entries: run.iter().map(|shortfall| shortfall.entries).max()?,
+    })
+}
+
+/// The committed entries that a follower misses in one sample.
+struct Shortfall {
+    /// Period for which the leader has had the first of them.
+    span: Span,
+    entries: u64,
+}
+
+/// Returns the entries that a follower misses, if there are any.
 ///
 /// Servers are scraped at different times, so indexes alone do not show a lag. But what the leader committed before the
 /// follower was scraped should be there.
-fn behind(facts: &Facts, sample: &Sample) -> Option<(Span, u64)> {
-    let leader = facts
-        .leader_at(sample.at_us)
-        .filter(|leader| leader.name != sample.server)?;
-    let leader = Some(leader).filter(|_| sample.role == Some(Role::Follower))?;
-    let mut newer = leader
+fn behind(facts: &Facts, sample: &Sample) -> Option<Shortfall> {
+    let leader = facts.leader_at(sample.at_us)?;
+    if leader.name == sample.server || sample.role != Some(Role::Follower) {
+        return None;
+    }
+
+    let mut ahead = leader
         .answers()
         .filter(|other| other.at_us <= sample.at_us && other.commit > sample.commit);
-    let first = newer.next()?;
-    let last = newer.next_back().unwrap_or(first);
-    Some((
-        Span::new(first.at_us, sample.at_us),
-        last.commit?.saturating_sub(sample.commit?),
-    ))
+    let first = ahead.next()?;
+    let last = ahead.next_back().unwrap_or(first);
+    Some(Shortfall {
+        span: Span::new(first.at_us, sample.at_us),
+        entries: last.commit?.saturating_sub(sample.commit?),
+    })
 }
 
 /// The writes between two scrapes of a leader.
@@ -105,71 +122,106 @@ struct Writes {
 
 /// Returns the backlog of writes while nothing else made them wait.
 pub fn backlog(facts: &Facts) -> Option<Backlog> {
-    let is_troubled = |server: &Server, span: Span| {
-        let isolations = server.isolations.iter().map(|isolation| isolation.span);
-        let mut troubles = isolations.chain(server.lags.iter().map(|lag| lag.span));
-        troubles.any(|trouble| trouble.meets(span, 0))
-            || server.silence_in(span).is_some()
-            || server.disk.slow_in(span).is_some()
+    let (mut busy, usual): (Vec<Writes>, Vec<Writes>) = facts
+        .servers
+        .iter()
+        .flat_map(ServerFacts::pairs)
+        .filter(|pair| {
+            pair.before.is_leader() && pair.after.is_leader() && is_calm(facts, pair.span())
+        })
+        .map(|pair| Writes::of(facts, pair))
+        .partition(|writes| writes.wait_too_long(facts));
+    busy.retain(|writes| writes.pending >= PENDING_MIN);
+
+    let span = Span::around(
+        busy.iter()
+            .flat_map(|writes| [writes.span.from_us, writes.span.until_us]),
+    )?;
+    if total(&busy, |writes| writes.span.us()) < facts.election_us * BACKLOG_ELECTIONS {
+        return None;
+    }
+
+    // Under overload the throughput is at least the usual one. Slow links lower it.
+    let is_overload = if slow_applies(facts, span) >= SLOW_APPLIES {
+        Some(true)
+    } else if usual.is_empty() {
+        None
+    } else {
+        Some(throughput(&busy) >= throughput(&usual))
     };
-    let writes = |pair: Pair<'_>| {
+
+    let count = busy.len() as u64;
+    Some(Backlog {
+        span,
+        pending: total(&busy, |writes| writes.pending) / count,
+        wait_us: total(&busy, |writes| writes.wait_us) / count,
+        is_overload,
+    })
+}
+
+impl Writes {
+    fn of(facts: &Facts, pair: Pair<'_>) -> Writes {
+        let span = pair.span();
+        let committed = pair.growth(|sample| sample.commit).unwrap_or(0).max(1);
         let pending = facts
             .servers
             .iter()
-            .filter_map(|server| server.at(pair.next.at_us)?.pending)
+            .filter_map(|server| server.at(span.until_us)?.pending)
             .sum();
-        let (span, committed) = (
-            pair.span(),
-            pair.growth(|sample| sample.commit).unwrap_or(0).max(1),
-        );
         Writes {
             span,
             committed,
             pending,
             wait_us: pending * span.us() / committed,
         }
-    };
-    let pairs = || facts.servers.iter().flat_map(Server::pairs);
-    let led = pairs().filter(|pair| pair.one.is_leader() && pair.next.is_leader());
-    let calm = led.filter(|pair| {
-        !facts
-            .servers
-            .iter()
-            .any(|server| is_troubled(server, pair.span()))
-    });
-    let (mut busy, usual): (Vec<Writes>, Vec<Writes>) = calm.map(writes).partition(|writes| {
-        writes.wait_us
-            >= facts.heartbeat_us * WAIT_HEARTBEATS
-                / if writes.pending >= PENDING_MANY { 4 } else { 1 }
-    });
-    busy.retain(|writes| writes.pending >= PENDING_MIN);
-    let sum = |all: &[Writes], read: fn(&Writes) -> u64| all.iter().map(read).sum::<u64>();
-    let rate = |all: &[Writes]| {
-        float(sum(all, |writes| writes.committed)) / float(sum(all, |writes| writes.span.us()))
-    };
-    let span = Span::around(
-        busy.iter()
-            .flat_map(|writes| [writes.span.from_us, writes.span.until_us]),
-    )?;
-    // etcd also counts reads that wait for the network as slow, but those need no CPU.
-    let works = |pair: &Pair<'_>| {
-        pair.cpu_seconds()
-            .is_none_or(|used| used >= IDLE * float(pair.span().us()) / 1e6)
-    };
-    let working = pairs()
-        .filter(|pair| span.covers(pair.one.at_us))
-        .filter(works);
-    let is_slow = working
-        .filter_map(|pair| pair.growth(|sample| sample.slow_applies))
-        .sum::<u64>()
-        >= SLOW_APPLIES;
-    (sum(&busy, |writes| writes.span.us()) >= facts.election_us * BACKLOG_ELECTIONS).then(|| {
-        Backlog {
-            span,
-            pending: sum(&busy, |writes| writes.pending) / busy.len() as u64,
-            wait_us: sum(&busy, |writes| writes.wait_us) / busy.len() as u64,
-            is_overload: (is_slow || !usual.is_empty())
-                .then(|| is_slow || rate(&busy) >= rate(&usual)),
+    }
+
+    fn wait_too_long(&self, facts: &Facts) -> bool {
+        let limit_us = facts.heartbeat_us * WAIT_HEARTBEATS;
+        if self.pending >= PENDING_MANY {
+            self.wait_us >= limit_us / 4
+        } else {
+            self.wait_us >= limit_us
         }
+    }
+}
+
+fn total(intervals: &[Writes], read: fn(&Writes) -> u64) -> u64 {
+    intervals.iter().map(read).sum()
+}
+
+/// Returns the committed entries per microsecond.
+fn throughput(intervals: &[Writes]) -> f64 {
+    let committed = total(intervals, |writes| writes.committed);
+    let elapsed_us = total(intervals, |writes| writes.span.us());
+    float(committed) / float(elapsed_us)
+}
+
+/// Returns whether no server was isolated, lagging or silent in a period, and no disk was slow.
+fn is_calm(facts: &Facts, span: Span) -> bool {
+    !facts.servers.iter().any(|server| {
+        server
+            .isolations
+            .iter()
+            .any(|isolation| isolation.span.meets(span, 0))
+            || server.lags.iter().any(|lag| lag.span.meets(span, 0))
+            || server.silence_in(span).is_some()
+            || server.disk.slow_in(span).is_some()
     })
+}
+
+/// Counts the requests that were slow in a period, on servers that were not idle.
+fn slow_applies(facts: &Facts, span: Span) -> u64 {
+    // etcd also counts reads that wait for the network as slow, but those need no CPU.
+    let is_working = |pair: &Pair<'_>| {
+        let idle_seconds = IDLE * float(pair.span().us()) / 1e6;
+        pair.cpu_seconds().is_none_or(|used| used >= idle_seconds)
+    };
+    facts
+        .servers
+        .iter()
+        .flat_map(ServerFacts::pairs)
+        .filter(|pair| span.covers(pair.before.at_us) && is_working(pair))
+        .filter_map(|pair| pair.growth(|sample| sample.slow_applies))
+        .sum()
 }

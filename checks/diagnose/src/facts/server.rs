@@ -18,7 +18,7 @@ const GAP_US_MIN: u64 = 700_000;
 
 /// Facts about one server. It is formatted as its name.
 #[derive(Debug, Default)]
-pub struct Server {
+pub struct ServerFacts {
     pub name: String,
     /// The samples in order of time, including those without an answer.
     pub samples: Vec<Sample>,
@@ -61,13 +61,13 @@ impl SilenceEnd {
 /// Two consecutive answers of one process.
 #[derive(Clone, Copy, Debug)]
 pub struct Pair<'a> {
-    pub one: &'a Sample,
-    pub next: &'a Sample,
+    pub before: &'a Sample,
+    pub after: &'a Sample,
 }
 
-impl Server {
+impl ServerFacts {
     /// Selects what the input has about one server, and finds its silences.
-    pub fn of(name: String, input: &Input) -> Server {
+    pub fn of(name: String, input: &Input) -> ServerFacts {
         let samples = input
             .samples
             .iter()
@@ -80,17 +80,16 @@ impl Server {
             .filter(|change| change.server == name)
             .cloned()
             .collect();
-        let server = Server {
+        let mut server = ServerFacts {
             name,
             samples,
             role_changes,
-            ..Server::default()
+            ..ServerFacts::default()
         };
-        Server {
-            silences: server
-                .find_silences(&input.samples, input.is_recorded || input.checks.is_some()),
-            ..server
-        }
+
+        let are_samples_complete = input.is_recorded || input.checks.is_some();
+        server.silences = server.find_silences(&input.samples, are_samples_complete);
+        server
     }
 
     /// Returns the samples with an answer.
@@ -122,7 +121,7 @@ impl Server {
     fn all_pairs(&self) -> impl Iterator<Item = Pair<'_>> {
         self.answers()
             .zip(self.answers().skip(1))
-            .map(|(one, next)| Pair { one, next })
+            .map(|(before, after)| Pair { before, after })
     }
 
     /// Returns the growth of a counter over the observed time.
@@ -169,80 +168,100 @@ impl Server {
         self.isolations = isolations;
     }
 
-    /// Finds the silences. `all` has the samples of all servers, ordered by time. A gap between two counts only if
+    /// Finds the silences. `all_samples` has those of all servers, ordered by time. A gap between two counts only if
     /// the samples are complete: saved files may just be missing.
-    fn find_silences(&self, all: &[Sample], are_complete: bool) -> Vec<Silence> {
-        let usual_us = median(
-            self.samples
-                .windows(2)
-                .map(|pair| pair[1].at_us - pair[0].at_us),
-        )
-        .unwrap_or(0);
-        let is_silence = |pair: &Pair<'_>| {
-            let (span, limit_us) = (pair.span(), (usual_us * GAP).max(GAP_US_MIN));
-            // Time in which no server at all was scraped is a pause of the scraper, and does not count.
-            let pause_us = || {
-                let times: Vec<u64> = all
-                    .iter()
-                    .map(|sample| sample.at_us)
-                    .filter(|at| span.covers(*at))
-                    .collect();
-                let longest = times.windows(2).map(|pair| pair[1] - pair[0]).max();
-                longest
-                    .filter(|us| *us > 2 * usual_us && all.len() > self.samples.len())
-                    .unwrap_or(0)
-            };
+    fn find_silences(&self, all_samples: &[Sample], are_complete: bool) -> Vec<Silence> {
+        let intervals = self
+            .samples
+            .windows(2)
+            .map(|pair| pair[1].at_us - pair[0].at_us);
+        let usual_us = median(intervals).unwrap_or(0);
+
+        let mut silences = Vec::new();
+        for pair in self.all_pairs() {
+            let span = pair.span();
             let is_unanswered = |sample: &Sample| {
                 !sample.reachable && span.from_us < sample.at_us && sample.at_us < span.until_us
             };
-            let is_gap = are_complete && span.us() > limit_us && span.us() - pause_us() > limit_us;
-            is_gap || pair.is_restart() || self.samples.iter().any(is_unanswered)
-        };
-        let silences = self.all_pairs().filter(is_silence);
-        let mut silences: Vec<_> = silences
-            .map(|pair| Silence {
-                span: pair.span(),
-                end: self.silence_end(pair),
-            })
-            .collect();
-        let since = self.answers().next_back().or(self.samples.first());
-        if let (Some(since), Some(last), Some(end)) = (since, self.samples.last(), all.last())
-            && (since.at_us < last.at_us || !since.reachable)
-        {
-            let (span, hangs) = (Span::new(since.at_us, end.at_us), last.hangs == Some(true));
-            silences.push(Silence {
-                span,
-                end: if hangs {
-                    SilenceEnd::Hangs
-                } else {
-                    SilenceEnd::Unknown
-                },
-            });
+            let is_gap = are_complete && self.is_gap(span, usual_us, all_samples);
+            if is_gap || pair.is_restart() || self.samples.iter().any(is_unanswered) {
+                silences.push(Silence {
+                    span,
+                    end: self.silence_end(pair),
+                });
+            }
         }
+
+        silences.extend(self.final_silence(all_samples));
         silences
     }
 
+    /// Returns whether two answers are much further apart than the usual interval.
+    fn is_gap(&self, span: Span, usual_us: u64, all_samples: &[Sample]) -> bool {
+        let limit_us = (usual_us * GAP).max(GAP_US_MIN);
+        if span.us() <= limit_us {
+            return false;
+        }
+
+        // Time in which no server at all was scraped is a pause of the scraper, and does not count.
+        let times: Vec<u64> = all_samples
+            .iter()
+            .map(|sample| sample.at_us)
+            .filter(|at_us| span.covers(*at_us))
+            .collect();
+        let pause_us = times
+            .windows(2)
+            .map(|pair| pair[1] - pair[0])
+            .max()
+            .unwrap_or(0);
+        let has_other_servers = all_samples.len() > self.samples.len();
+        let has_scraper_paused = has_other_servers && pause_us > 2 * usual_us;
+        !has_scraper_paused || span.us() - pause_us > limit_us
+    }
+
+    /// Returns the silence from the last answer to the end, if a later scrape had no answer.
+    fn final_silence(&self, all_samples: &[Sample]) -> Option<Silence> {
+        let since = self.answers().next_back().or(self.samples.first())?;
+        let last = self.samples.last()?;
+        if since.reachable && since.at_us >= last.at_us {
+            return None;
+        }
+
+        let span = Span::new(since.at_us, all_samples.last()?.at_us);
+        let end = if last.hangs == Some(true) {
+            SilenceEnd::Hangs
+        } else {
+            SilenceEnd::Unknown
+        };
+        Some(Silence { span, end })
+    }
+
     fn silence_end(&self, pair: Pair<'_>) -> SilenceEnd {
-        let would_show =
-            pair.next.uptime_ms.is_some() || pair.next.cpu_seconds.is_some_and(|cpu| cpu > 0.0);
-        let between = self
+        if pair.is_restart() {
+            return SilenceEnd::Restarted;
+        }
+        let would_show_restart =
+            pair.after.uptime_ms.is_some() || pair.after.cpu_seconds.is_some_and(|cpu| cpu > 0.0);
+        if would_show_restart {
+            return SilenceEnd::Continued;
+        }
+
+        // Without an uptime, a port that stayed open shows that the process did.
+        let stayed_open = self
             .samples
             .iter()
-            .filter(|sample| pair.span().covers(sample.at_us));
-        // Without an uptime, a port that stayed open shows that the process did.
-        match (
-            pair.is_restart(),
-            would_show,
-            between.filter_map(|sample| sample.hangs).min(),
-        ) {
-            (true, ..) | (_, false, Some(false)) => SilenceEnd::Restarted,
-            (_, true, _) | (.., Some(true)) => SilenceEnd::Continued,
-            (_, false, None) => SilenceEnd::Unknown,
+            .filter(|sample| pair.span().covers(sample.at_us))
+            .filter_map(|sample| sample.hangs)
+            .min();
+        match stayed_open {
+            Some(true) => SilenceEnd::Continued,
+            Some(false) => SilenceEnd::Restarted,
+            None => SilenceEnd::Unknown,
         }
     }
 }
 
-impl Display for Server {
+impl Display for ServerFacts {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         f.write_str(&self.name)
     }
@@ -250,27 +269,25 @@ impl Display for Server {
 
 impl Pair<'_> {
     pub fn span(self) -> Span {
-        Span::new(self.one.at_us, self.next.at_us)
+        Span::new(self.before.at_us, self.after.at_us)
     }
 
     /// Returns the growth of a counter, if both answers have it.
     pub fn growth(self, read: impl Fn(&Sample) -> Option<u64>) -> Option<u64> {
-        Some(read(self.next)?.saturating_sub(read(self.one)?))
+        Some(read(self.after)?.saturating_sub(read(self.before)?))
     }
 
     /// Returns the CPU time that the process used in between, in seconds.
     pub fn cpu_seconds(self) -> Option<f64> {
-        Some(self.next.cpu_seconds? - self.one.cpu_seconds?)
+        Some(self.after.cpu_seconds? - self.before.cpu_seconds?)
     }
 
     /// Returns whether the server restarted in between: then its uptime or CPU time decreases.
     fn is_restart(self) -> bool {
-        let by_uptime = self
-            .one
-            .uptime_ms
-            .zip(self.next.uptime_ms)
-            .map(|(before, after)| after < before);
-        by_uptime.unwrap_or(self.cpu_seconds().is_some_and(|used| used < 0.0))
+        match (self.before.uptime_ms, self.after.uptime_ms) {
+            (Some(before_ms), Some(after_ms)) => after_ms < before_ms,
+            _ => self.cpu_seconds().is_some_and(|used| used < 0.0),
+        }
     }
 }
 
@@ -278,17 +295,47 @@ impl Pair<'_> {
 /// new leader whose messages it receives.
 ///
 /// This happens if the core's thread is stopped and the others run. A machine that stops completely does not answer at all.
-pub fn stalled(facts: &Facts, server: &Server) -> Vec<Silence> {
-    let ignores = |sample: &Sample, other: &Server| {
-        let leads = other
-            .at(sample.at_us)
-            .is_some_and(|other| other.is_leader() && other.term > sample.term);
-        leads
-            && sample
-                .heard_ms(&other.name)
-                .is_some_and(|ms| ms * 1000 < facts.election_us / 2)
+pub fn stalled(facts: &Facts, server: &ServerFacts) -> Vec<Silence> {
+    let ignores_leader = |sample: &Sample| {
+        facts
+            .others(server)
+            .any(|other| ignores(facts, sample, other))
     };
-    let is_frozen = |sample: &&Sample| facts.others(server).any(|other| ignores(sample, other));
+    let suspects = server
+        .answers()
+        .map(|sample| ignores_leader(sample).then_some(sample));
+
+    // A core that waits for its disk looks frozen too, but its fsync counters show the reason.
+    let disk = Disk::of(facts, server);
+    runs(suspects)
+        .iter()
+        .filter_map(|run| frozen_period(facts, server, run))
+        .filter(|span| disk.blocked_in(*span).is_none())
+        .map(|span| Silence {
+            span,
+            end: SilenceEnd::Continued,
+        })
+        .collect()
+}
+
+/// Returns whether a sample shows recent messages of another server that leads in a higher term.
+fn ignores(facts: &Facts, sample: &Sample, other: &ServerFacts) -> bool {
+    let leads = other
+        .at(sample.at_us)
+        .is_some_and(|other| other.is_leader() && other.term > sample.term);
+    let is_heard = sample
+        .heard_ms(&other.name)
+        .is_some_and(|ms| ms * 1000 < facts.election_us / 2);
+    leads && is_heard
+}
+
+/// Returns the period in which a core stood still, given consecutive samples in which it ignored a leader. `None` if
+/// that was no longer than an election timeout.
+fn frozen_period(facts: &Facts, server: &ServerFacts, run: &[&Sample]) -> Option<Span> {
+    let first = run.first()?;
+    let last_us = run.last()?.at_us;
+
+    // It froze before there was a new leader to ignore: go back as far as its state is the same.
     let state = |sample: &Sample| {
         (
             sample.role,
@@ -298,37 +345,20 @@ pub fn stalled(facts: &Facts, server: &Server) -> Vec<Silence> {
             sample.fsyncs,
         )
     };
-    // A core that waits for its disk looks frozen too, but its fsync counters show the reason.
-    let disk = Disk::of(facts, server);
-    let silence = |run: Vec<&Sample>| {
-        let before = server
-            .answers()
-            .rev()
-            .skip_while(|sample| sample.at_us > run[0].at_us);
-        let from_us = before
-            .take_while(|sample| state(sample) == state(run[0]))
-            .last()?
-            .at_us;
-        let last_us = run.last()?.at_us;
-        // The core continues between the last of these scrapes and the next.
-        let span = Span::new(
-            from_us,
-            server
-                .next_answer(last_us + 1)
-                .map_or(last_us, |next| next.at_us),
-        );
-        let is_frozen = last_us - from_us > facts.election_us && disk.blocked_in(span).is_none();
-        is_frozen.then_some(Silence {
-            span,
-            end: SilenceEnd::Continued,
-        })
-    };
-    runs(
-        server
-            .answers()
-            .map(|sample| Some(sample).filter(is_frozen)),
-    )
-    .into_iter()
-    .filter_map(silence)
-    .collect()
+    let from_us = server
+        .answers()
+        .rev()
+        .skip_while(|sample| sample.at_us > first.at_us)
+        .take_while(|sample| state(sample) == state(first))
+        .last()?
+        .at_us;
+    if last_us - from_us <= facts.election_us {
+        return None;
+    }
+
+    // The core continues between the last of these scrapes and the next.
+    let until_us = server
+        .next_answer(last_us + 1)
+        .map_or(last_us, |next| next.at_us);
+    Some(Span::new(from_us, until_us))
 }

@@ -11,18 +11,19 @@ use raftlab_observe::Span;
 use super::Facts;
 use crate::input::logs::formats::Level;
 use crate::input::logs::log::{Errors, Log, Moment, Transition};
+use crate::names::{CauseName, LogEvent};
 use crate::table::REPEATS;
 
 /// Time before and after a transition in which servers complain about their contact, in microseconds.
 const BEFORE_US: u64 = 60_000_000;
 const AFTER_US: u64 = 15_000_000;
 
-/// Number of starts, or of stops, from which on they are a loop. An upgrade and its rollback need fewer.
+/// Number of starts, or of stops, that make a loop. An upgrade and its rollback need fewer.
 const LOOP_RUNS: usize = 4;
 /// Longest time between two starts of a loop, in microseconds.
 const LOOP_GAP_US: u64 = 3_600_000_000;
 
-/// Time before the first scrape of running servers from which on their logs describe the present, in microseconds.
+/// Time before the first scrape of running servers within which their logs describe the present, in microseconds.
 const PRESENT_US: u64 = 600_000_000;
 
 /// Lines of one pattern that nothing excuses.
@@ -90,7 +91,8 @@ fn is_left_to_table(facts: &Facts, log: &Log, errors: &Errors) -> bool {
         return false;
     };
     let is_measured = facts.has_scrapes() && errors.level == Level::Warning;
-    let is_planned = |line| cause == "member-removed" && super::planned::is_removal(facts, line);
+    let is_planned =
+        |line| cause == CauseName::MemberRemoved && super::planned::is_removal(facts, line);
     let is_current = facts
         .current(cause)
         .any(|line| line.server == log.server && !is_planned(line));
@@ -101,22 +103,20 @@ fn is_left_to_table(facts: &Facts, log: &Log, errors: &Errors) -> bool {
 fn last_unexcused(facts: &Facts, log: &Log, errors: &Errors, unrest: &[Span]) -> Option<Moment> {
     let mut lines: Vec<Moment> = errors.moments.iter().copied().collect();
 
+    // Only a defragmentation excuses a slow request: requests wait for it.
     if errors.slowest_us.is_some() {
-        // Requests wait for a defragmentation.
-        let waited = |line: &Moment| {
-            let mut pauses = facts
-                .input
-                .lines
-                .iter()
-                .filter(|other| other.is("defragmentation"));
-            pauses
-                .any(|pause| pause.server == log.server && around(pause.at_us()).covers(line.at_us))
-        };
-        return lines.into_iter().rfind(|line| !waited(line));
+        for other in &facts.input.lines {
+            if other.is(LogEvent::Defragmentation) && other.server == log.server {
+                lines.retain(|line| !around(other.at_us()).covers(line.at_us));
+            }
+        }
+        return lines.pop();
     }
 
     // A server that is stopped complains on its way out. A crash is no part of that.
-    lines.retain(|line| errors.level == Level::Fatal || !follows(log, Transition::Stop, *line));
+    if errors.level != Level::Fatal {
+        lines.retain(|line| !follows(log, Transition::Stop, *line));
+    }
     if errors.is_about_contact {
         lines.retain(|line| !unrest.iter().any(|span| span.covers(line.at_us)));
     }
@@ -129,11 +129,13 @@ fn last_unexcused(facts: &Facts, log: &Log, errors: &Errors, unrest: &[Span]) ->
         .iter()
         .filter(|line| follows(log, Transition::Start, **line))
         .count() as u64;
-    let excused = at_start.min(REPEATS * log.moments_of(Transition::Start).count() as u64);
-    lines
-        .last()
-        .copied()
-        .filter(|_| lines.len() as u64 - excused >= REPEATS)
+    let starts = log.moments_of(Transition::Start).count() as u64;
+    let unexcused = lines.len() as u64 - at_start.min(REPEATS * starts);
+    if unexcused >= REPEATS {
+        lines.pop()
+    } else {
+        None
+    }
 }
 
 /// Returns whether a line belongs to the latest start or stop of its server, and that is of this kind.
@@ -162,21 +164,23 @@ fn unrest(facts: &Facts) -> Vec<Span> {
     let mut spans = Vec::new();
     for log in &facts.input.logs {
         let mut away_since_us = None;
-        for (Moment { at_us, .. }, kind) in &log.transitions {
-            if *kind == Transition::Contact {
+        for &(Moment { at_us, .. }, kind) in &log.transitions {
+            match kind {
+                Transition::Start => {
+                    away_since_us.get_or_insert(at_us);
+                }
+                // Errors before a stop may be the reason for it, so only those after it are expected.
+                Transition::Stop => {
+                    away_since_us.get_or_insert(at_us);
+                    spans.push(Span::new(at_us, at_us + AFTER_US));
+                }
                 // However long a server took from its stop or its first start, it has found the others now.
-                spans.extend(
-                    away_since_us
-                        .take()
-                        .map(|since_us| Span::new(since_us, *at_us)),
-                );
-                spans.push(around(*at_us));
-            } else if *kind == Transition::Stop {
-                // Errors before a stop may be the reason for it.
-                away_since_us.get_or_insert(*at_us);
-                spans.push(Span::new(*at_us, at_us + AFTER_US));
-            } else {
-                away_since_us.get_or_insert(*at_us);
+                Transition::Contact => {
+                    if let Some(since_us) = away_since_us.take() {
+                        spans.push(Span::new(since_us, at_us));
+                    }
+                    spans.push(around(at_us));
+                }
             }
         }
     }

@@ -24,6 +24,35 @@ const METRICS_BYTES_MAX: u64 = 64 << 20;
 /// Command that saves a page of metrics, for messages.
 pub const SAVE: &str = "curl -fsS http://SERVER:2379/metrics > n1-$(date +%s).prom";
 
+/// The kind of a file's content.
+enum Content {
+    Log,
+    /// The answer of Prometheus to a range query.
+    Range,
+    /// The metrics of Consul, Nomad or Vault in JSON.
+    JsonMetrics,
+    /// Metrics in Prometheus' text format.
+    Page,
+}
+
+impl Content {
+    /// Recognizes the content by its start.
+    fn of(start: &str) -> Content {
+        let has_key = |key: &str| {
+            start.trim_start().starts_with('{') && start.contains(&format!("\"{key}\""))
+        };
+        if start.starts_with("{\"status\"") && has_key("data") || has_key("resultType") {
+            Content::Range
+        } else if has_key("Gauges") {
+            Content::JsonMetrics
+        } else if is_page(start) {
+            Content::Page
+        } else {
+            Content::Log
+        }
+    }
+}
+
 impl Input {
     /// Adds a file, or standard input for `-`. Returns false if it is empty.
     pub(super) fn add_file(&mut self, path: &Path) -> Result<bool, Failure> {
@@ -36,50 +65,42 @@ impl Input {
     }
 
     fn add_text(&mut self, path: &Path, reader: Box<dyn Read>) -> Result<bool, Box<dyn Error>> {
-        let ((head, reader), (server, at_us)) = (open(reader)?, origin(path));
+        let (head, reader) = open(reader)?;
         let start = String::from_utf8_lossy(&head);
         if start.trim().is_empty() && (head.len() as u64) < HEAD_BYTES {
             return Ok(false);
         }
-        let has = |key: &str| {
-            start.trim_start().starts_with('{') && start.contains(&format!("\"{key}\""))
-        };
-        let is_range = start.starts_with("{\"status\"") && has("data") || has("resultType");
-        if !is_range && !has("Gauges") && !is_page(&start) {
-            let file = LogFile::read(
-                &path.file_name().unwrap_or_default().to_string_lossy(),
-                &server,
-                reader,
-            )?;
-            if file.known == 0 {
-                return Err(
-                    "neither metrics nor a log: no line has a time, a level or a known message. Systems other \
-                     than etcd, Consul, Nomad, Vault and raftlab are unsupported"
-                        .into()
-                );
+
+        let (server, at_us) = origin(path);
+        match Content::of(&start) {
+            Content::Log => {
+                self.add_log(path, &server, reader)?;
+                return Ok(true);
             }
-            self.files.push(file);
-            return Ok(true);
-        }
-        let text = io::read_to_string(reader.take(METRICS_BYTES_MAX))?;
-        if text.len() as u64 == METRICS_BYTES_MAX {
-            return Err(
-                "more than 64 MB of metrics. Export a shorter time, or with a longer step".into(),
-            );
-        } else if is_range {
-            self.add_range(&text)?;
-        } else if has("Gauges") {
-            self.add_page(
-                at_us,
-                &server,
-                Page::of(&gauges::of_json(&serde_json::from_str(&text)?)),
-            );
-        } else {
-            self.add_pages(at_us, &server, &text)
-                .map_err(|why| format!("{why}. Save metrics with: {SAVE}"))?;
+            Content::Range => self.add_range(&read_metrics(reader)?)?,
+            Content::JsonMetrics => {
+                let values = gauges::of_json(&serde_json::from_str(&read_metrics(reader)?)?);
+                self.add_page(at_us, &server, Page::of(&values));
+            }
+            Content::Page => self
+                .add_pages(at_us, &server, &read_metrics(reader)?)
+                .map_err(|why| format!("{why}. Save metrics with: {SAVE}"))?,
         }
         self.pages += 1;
         Ok(true)
+    }
+
+    fn add_log(&mut self, path: &Path, server: &str, reader: impl BufRead) -> io::Result<()> {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let file = LogFile::read(&name, server, reader)?;
+        if file.known == 0 {
+            return Err(io::Error::other(
+                "neither metrics nor a log: no line has a time, a level or a known message. \
+                 Systems other than etcd, Consul, Nomad, Vault and raftlab are unsupported",
+            ));
+        }
+        self.files.push(file);
+        Ok(())
     }
 
     /// Adds each server on a saved page.
@@ -91,16 +112,12 @@ impl Input {
         if System::recognize(page.clone()).is_some_and(|(system, _)| is_cut(system)) {
             return Err(format!("truncated in line {}", text.lines().count()));
         }
-        let add = |(instance, page): (Option<&str>, _)| {
-            self.add_page(at_us, instance.unwrap_or(file_name), page)
-        };
-        let known = page
-            .by_instance()
-            .into_iter()
-            .map(add)
-            .filter(|is_known| *is_known)
-            .count();
-        if known > 0 {
+
+        let mut has_raft_server = false;
+        for (instance, page) in page.by_instance() {
+            has_raft_server |= self.add_page(at_us, instance.unwrap_or(file_name), page);
+        }
+        if has_raft_server {
             Ok(())
         } else {
             Err("no metrics of a Raft server, with etcd_ or _raft_".into())
@@ -114,35 +131,47 @@ impl Input {
             self.samples.push(Sample::silent(at_us, server.to_string()));
             return true;
         }
-        let (system, found) = (
-            System::recognize(page.clone()).unzip().0,
-            gauges::findings(&page),
-        );
-        if system.is_none() && found.is_empty() {
+
+        let system = System::recognize(page.clone()).map(|(system, _)| system);
+        let findings = gauges::findings(&page);
+        if system.is_none() && findings.is_empty() {
             return false;
         }
+
         let mut server = server.to_string();
-        if let Some(sample) = Sample::of_page(at_us, &server, page) {
-            // A page of raftlab does not state its server's name, but that is the only voter that is not a peer.
-            let mut others = sample
-                .voters
-                .iter()
-                .flatten()
-                .filter(|name| sample.peer(name).is_none());
-            server = others
-                .next()
-                .filter(|_| others.next().is_none())
-                .cloned()
-                .unwrap_or(server);
-            self.samples.push(Sample {
-                server: server.clone(),
-                ..sample
-            });
+        if let Some(mut sample) = Sample::of_page(at_us, &server, page) {
+            if let Some(name) = own_name(&sample) {
+                server.clone_from(name);
+            }
+            sample.server.clone_from(&server);
+            self.samples.push(sample);
         }
         self.system = self.system.or(system);
-        self.add_gauges(at_us, server, found);
+        self.add_gauges(at_us, server, findings);
         true
     }
+}
+
+/// Reads a whole file with metrics into memory.
+fn read_metrics(reader: impl Read) -> io::Result<String> {
+    let text = io::read_to_string(reader.take(METRICS_BYTES_MAX))?;
+    if text.len() as u64 == METRICS_BYTES_MAX {
+        return Err(io::Error::other(
+            "more than 64 MB of metrics. Export a shorter time, or with a longer step",
+        ));
+    }
+    Ok(text)
+}
+
+/// Returns the name of the server that a sample of raftlab is from: it is the only voter that is not a peer.
+fn own_name(sample: &Sample) -> Option<&String> {
+    let mut names = sample
+        .voters
+        .iter()
+        .flatten()
+        .filter(|name| sample.peer(name).is_none());
+    let first = names.next()?;
+    names.next().is_none().then_some(first)
 }
 
 /// Returns the first bytes of a text, and a reader for all of it. Unpacks gzip.
@@ -156,14 +185,24 @@ fn open(reader: Box<dyn Read>) -> io::Result<(Vec<u8>, impl BufRead)> {
     if head.starts_with(b"\x1f\x8b") {
         (head, reader) = peek(Box::new(MultiGzDecoder::new(reader)))?;
     }
-    let has = |at: usize, bytes: &[u8]| head.get(at..at + bytes.len()) == Some(bytes);
-    if let Some((.., advice)) = SYSTEMS.binary.iter().find(|(at, bytes, _)| has(*at, bytes)) {
+
+    // For a binary format that is known, say what to pass instead.
+    let has_magic =
+        |offset: usize, bytes: &[u8]| head.get(offset..offset + bytes.len()) == Some(bytes);
+    if let Some((.., advice)) = SYSTEMS
+        .binary
+        .iter()
+        .find(|(offset, bytes, _)| has_magic(*offset, bytes))
+    {
         return Err(io::Error::other(advice.as_str()));
     }
+
     // A log that was truncated while its server wrote to it starts with zeros.
     let text = String::from_utf8_lossy(&head);
     let text = text.trim_start_matches('\0');
-    let is_odd = |it: &char| *it == '\u{fffd}' || it.is_control() && !"\t\n\r\x1b".contains(*it);
+    let is_odd = |letter: &char| {
+        *letter == '\u{fffd}' || letter.is_control() && !"\t\n\r\x1b".contains(*letter)
+    };
     if text.chars().filter(is_odd).count() * 10 > text.chars().count() {
         return Err(io::Error::other(
             "binary data, not text. Pass logs or metrics, plain or with gzip",
@@ -177,11 +216,10 @@ fn is_page(text: &str) -> bool {
     let is_name =
         |name: &&str| name.contains('_') && !name.contains([':', '=', '"', '/']) || *name == "up";
     let values = Page::new(text).names().filter(is_name).count();
-    values * 2
-        > text
-            .lines()
-            .filter(|line| !line.starts_with('#') && !line.trim().is_empty())
-            .count()
+    let lines = text
+        .lines()
+        .filter(|line| !line.starts_with('#') && !line.trim().is_empty());
+    values * 2 > lines.count()
 }
 
 /// Returns the files in a directory, ordered by name.
@@ -205,30 +243,25 @@ fn origin(path: &Path) -> (String, u64) {
     let stem = name
         .split_once(".log")
         .or(name.rsplit_once('.'))
-        .map_or(name, |(stem, _)| stem)
-        .to_string();
-    let time = stem
-        .rsplit_once(['-', '_', '@'])
-        .and_then(|(server, time)| {
-            // The time in the file name is in seconds, possibly with a fraction, or in milliseconds.
-            let (seconds, fraction) = time.split_once('.').unwrap_or((time, ""));
-            let digits: String = [seconds, fraction].concat();
-            let is_time = seconds.len() >= 10 && digits.bytes().all(|digit| digit.is_ascii_digit());
-            is_time.then(|| {
-                Some((
-                    server.to_string(),
-                    format!("{digits:0<16}").get(..16)?.parse().ok()?,
-                ))
-            })?
-        });
-    time.unwrap_or_else(|| {
-        (
-            stem,
-            unix_us(
-                fs::metadata(path)
-                    .and_then(|file| file.modified())
-                    .unwrap_or(UNIX_EPOCH),
-            ),
-        )
-    })
+        .map_or(name, |(stem, _)| stem);
+    if let Some((server, time)) = stem.rsplit_once(['-', '_', '@'])
+        && let Some(at_us) = time_in_name_us(time)
+    {
+        return (server.to_string(), at_us);
+    }
+
+    let modified = fs::metadata(path).and_then(|file| file.modified());
+    (stem.to_string(), unix_us(modified.unwrap_or(UNIX_EPOCH)))
+}
+
+/// Converts the time in a file's name to microseconds. It is in seconds, possibly with a fraction, or in milliseconds.
+fn time_in_name_us(time: &str) -> Option<u64> {
+    let (whole, fraction) = time.split_once('.').unwrap_or((time, ""));
+    let digits = [whole, fraction].concat();
+    if whole.len() < 10 || !digits.bytes().all(|digit| digit.is_ascii_digit()) {
+        return None;
+    }
+
+    // In microseconds, a date of our time has 16 digits, whatever unit it was written in.
+    format!("{digits:0<16}").get(..16)?.parse().ok()
 }

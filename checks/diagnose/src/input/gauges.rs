@@ -27,79 +27,101 @@ impl Input {
 
 /// Returns the metrics of a page that are beyond their limits.
 pub fn findings(page: &Page<'_>) -> Vec<Finding> {
-    let gauges = TABLE
-        .causes
-        .iter()
-        .flat_map(|cause| cause.gauges.iter().map(move |gauge| (cause, gauge)));
-    let excesses = gauges.filter_map(|(cause, gauge)| {
-        let (value, bound) = measure(page, gauge)?;
-        let is_beyond = value >= gauge.at_least.unwrap_or(f64::MAX) || Some(value) <= gauge.at_most;
-        let (weight, is_cumulative) = (gauge.weight.of(1), gauge.slower_than.is_some());
-        let value = if gauge.of.is_some() || is_cumulative {
-            value * 100.0
-        } else {
-            value
-        };
-        // Servers with nearly the same value share one warning.
-        let value = if gauge.weight == Weight::Warning {
-            value.floor()
-        } else {
-            value
-        };
-        let text = gauge
-            .say
-            .replace("{value}", &((value * 100.0).round() / 100.0).to_string())
-            .replace("{bound}", &duration(bound));
-        is_beyond.then_some(Finding {
-            cause: &cause.name,
-            server: String::new(),
-            weight,
-            text,
-            is_cumulative,
-        })
-    });
-    excesses.collect()
+    let mut findings = Vec::new();
+    for cause in &TABLE.causes {
+        for gauge in &cause.gauges {
+            let Some(reading) = measure(page, gauge) else {
+                continue;
+            };
+            let is_too_high = reading.value >= gauge.at_least.unwrap_or(f64::MAX);
+            let is_too_low = gauge.at_most.is_some_and(|limit| reading.value <= limit);
+            if is_too_high || is_too_low {
+                findings.push(Finding {
+                    cause: cause.name,
+                    server: String::new(),
+                    weight: gauge.weight.of(1),
+                    text: describe(gauge, reading),
+                    is_cumulative: gauge.slower_than.is_some(),
+                });
+            }
+        }
+    }
+    findings
 }
 
-/// Returns the value that a gauge limits. For a histogram, that is the share above the highest bound that enough
-/// measurements exceed, and this bound follows in microseconds.
-fn measure(page: &Page<'_>, gauge: &Gauge) -> Option<(f64, u64)> {
-    let values = |end: &str| {
-        Some(
-            page.values(page.names().find(|name| name.ends_with(end))?)
-                .collect::<Vec<_>>(),
-        )
-    };
-    // A gauge whose labels have changed keeps its old value under the old labels, so the highest one counts.
-    let value = |end: &str| {
-        values(end)?
-            .into_iter()
-            .map(|(_, value)| value)
-            .reduce(f64::max)
-    };
-    let Some(least) = gauge.slower_than else {
-        let whole = gauge
-            .of
-            .as_deref()
-            .map_or(Some(1.0), value)
-            .filter(|whole| *whole > 0.0)?;
-        return Some((value(&gauge.metric)? / whole, 0));
-    };
-    // The buckets of all peers are added up.
-    let mut below = BTreeMap::<u64, f64>::new();
-    for (labels, value) in values(&format!("{}_bucket", gauge.metric))? {
-        *below
-            .entry(count(labels.get("le")?.parse::<f64>().ok()? * 1e6))
-            .or_default() += value;
+/// The value that a gauge limits.
+#[derive(Clone, Copy)]
+struct Reading {
+    /// The value of the metric, or its share of another one. For a histogram, the share of measurements above the bound.
+    value: f64,
+    /// The bound of a histogram's bucket, in microseconds. 0 for other metrics.
+    bound_us: u64,
+}
+
+/// Puts a reading into the words of its gauge.
+fn describe(gauge: &Gauge, reading: Reading) -> String {
+    let mut value = reading.value;
+    let is_share = gauge.of.is_some() || gauge.slower_than.is_some();
+    if is_share {
+        value *= 100.0;
     }
+    // Servers with nearly the same value share one warning.
+    if gauge.weight == Weight::Warning {
+        value = value.floor();
+    }
+
+    let rounded = (value * 100.0).round() / 100.0;
+    gauge
+        .say
+        .replace("{value}", &rounded.to_string())
+        .replace("{bound}", &duration(reading.bound_us))
+}
+
+/// Reads the value that a gauge limits, if the page has it.
+fn measure(page: &Page<'_>, gauge: &Gauge) -> Option<Reading> {
+    if let Some(least_s) = gauge.slower_than {
+        return slow_share(page, gauge, count(least_s * 1e6));
+    }
+
+    // A gauge whose labels have changed keeps its old value under the old labels, so the highest one counts.
+    let highest = |ending: &str| {
+        let name = page.names().find(|name| name.ends_with(ending))?;
+        page.values(name).map(|(_, value)| value).reduce(f64::max)
+    };
+    let whole = match &gauge.of {
+        Some(metric) => highest(metric).filter(|whole| *whole > 0.0)?,
+        None => 1.0,
+    };
+    Some(Reading {
+        value: highest(&gauge.metric)? / whole,
+        bound_us: 0,
+    })
+}
+
+/// Finds the highest bound of a histogram, from `least_us` up, that enough measurements exceed.
+fn slow_share(page: &Page<'_>, gauge: &Gauge, least_us: u64) -> Option<Reading> {
+    let ending = format!("{}_bucket", gauge.metric);
+    let name = page.names().find(|name| name.ends_with(&ending))?;
+
+    // The buckets of all peers are added up.
+    let mut buckets = BTreeMap::<u64, f64>::new();
+    for (labels, measurements) in page.values(name) {
+        let bound_s: f64 = labels.get("le")?.parse().ok()?;
+        *buckets.entry(count(bound_s * 1e6)).or_default() += measurements;
+    }
+
     // The highest bucket has all measurements, or nearly all if a pasted page ends early.
-    let total = Some(below.pop_last()?.1).filter(|total| *total >= MEASUREMENTS_MIN)?;
-    let shares = below
+    let (_, total) = buckets
+        .pop_last()
+        .filter(|(_, total)| *total >= MEASUREMENTS_MIN)?;
+    buckets
         .into_iter()
-        .map(|(us, below)| (1.0 - below / total, us));
-    shares
         .rev()
-        .find(|(share, bound)| *bound >= count(least * 1e6) && Some(*share) >= gauge.at_least)
+        .map(|(bound_us, below)| Reading {
+            value: 1.0 - below / total,
+            bound_us,
+        })
+        .find(|reading| reading.bound_us >= least_us && Some(reading.value) >= gauge.at_least)
 }
 
 /// Returns the values in the JSON metrics of Consul, Nomad and Vault, under the names that Prometheus would give them.

@@ -6,7 +6,7 @@ use std::mem;
 use raftlab_observe::{Role, Sample, System};
 
 use super::logs::origin::Origin;
-use super::{Finding, Input, RoleChange, Terms, Warning};
+use super::{Input, RoleChange, Terms, Warning};
 
 /// Maximum time from a scrape's request to its answer, in microseconds. The server may become leader in between.
 const LATE_US: u64 = 1_000_000;
@@ -14,17 +14,17 @@ const LATE_US: u64 = 1_000_000;
 impl Input {
     /// Gives each member one name, merges the logs, orders everything by time, and completes roles and terms.
     pub(crate) fn complete(&mut self) {
-        let mut answers = self
-            .samples
-            .iter()
-            .filter(|sample| sample.reachable)
-            .peekable();
-        let has_terms = answers.peek().is_some() && answers.all(|sample| sample.term.is_some());
-        let scraped = self.samples.iter().find_map(|sample| sample.system);
+        let answers = || self.samples.iter().filter(|sample| sample.reachable);
+        let has_terms = answers().next().is_some() && answers().all(|sample| sample.term.is_some());
+
+        // Metrics identify the system more reliably than logs do.
         self.find_origin();
-        self.system = scraped
-            .or(self.system)
-            .or(self.logged_system().filter(|_| !self.is_recorded));
+        let scraped_system = self.samples.iter().find_map(|sample| sample.system);
+        self.system = scraped_system.or(self.system);
+        if self.system.is_none() && !self.is_recorded {
+            self.system = self.logged_system();
+        }
+
         self.note_missing();
         self.merge_logs();
         self.take_gauges();
@@ -34,14 +34,20 @@ impl Input {
             self.role_changes.clear();
             self.missing.clear();
         }
+
         self.samples.sort_by_key(|sample| sample.at_us);
         self.role_changes.sort_by_key(|change| change.at_us);
         self.lines.sort_by_key(|line| line.quote.moment.at_us);
+
         derive_roles(&mut self.samples);
-        self.terms = match (has_terms, self.role_changes.is_empty()) {
-            (true, _) => Terms::Reported,
-            (false, false) => take_terms(&mut self.samples, &self.role_changes),
-            (false, true) => count_terms(&mut self.samples),
+        self.terms = if has_terms {
+            Terms::Reported
+        } else if self.role_changes.is_empty() {
+            count_terms(&mut self.samples);
+            Terms::Counted
+        } else {
+            take_terms(&mut self.samples, &self.role_changes);
+            Terms::Logged
         };
     }
 
@@ -67,93 +73,85 @@ impl Input {
 
     /// Returns the system that the logs mention most, or else the one whose format they have.
     fn logged_system(&self) -> Option<System> {
-        let count = |system: &System| {
+        let mentions = |system: &System| {
             self.files
                 .iter()
                 .filter_map(|file| file.mentions.get(system))
                 .sum::<u64>()
         };
-        let most = System::ALL
+        let most_mentioned = System::ALL
             .into_iter()
-            .filter(|system| count(system) > 0)
-            .max_by_key(count);
-        most.or(self
-            .files
-            .iter()
-            .map(|file| {
-                if file.is_hashicorp {
-                    System::Consul
-                } else {
-                    System::Etcd
-                }
-            })
-            .max())
+            .filter(|system| mentions(system) > 0)
+            .max_by_key(mentions);
+
+        if most_mentioned.is_some() || self.files.is_empty() {
+            most_mentioned
+        } else if self.files.iter().any(|file| file.is_hashicorp) {
+            Some(System::Consul)
+        } else {
+            Some(System::Etcd)
+        }
     }
 
     /// Notes what could not be seen, and how to get it. What would help most comes first.
     fn note_missing(&mut self) {
-        let is_saved = self.checks.is_none() && !self.is_recorded;
-        let servers = self.files.iter().map(|file| file.logs.len()).sum::<usize>();
-        let is_single = self.samples.len() <= self.servers().len();
-        let gaps = [
-            (
-                self.files.is_empty(),
+        let has_only_files = self.checks.is_none() && !self.is_recorded;
+        let logged_servers: usize = self.files.iter().map(|file| file.logs.len()).sum();
+        let has_one_moment = self.samples.len() <= self.servers().len();
+
+        let mut gaps = Vec::new();
+        if self.files.is_empty() {
+            gaps.push(
                 "every server's log of the last hour, in files that are named after the servers",
-            ),
-            (
-                is_saved,
+            );
+        }
+        if has_only_files {
+            gaps.push(
                 "the running cluster, for its health check and members: raftlab diagnose HOST:PORT",
-            ),
-            (
-                servers == 1,
-                "the logs of the other servers, from the same time",
-            ),
-            (
-                !is_saved || is_single,
-                "metrics from before the incident: pass the address of Prometheus",
-            ),
-            (
-                self.load.is_empty(),
-                "the latency and the errors of clients, measured where they run",
-            ),
-        ];
-        let gaps = gaps
-            .iter()
-            .filter(|(is_missing, _)| *is_missing)
-            .map(|(_, gap)| gap.to_string());
-        self.missing.splice(..0, gaps);
+            );
+        }
+        if logged_servers == 1 {
+            gaps.push("the logs of the other servers, from the same time");
+        }
+        if !has_only_files || has_one_moment {
+            gaps.push("metrics from before the incident: pass the address of Prometheus");
+        }
+        if self.load.is_empty() {
+            gaps.push("the latency and the errors of clients, measured where they run");
+        }
+        self.missing.splice(..0, gaps.into_iter().map(String::from));
     }
 
     /// Turns the metrics beyond their limits into findings and warnings.
     fn take_gauges(&mut self) {
-        for (server, (_, found)) in mem::take(&mut self.gauges) {
+        for (server, (_, findings)) in mem::take(&mut self.gauges) {
+            let (warnings, faults): (Vec<_>, Vec<_>) = findings
+                .into_iter()
+                .partition(|finding| finding.weight == 0);
+
+            // There is no need to warn of a fault that has already happened.
+            for warning in warnings {
+                let mut known = faults.iter().chain(&self.findings);
+                if !known.any(|fault| fault.cause == warning.cause) {
+                    self.warnings.push(Warning {
+                        server: server.clone(),
+                        text: warning.text,
+                    });
+                }
+            }
+
+            // The difference between two pages says more than a total since the server's start.
             let pages = self
                 .samples
                 .iter()
                 .filter(|sample| sample.reachable && sample.server == server)
                 .count();
-            let (near, found): (Vec<_>, Vec<_>) =
-                found.into_iter().partition(|finding| finding.weight == 0);
-            let has_come = |near: &Finding| {
-                found
-                    .iter()
-                    .chain(&self.findings)
-                    .any(|fault| fault.cause == near.cause)
-            };
-            for warning in near.into_iter().filter(|near| !has_come(near)) {
-                self.warnings.push(Warning {
-                    server: server.clone(),
-                    text: warning.text,
-                });
+            for mut fault in faults {
+                if !fault.is_cumulative || pages < 2 {
+                    fault.server.clone_from(&server);
+                    self.findings.push(fault);
+                }
             }
-
-            let found = found
-                .into_iter()
-                .filter(|finding| !finding.is_cumulative || pages < 2);
-            self.findings.extend(found.map(|finding| Finding {
-                server: server.clone(),
-                ..finding
-            }));
         }
     }
 }
@@ -161,73 +159,81 @@ impl Input {
 /// Derives missing roles from counters that grew since the last sample of the same server: only a leader measures its
 /// contact with followers, and only a candidate starts elections. A role lasts until a leader sends `AppendEntries`.
 fn derive_roles(samples: &mut [Sample]) {
-    let mut last = BTreeMap::new();
+    let mut previous = BTreeMap::new();
     for sample in samples.iter_mut().filter(|sample| sample.reachable) {
-        let now = (sample.received, sample.votes_asked, sample.appends);
-        let ((contacts, elections, appends), before) =
-            last.remove(&sample.server).unwrap_or((now, Role::Follower));
+        let counters = (sample.received, sample.votes_asked, sample.appends);
+        let ((contacts, elections, appends), before) = previous
+            .remove(&sample.server)
+            .unwrap_or((counters, Role::Follower));
         let role = match before {
             _ if sample.received > contacts => Role::Leader,
             _ if sample.votes_asked > elections => Role::Candidate,
             _ if sample.appends != appends => Role::Follower,
             unchanged => unchanged,
         };
-        last.insert(sample.server.clone(), (now, role));
+        previous.insert(sample.server.clone(), (counters, role));
         sample.role.get_or_insert(role);
     }
 }
 
 /// Takes the terms from the logs' changes of role.
-fn take_terms(samples: &mut [Sample], changes: &[RoleChange]) -> Terms {
+fn take_terms(samples: &mut [Sample], changes: &[RoleChange]) {
     for sample in samples.iter_mut().filter(|sample| sample.reachable) {
-        let until = |at_us: u64| {
-            changes
-                .iter()
-                .rev()
-                .filter(move |change| change.at_us <= at_us)
-        };
-        let (at_us, leads) = (sample.at_us, |change: &&RoleChange| {
-            change.role == Role::Leader
-        });
-        let last = match sample.role {
-            Some(Role::Leader) => until(at_us + LATE_US)
-                .filter(leads)
-                .find(|change| change.server == sample.server),
-            _ => until(at_us).find(|change| change.server == sample.server),
-        };
-        // If the log starts after the sample, use the next change's term, minus one unless that is a pre-vote.
-        let next = changes.iter().find(|change| change.at_us > at_us);
-        let before = next.map_or(0, |next| {
-            next.term
-                .saturating_sub((next.role != Role::PreCandidate).into())
-        });
-        sample.term = Some(
-            last.or_else(|| until(at_us).find(leads))
-                .map_or(before, |change| change.term),
-        );
+        sample.term = Some(logged_term(sample, changes));
     }
-    Terms::Logged
+}
+
+/// Returns the term that a server was in when it was scraped. The changes must be ordered by time.
+fn logged_term(sample: &Sample, changes: &[RoleChange]) -> u64 {
+    let latest_first = |until_us: u64| {
+        changes
+            .iter()
+            .rev()
+            .filter(move |change| change.at_us <= until_us)
+    };
+    let is_own = |change: &&RoleChange| change.server == sample.server;
+    let is_election = |change: &&RoleChange| change.role == Role::Leader;
+
+    // The server's own log knows best. Without it, assume the term of the latest leader.
+    let own_change = if sample.is_leader() {
+        latest_first(sample.at_us + LATE_US)
+            .filter(is_election)
+            .find(is_own)
+    } else {
+        latest_first(sample.at_us).find(is_own)
+    };
+    if let Some(change) = own_change.or_else(|| latest_first(sample.at_us).find(is_election)) {
+        return change.term;
+    }
+
+    // If the log starts after the sample, use the next change's term, minus one unless that is a pre-vote.
+    match changes.iter().find(|change| change.at_us > sample.at_us) {
+        Some(next) if next.role == Role::PreCandidate => next.term,
+        Some(next) => next.term.saturating_sub(1),
+        None => 0,
+    }
 }
 
 /// Sets the terms by counting leaderships. A leadership is new if the server did not lead before, or has seen another
 /// change of leader since.
-fn count_terms(samples: &mut [Sample]) -> Terms {
-    let mut before = BTreeMap::<&str, (bool, Option<u64>)>::new();
-    let mut starts: Vec<(u64, String)> = Vec::new();
+fn count_terms(samples: &mut [Sample]) {
+    let mut previous = BTreeMap::<&str, &Sample>::new();
+    let mut elections: Vec<(u64, String)> = Vec::new();
     for sample in samples.iter().filter(|sample| sample.reachable) {
-        let leads = sample.role == Some(Role::Leader);
-        let last = before.insert(&sample.server, (leads, sample.leader_changes));
-        if leads && last.is_none_or(|(led, changes)| !led || changes < sample.leader_changes) {
-            starts.push((sample.at_us, sample.server.clone()));
+        let before = previous.insert(&sample.server, sample);
+        let is_same_leadership = before.is_some_and(|before| {
+            before.is_leader() && before.leader_changes >= sample.leader_changes
+        });
+        if sample.is_leader() && !is_same_leadership {
+            elections.push((sample.at_us, sample.server.clone()));
         }
     }
+
+    // A leader stays in the term of its own election. Any other server is in that of the latest one.
     for sample in samples.iter_mut().filter(|sample| sample.reachable) {
-        let is_its_leader =
-            |server: &String| sample.role != Some(Role::Leader) || *server == sample.server;
-        let until = starts
-            .iter()
-            .rposition(|(at_us, server)| *at_us <= sample.at_us && is_its_leader(server));
-        sample.term = Some(until.map_or(0, |at| at as u64 + 1));
+        let latest = elections.iter().rposition(|(at_us, leader)| {
+            *at_us <= sample.at_us && (!sample.is_leader() || *leader == sample.server)
+        });
+        sample.term = Some(latest.map_or(0, |index| index as u64 + 1));
     }
-    Terms::Counted
 }

@@ -12,17 +12,16 @@ mod roster;
 use std::collections::BTreeSet;
 use std::net::ToSocketAddrs;
 use std::thread;
-use std::time::{Instant, SystemTime};
 
-use raftlab_observe::System;
+use raftlab_observe::{Sample, System};
 use raftlab_units::{Failure, exit};
 
-use self::api::Member;
+use self::api::ListedMember;
 use self::checks::Checks;
 use self::client::{Problem, authority};
 use self::credentials::{Credentials, Options};
-use self::endpoint::Endpoint;
-use super::{Input, prometheus, unix_us};
+use self::endpoint::{Clock, Endpoint};
+use super::{Input, prometheus};
 use crate::facts::listed;
 use crate::systems::api;
 
@@ -42,102 +41,119 @@ impl Input {
         &mut self,
         urls: &[String],
         options: &Options,
-        note: impl Fn(&str),
+        progress: impl Fn(&str),
     ) -> Result<(), Failure> {
-        let (mut queries, others): (Vec<_>, Vec<_>) =
+        let (mut queries, addresses): (Vec<_>, Vec<_>) =
             urls.iter().cloned().partition(|url| url.contains("/api/"));
-        let mut servers = Result::<Vec<_>, _>::from_iter(in_parallel(&others, |url| {
-            Endpoint::find(url, options)
-        }))?;
-        let found = servers
-            .extract_if(.., |one| one.system == Ok(None))
-            .map(|one| one.client);
-        queries.extend(
-            found.map(|client| {
-                format!("{}://{}{}", client.scheme, client.address, prometheus::PATH)
-            }),
-        );
-        // With Raft servers beside Prometheus, the token is theirs.
-        let token = options
-            .credentials
-            .token
-            .clone()
-            .filter(|_| servers.is_empty());
-        let credentials = Credentials {
-            token,
-            ..options.credentials.clone()
-        };
-        queries
-            .iter()
-            .try_for_each(|url| self.query(url, &credentials))?;
-        let mut systems = servers.iter().filter_map(|one| one.system.clone().ok()?);
-        let system = match systems.next() {
-            Some(system) if systems.all(|other| other == system) => system,
-            Some(_) => {
-                return Err(Failure::usage(
-                    "these servers run different systems: pass one cluster",
-                ));
+
+        // Only its answers show whether an address is that of a Raft server or of Prometheus.
+        let mut servers = Vec::new();
+        for endpoint in in_parallel(&addresses, |address| Endpoint::find(address, options)) {
+            let endpoint = endpoint?;
+            if endpoint.system == Ok(None) {
+                queries.push(endpoint.url() + prometheus::PATH);
+            } else {
+                servers.push(endpoint);
             }
-            None if servers.is_empty() => return Ok(()),
-            None => return self.add_refusal(servers, None, Problem::Expired),
+        }
+
+        // With Raft servers beside Prometheus, the token is theirs.
+        let mut credentials = options.credentials.clone();
+        if !servers.is_empty() {
+            credentials.token = None;
+        }
+        for url in &queries {
+            self.query(url, &credentials)?;
+        }
+        if servers.is_empty() {
+            return Ok(());
+        }
+
+        let mut systems = servers
+            .iter()
+            .filter_map(|server| server.system.clone().ok()?);
+        let Some(system) = systems.next() else {
+            return self.add_refusal(servers, None, Problem::Expired);
         };
+        if systems.any(|other| other != system) {
+            return Err(Failure::usage(
+                "these servers run different systems: pass one cluster",
+            ));
+        }
+        self.watch_cluster(servers, system, options, progress)
+    }
+
+    /// Scrapes these servers and the other members of their cluster for a while, and then checks them.
+    fn watch_cluster(
+        &mut self,
+        mut servers: Vec<Endpoint>,
+        system: System,
+        options: &Options,
+        progress: impl Fn(&str),
+    ) -> Result<(), Failure> {
         self.system = Some(system);
         in_parallel(&mut servers, |server| server.enter(system, options));
+
         // Two addresses may lead to the same server.
         let mut ids = BTreeSet::new();
-        servers.retain(|one| one.seen.id.clone().is_none_or(|id| ids.insert(id)));
-        let mut before = members(&servers, system).unwrap_or_default();
-        discover(&mut servers, &before, system, options);
-        let addresses = listed(servers.iter().map(|one| &one.client.address));
-        note(&format!("scraping {addresses} for {:?}", options.watch));
-        if api(system).has_hashes && !options.skips_hashes && before.len() > 1 {
-            note(READS_DATABASE);
+        servers.retain(|server| server.seen.id.clone().is_none_or(|id| ids.insert(id)));
+        let members_before = members(&servers, system).unwrap_or_default();
+        discover(&mut servers, &members_before, system, options);
+
+        let addresses = listed(servers.iter().map(|server| &server.client.address));
+        progress(&format!("scraping {addresses} for {:?}", options.watch));
+        if api(system).has_hashes && !options.skips_hashes && members_before.len() > 1 {
+            progress(READS_DATABASE);
         }
-        let clock = (Instant::now(), unix_us(SystemTime::now()));
+        let clock = Clock::start();
         in_parallel(&mut servers, |server| server.follow(system, options, clock));
-        let after = match members(&servers, system) {
-            Err(problem) if before.is_empty() => {
+
+        // The members may have changed meanwhile.
+        let members = match members(&servers, system) {
+            Ok(members) => members,
+            Err(problem) if members_before.is_empty() => {
                 return self.add_refusal(servers, Some(system), problem);
             }
             // Without a leader, some systems do not list their members. The earlier list still has their names.
-            Err(_) => before
+            Err(_) => members_before
                 .iter()
-                .map(|member| Member {
+                .map(|member| ListedMember {
                     is_reached: None,
                     ..member.clone()
                 })
                 .collect(),
-            Ok(after) => after,
         };
-        before.retain(|member| after.iter().all(|other| other.id != member.id));
-        self.removed = before.into_iter().map(|member| member.name).collect();
+        self.removed = members_before
+            .into_iter()
+            .filter(|earlier| members.iter().all(|member| member.id != earlier.id))
+            .map(|earlier| earlier.name)
+            .collect();
 
-        self.cluster = roster::cluster(&servers, &after, Some(system));
+        self.cluster = roster::cluster(&servers, &members, Some(system));
         self.read_expiries(&servers);
         if api(system).has_hashes {
             self.compare_data(&servers, options.skips_hashes);
         }
-        self.add_checks(servers, Ok(after));
+        self.add_checks(servers, Ok(members));
         Ok(())
     }
 
     /// Warns of the certificates that expire soon.
     fn read_expiries(&mut self, servers: &[Endpoint]) {
-        let found = in_parallel(servers, |server| {
+        let reports = in_parallel(servers, |server| {
             let member = self
                 .cluster
                 .listed()
                 .find(|member| member.url == Some(server.url()));
-            expiry::warnings(server, member)
+            expiry::check(server, member)
         });
-        if found
-            .iter()
-            .any(|(_, lacks_peer_certificate)| *lacks_peer_certificate)
-        {
+
+        if reports.iter().any(|report| report.lacks_peer_certificate) {
             self.missing.push(PEER_TLS.into());
         }
-        self.warnings
-            .extend(found.into_iter().flat_map(|(warnings, _)| warnings));
+        for report in reports {
+            self.warnings.extend(report.warnings);
+        }
     }
 
     /// Adds servers whose members are not known. Fails with the servers' own errors if they have told nothing else.
@@ -147,11 +163,15 @@ impl Input {
         system: Option<System>,
         why: Problem,
     ) -> Result<(), Failure> {
-        let tells = |one: &Endpoint| {
-            let has_role = one.seen.samples.iter().any(|sample| sample.role.is_some());
-            has_role || one.seen.fault.is_some() || one.system == Err(Problem::Expired)
+        let has_told_something = |server: &Endpoint| {
+            let has_role = server
+                .seen
+                .samples
+                .iter()
+                .any(|sample| sample.role.is_some());
+            has_role || server.seen.fault.is_some() || server.system == Err(Problem::Expired)
         };
-        if servers.iter().any(tells) {
+        if servers.iter().any(has_told_something) {
             self.cluster = roster::cluster(&servers, &[], system);
             self.add_checks(servers, Err(why));
             return Ok(());
@@ -174,20 +194,20 @@ impl Input {
             ..Checks::default()
         });
 
-        let problem = |one: &Endpoint| {
-            let problem = one
+        let describe = |server: &Endpoint| {
+            let problem = server
                 .seen
                 .refusals
                 .first()
-                .or(one.seen.silence.as_ref())
+                .or(server.seen.silence.as_ref())
                 .unwrap_or(&why);
             format!(
                 "{}: {problem}{}",
-                one.client.address,
-                checks::advice(one, system, problem)
+                server.client.address,
+                checks::advice(server, system, problem)
             )
         };
-        let message = servers.iter().map(problem).collect::<Vec<_>>().join("; ");
+        let message = servers.iter().map(describe).collect::<Vec<_>>().join("; ");
         Err(Failure {
             exit: exit::UNREACHABLE,
             message,
@@ -196,43 +216,54 @@ impl Input {
 }
 
 /// Adds the members that the user did not name.
-fn discover(servers: &mut Vec<Endpoint>, members: &[Member], system: System, options: &Options) {
-    let known = servers
+fn discover(
+    servers: &mut Vec<Endpoint>,
+    members: &[ListedMember],
+    system: System,
+    options: &Options,
+) {
+    // The other members are probably set up like a server that has answered.
+    let model = servers
         .iter()
-        .find(|one| one.system.is_ok())
+        .find(|server| server.system.is_ok())
         .unwrap_or(&servers[0]);
-    let (scheme, port) = (
-        known.client.scheme.clone(),
-        split(&known.client.address).1.to_string(),
-    );
-    let tls = Some(known.tls.clone())
-        .filter(|tls| tls.cacert.is_some())
-        .unwrap_or_default();
-    let mut others = Vec::new();
-    for member in members
-        .iter()
-        .filter(|member| member.url.is_some() || !member.peer.is_empty())
-    {
+    let scheme = model.client.scheme.clone();
+    let port = split(&model.client.address).1.to_string();
+    let tls = if model.tls.cacert.is_some() {
+        model.tls.clone()
+    } else {
+        Credentials::default()
+    };
+
+    let mut unnamed = Vec::new();
+    for member in members {
+        if member.url.is_none() && member.peer.is_empty() {
+            continue;
+        }
+
         // Most clusters use the same port on every machine.
         let (host, _) = split(&member.peer);
         let url = member.url.clone().unwrap_or(format!("{host}:{port}"));
         // That guess fits every member on the same machine, so it identifies none.
-        let is_alone = members
+        let members_on_host = members
             .iter()
             .filter(|other| split(&other.peer).0 == host)
-            .count()
-            == 1;
-        let id = (member.url.is_some() || is_alone).then(|| member.id.clone());
-        match servers
+            .count();
+        let id = (member.url.is_some() || members_on_host == 1).then(|| member.id.clone());
+
+        let named = servers
             .iter_mut()
-            .find(|one| one.is(member) || is_same(&one.client.address, authority(&url)))
-        {
-            Some(same) => same.seen.id = same.seen.id.take().or(id),
-            None if url.contains("://") => others.push((url, id)),
-            None => others.extend(id.is_some().then(|| (format!("{scheme}://{url}"), id))),
+            .find(|server| server.is(member) || is_same(&server.client.address, authority(&url)));
+        if let Some(server) = named {
+            server.seen.id = server.seen.id.take().or(id);
+        } else if url.contains("://") {
+            unnamed.push((url, id));
+        } else if id.is_some() {
+            unnamed.push((format!("{scheme}://{url}"), id));
         }
     }
-    let found = in_parallel(others.into_iter().take(MEMBERS_MAX), |(url, id)| {
+
+    let found = in_parallel(unnamed.into_iter().take(MEMBERS_MAX), |(url, id)| {
         let mut server = Endpoint::new(&url, tls.clone(), false).ok()?;
         server.seen.id = id;
         server.enter(system, options);
@@ -242,25 +273,25 @@ fn discover(servers: &mut Vec<Endpoint>, members: &[Member], system: System, opt
 }
 
 /// Returns the members, as the first server that answers lists them. The leader is asked first.
-fn members(servers: &[Endpoint], system: System) -> Result<Vec<Member>, Problem> {
-    let mut asked: Vec<_> = servers
+fn members(servers: &[Endpoint], system: System) -> Result<Vec<ListedMember>, Problem> {
+    let mut candidates: Vec<_> = servers
         .iter()
-        .filter(|one| one.seen.silence.is_none() && one.is_open())
+        .filter(|server| server.seen.silence.is_none() && server.is_open())
         .collect();
-    asked.sort_by_key(|one| {
-        (
-            !one.last().is_some_and(raftlab_observe::Sample::is_leader),
-            !one.is_named,
-        )
+    candidates.sort_by_key(|server| {
+        let leads = server.last().is_some_and(Sample::is_leader);
+        (!leads, !server.is_named)
     });
-    let mut first = None;
-    for server in asked {
+
+    let mut first_problem = None;
+    for server in candidates {
         match api::members(&server.client, system) {
-            Ok(members) if !members.is_empty() => return Ok(members),
-            other => first = first.or(other.err()),
+            Ok(members) if members.is_empty() => {}
+            Ok(members) => return Ok(members),
+            Err(problem) => first_problem = first_problem.or(Some(problem)),
         }
     }
-    Err(first.unwrap_or(Problem::Unreachable("no server lists any".into())))
+    Err(first_problem.unwrap_or(Problem::Unreachable("no server lists any".into())))
 }
 
 /// Returns the host and the port of an address.
@@ -269,7 +300,7 @@ fn split(address: &str) -> (&str, &str) {
 }
 
 /// Returns whether two addresses lead to the same socket.
-fn is_same(one: &str, other: &str) -> bool {
+fn is_same(first: &str, second: &str) -> bool {
     let sockets = |address: &str| {
         address
             .to_socket_addrs()
@@ -277,10 +308,10 @@ fn is_same(one: &str, other: &str) -> bool {
             .flatten()
             .collect::<Vec<_>>()
     };
-    one == other
-        || sockets(one)
+    first == second
+        || sockets(first)
             .iter()
-            .any(|socket| sockets(other).contains(socket))
+            .any(|socket| sockets(second).contains(socket))
 }
 
 /// Calls a function for all items at the same time, because most of it is waiting.

@@ -19,12 +19,13 @@ use rayon::prelude::*;
 use self::formats::{Entry, Level};
 use self::log::Log;
 use self::origin::Signs;
+use crate::names::LogEvent;
 use crate::secrets::shorten;
 use crate::systems::Writer;
 
 /// Number of bytes of a line that are searched.
 const LINE_BYTES: usize = 16 << 10;
-/// Length from which on a line shows that its file is no log.
+/// Length at which a line shows that its file is not a log.
 const LINE_BYTES_MAX: u64 = 16 << 20;
 /// Number of lines that are parsed at a time, on all processors, while those before are added.
 const BATCH: usize = 1000;
@@ -61,79 +62,98 @@ impl LogFile {
             logs: vec![Log::new(server)],
             ..LogFile::default()
         };
-        let (mut entries, mut is_cut) = (Vec::new(), false);
+
+        let mut entries = Vec::new();
+        let mut is_cut = false;
         loop {
             let mut lines = Vec::new();
             match read_batch(&mut reader, &mut lines) {
+                // A truncated gzip file still has its first lines.
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => is_cut = true,
                 result => result?,
             }
-            let parse = || lines.par_iter().map(|line| Entry::parse(line)).collect();
-            entries = rayon::join(
-                || entries.into_iter().for_each(|entry| file.add(entry)),
-                parse,
-            )
-            .1;
+
+            // Entries must be added in order, but the next batch can be parsed meanwhile.
+            let add_previous = || {
+                for entry in entries {
+                    file.add(entry);
+                }
+            };
+            let parse_next = || {
+                lines
+                    .par_iter()
+                    .map(|line| Entry::parse(line))
+                    .collect::<Vec<_>>()
+            };
+            ((), entries) = rayon::join(add_previous, parse_next);
             if entries.is_empty() {
                 break;
             }
         }
-        file.name += if is_cut { " (cut off)" } else { "" };
+
+        if is_cut {
+            file.name += " (cut off)";
+        }
         file.logs.retain(|log| log.last.number > 0);
         Ok(file)
     }
 
     fn add(&mut self, mut entry: Entry) {
         // k3s dies in its own format, and the panic of a container has no format at all.
-        let is_other =
+        let is_of_other_program =
             self.is_foreign(&entry) && entry.mentions.is_empty() && entry.level != Level::Fatal;
-        let is_foreign = is_other || entry.rules.iter().any(|rule| rule.topic == "unrelated");
-        entry
-            .mentions
-            .iter()
-            .for_each(|system| *self.mentions.entry(*system).or_default() += 1);
-        entry
-            .rules
-            .retain(|rule| rule.message.anywhere || !is_foreign);
-        let is_known = entry.is_known || !entry.rules.is_empty();
+        let is_foreign = is_of_other_program || entry.has(LogEvent::Unrelated);
+        if is_foreign {
+            entry.matchers.retain(|matcher| matcher.message.anywhere);
+        }
+
+        for system in &entry.mentions {
+            *self.mentions.entry(*system).or_default() += 1;
+        }
         self.signs.add(&entry);
+
+        let is_known = entry.is_known || !entry.matchers.is_empty();
         self.lines += 1;
         self.known += u64::from(is_known);
         self.unknown += u64::from(!is_known && !entry.is_continued());
         self.foreign += u64::from(is_foreign);
-        if let Some(server) = entry.host.as_ref().map(|host| shorten(host, 100)) {
-            let is_new =
-                self.logs.len() < SERVERS_MAX && self.logs.iter().all(|log| log.server != server);
-            self.logs.extend(is_new.then(|| Log::new(&server)));
-            self.current = self
-                .logs
-                .iter()
-                .position(|log| log.server == server)
-                .unwrap_or(self.current);
+
+        if let Some(host) = &entry.host {
+            self.switch_to(&shorten(host, 100));
         }
         self.logs[self.current].add(&entry, &self.name, self.lines, is_foreign);
     }
 
-    /// Returns whether a line comes from another program than the Raft server, by its format and the program's name.
-    fn is_foreign(
-        &mut self,
-        Entry {
-            writer, program, ..
-        }: &Entry,
-    ) -> bool {
-        let is_new = program
-            .as_ref()
-            .is_some_and(|program| !self.programs.contains(program));
-        if matches!(writer, Some(Writer::Etcd | Writer::Hashicorp)) {
-            self.is_hashicorp |= *writer == Some(Writer::Hashicorp);
-            self.programs.extend(
-                program
-                    .clone()
-                    .filter(|_| is_new && self.programs.len() < SERVERS_MAX),
-            );
-            return false;
+    /// Makes the log of a server the current one, and creates it if there is room for another.
+    fn switch_to(&mut self, server: &str) {
+        if let Some(index) = self.logs.iter().position(|log| log.server == server) {
+            self.current = index;
+        } else if self.logs.len() < SERVERS_MAX {
+            self.current = self.logs.len();
+            self.logs.push(Log::new(server));
         }
-        writer.is_some() || is_new
+    }
+
+    /// Returns whether a line comes from another program than the Raft server, by its format and the program's name.
+    /// Remembers the programs that write in the format of a Raft server.
+    fn is_foreign(&mut self, entry: &Entry) -> bool {
+        let new_program = entry
+            .program
+            .as_ref()
+            .filter(|program| !self.programs.contains(*program));
+        match entry.writer {
+            None => new_program.is_some(),
+            Some(Writer::Other) => true,
+            Some(writer @ (Writer::Etcd | Writer::Hashicorp)) => {
+                self.is_hashicorp |= writer == Writer::Hashicorp;
+                if let Some(program) = new_program
+                    && self.programs.len() < SERVERS_MAX
+                {
+                    self.programs.insert(program.clone());
+                }
+                false
+            }
+        }
     }
 
     /// Says how much of the file was understood.

@@ -5,6 +5,7 @@ use std::mem;
 
 use super::logs::log::{Log, LogLine, Moment, Transition};
 use super::{Input, RoleChange};
+use crate::names::{CauseName, LogEvent, Topic};
 
 /// Time in which a server still complains after its leader has reached it, in microseconds.
 const LATE_US: u64 = 1_000_000;
@@ -24,193 +25,258 @@ impl Input {
             .flat_map(|file| file.logs)
             .collect();
         self.find_names(&mut logs);
-        let name = |alias: &String| self.names.get(alias).unwrap_or(alias).clone();
-        let peers = self
-            .samples
-            .iter_mut()
-            .flat_map(|sample| sample.peers.iter_mut().flatten());
-        peers.for_each(|peer| peer.server = name(&peer.server));
-        let named = |log: &mut Log| -> Vec<LogLine> {
-            let lines = without_autopilot(log.take_lines()).into_iter();
-            let server = || log.server.clone();
-            lines
-                .map(|line| LogLine {
-                    server: server(),
-                    peer: line.peer.as_ref().map(name),
-                    ..line
-                })
-                .collect()
-        };
-        let all: Vec<Vec<LogLine>> = logs.iter_mut().map(named).collect();
-        let [led, removed, started] =
-            ["replicating", "member-left", "started"].map(|topic| latest(&all, topic));
-        // Errors by or about a removed server are no evidence, unless it was started again.
-        let is_gone =
-            |server: &String| removed.get(server) > started.get(server).max(led.get(server));
-        for (log, mut lines) in logs.iter_mut().zip(all) {
-            // The followers of hashicorp/raft do not log that they have a leader. Their leader does.
-            let led = led.get(&log.server).map(|at_us| Moment {
-                at_us: at_us + LATE_US,
-                number: 0,
-            });
-            mark_over(&mut lines, led, log);
-            for line in lines
-                .iter_mut()
-                .filter(|line| !line.rule.over.is_empty() && !line.is("member-removed"))
-            {
-                line.is_over |= is_gone(&line.server) || line.at().is_some_and(is_gone);
+        for sample in &mut self.samples {
+            for peer in sample.peers.iter_mut().flatten() {
+                peer.server = name_of(&peer.server, &self.names);
             }
-            let works = lines
-                .iter()
-                .filter(|line| line.is("has-leader") || line.is("ready"));
-            let recovered = works.map(|line| line.quote.moment).max().max(led);
-            log.recovered = if is_gone(&log.server) {
-                Some(log.last)
-            } else {
-                recovered
-            };
-            // A recording has another clock than its logs, so these only tell how a process ended.
-            self.lines.extend(
-                lines
-                    .into_iter()
-                    .filter(|line| !self.is_recorded || line.is("shutdown")),
-            );
         }
+
+        let lines_by_log = logs
+            .iter_mut()
+            .map(|log| named_lines(log, &self.names))
+            .collect();
+        self.add_lines(&mut logs, lines_by_log);
         if !self.is_recorded {
-            // The leader's own log may be missing. If it is there, its time of the election counts.
-            let own = logs
-                .iter()
-                .flat_map(|log| &log.role_changes)
-                .map(|change| (change, true));
-            let seen = logs
-                .iter()
-                .flat_map(|log| &log.leaders)
-                .map(|change| (change, false));
-            let mut known = BTreeSet::new();
-            for (change, is_own) in own.chain(seen) {
-                let is_new = known.insert((name(&change.server), change.role, change.term));
-                let change = RoleChange {
-                    server: name(&change.server),
-                    ..change.clone()
-                };
-                self.role_changes
-                    .extend((is_new || is_own).then_some(change));
-            }
+            self.add_role_changes(&logs);
         }
         self.logs = logs;
     }
 
+    /// Adds the lines of each log. Marks those whose cause has ended, and notes when each server last worked.
+    fn add_lines(&mut self, logs: &mut [Log], lines_by_log: Vec<Vec<LogLine>>) {
+        let reached = latest(&lines_by_log, LogEvent::Replicating);
+        let removed = latest(&lines_by_log, LogEvent::MemberLeft);
+        let started = latest(&lines_by_log, LogEvent::Started);
+        let is_gone =
+            |server: &String| removed.get(server) > started.get(server).max(reached.get(server));
+
+        for (log, mut lines) in logs.iter_mut().zip(lines_by_log) {
+            // The followers of hashicorp/raft do not log that they have a leader. Their leader does.
+            let reached_by_leader = reached.get(&log.server).map(|at_us| Moment {
+                at_us: at_us + LATE_US,
+                number: 0,
+            });
+            mark_over(&mut lines, reached_by_leader, log);
+
+            // Errors by or about a removed server are no evidence, unless it was started again.
+            for line in &mut lines {
+                if !line.matcher.over.is_empty() && !line.is(CauseName::MemberRemoved) {
+                    line.is_over |= is_gone(&line.server) || line.at().is_some_and(is_gone);
+                }
+            }
+
+            let last_success = lines
+                .iter()
+                .filter(|line| line.is(LogEvent::HasLeader) || line.is(LogEvent::Ready))
+                .map(|line| line.quote.moment)
+                .max();
+            log.recovered = if is_gone(&log.server) {
+                Some(log.last)
+            } else {
+                last_success.max(reached_by_leader)
+            };
+
+            // A recording has another clock than its logs, so these only tell how a process ended.
+            if self.is_recorded {
+                lines.retain(|line| line.is(LogEvent::Shutdown));
+            }
+            self.lines.extend(lines);
+        }
+    }
+
+    /// Adds each server's own changes of role, and the elections that only other servers have logged.
+    fn add_role_changes(&mut self, logs: &[Log]) {
+        let named = |change: &RoleChange| RoleChange {
+            server: name_of(&change.server, &self.names),
+            ..change.clone()
+        };
+
+        let mut known = BTreeSet::new();
+        for change in logs.iter().flat_map(|log| &log.role_changes).map(named) {
+            known.insert((change.server.clone(), change.role, change.term));
+            self.role_changes.push(change);
+        }
+
+        // The leader's own log may be missing. If it is there, its time of the election counts.
+        for election in logs.iter().flat_map(|log| &log.leaders).map(named) {
+            if known.insert((election.server.clone(), election.role, election.term)) {
+                self.role_changes.push(election);
+            }
+        }
+    }
+
+    /// Chooses one name for each server, and notes the IDs and addresses that stand for it.
     fn find_names(&mut self, logs: &mut [Log]) {
+        // The first sample with an ID decides on the name of that member.
         let names = &mut self.names;
         for sample in &mut self.samples {
             if let Some(id) = &sample.member_id {
-                sample
-                    .server
-                    .clone_from(names.entry(id.clone()).or_insert(sample.server.clone()));
+                let name = names.entry(id.clone()).or_insert(sample.server.clone());
+                sample.server.clone_from(name);
             }
         }
+
         // A log calls its own server by its address, and a sample by its ID.
         let addresses: Vec<(String, String)> =
             logs.iter().flat_map(|log| log.addresses.clone()).collect();
         for (id, address) in &addresses {
-            names.extend(names.get(id).map(|name| (address.clone(), name.clone())));
+            if let Some(name) = names.get(id).cloned() {
+                names.insert(address.clone(), name);
+            }
         }
+
         for log in logs {
-            let ids = || log.role_changes.iter().rev().map(|change| &change.server);
-            let name = ids()
-                .chain([&log.server])
-                .find_map(|id| names.get(id))
-                .unwrap_or(&log.server)
-                .clone();
+            let ids = log.role_changes.iter().rev().map(|change| &change.server);
+            let known_name = ids.chain([&log.server]).find_map(|id| names.get(id));
+            if let Some(name) = known_name {
+                log.server.clone_from(name);
+            }
             // Earlier IDs in the same file may be those of other servers.
-            names.extend(ids().next().map(|id| (id.clone(), name.clone())));
-            log.server = name;
+            if let Some(last) = log.role_changes.back() {
+                names.insert(last.server.clone(), log.server.clone());
+            }
         }
+
+        // A server that only its peers mention is called by its address.
         for (id, address) in addresses {
-            let name = names.get(&address).cloned().unwrap_or(address);
+            let name = name_of(&address, names);
             names.entry(id).or_insert(name);
         }
     }
 }
 
+/// Returns the name of the server with this ID or address, or the alias itself if the name is not known.
+fn name_of(alias: &String, names: &BTreeMap<String, String>) -> String {
+    names.get(alias).unwrap_or(alias).clone()
+}
+
+/// Takes the lines of a log, with the names of its server and of the peers that they mention.
+fn named_lines(log: &mut Log, names: &BTreeMap<String, String>) -> Vec<LogLine> {
+    let mut lines = without_autopilot(log.take_lines());
+    for line in &mut lines {
+        line.server.clone_from(&log.server);
+        line.peer = line.peer.as_ref().map(|peer| name_of(peer, names));
+    }
+    lines
+}
+
 /// Leaves out the removals of dead servers by autopilot: they are neither planned, nor do they repair anything.
 fn without_autopilot(mut lines: Vec<LogLine>) -> Vec<LogLine> {
-    let mut until_us = None;
+    let mut autopilot_until_us = None;
     lines.retain(|line| {
-        until_us = line
-            .is("member-dropped")
-            .then(|| line.at_us() + AFTERMATH_US)
-            .or(until_us);
-        !line.is("member-left") || Some(line.at_us()) > until_us
+        if line.is(LogEvent::MemberDropped) {
+            autopilot_until_us = Some(line.at_us() + AFTERMATH_US);
+        }
+        !line.is(LogEvent::MemberLeft) || Some(line.at_us()) > autopilot_until_us
     });
     lines
 }
 
 /// Returns the time of the latest line of a kind about each server, in any log.
-fn latest(logs: &[Vec<LogLine>], topic: &str) -> BTreeMap<String, u64> {
-    let lines = logs.iter().flatten().filter(|line| line.is(topic));
-    let times: BTreeSet<_> = lines
-        .filter_map(|line| Some((line.at()?.clone(), line.at_us())))
-        .collect();
-    times.into_iter().collect()
+fn latest(logs: &[Vec<LogLine>], event: LogEvent) -> BTreeMap<String, u64> {
+    let mut latest = BTreeMap::new();
+    for line in logs.iter().flatten().filter(|line| line.is(event)) {
+        if let Some(server) = line.at() {
+            let latest_us = latest.entry(server.clone()).or_insert(0);
+            *latest_us = line.at_us().max(*latest_us);
+        }
+    }
+    latest
+}
+
+/// The latest line of each topic in one log.
+#[derive(Default)]
+struct LatestLines {
+    by_topic: BTreeMap<Topic, Moment>,
+    /// The same for each peer that the lines mention, and for the lines that mention none.
+    by_peer: BTreeMap<(Topic, Option<String>), Moment>,
+}
+
+impl LatestLines {
+    fn of(lines: &[LogLine], reached_by_leader: Option<Moment>) -> LatestLines {
+        let mut latest = LatestLines::default();
+        if let Some(moment) = reached_by_leader {
+            latest
+                .by_peer
+                .insert((LogEvent::HasLeader.into(), None), moment);
+        }
+
+        for line in lines {
+            let topic = line.matcher.topic;
+            let of_topic = latest.by_topic.entry(topic).or_default();
+            *of_topic = line.quote.moment.max(*of_topic);
+            let of_peer = latest
+                .by_peer
+                .entry((topic, line.peer.clone()))
+                .or_default();
+            *of_peer = line.quote.moment.max(*of_peer);
+        }
+        latest
+    }
+
+    /// Returns whether a later event ends the cause of a line. That event must be about the same peer, or about none.
+    fn has_ended(&self, line: &LogLine) -> bool {
+        // Some messages come seconds after what they report.
+        let late_us = line.matcher.message.late_s * 1_000_000;
+        let reported = Moment {
+            at_us: line.at_us().saturating_sub(late_us),
+            ..line.quote.moment
+        };
+
+        let follows =
+            |event: LogEvent, peer| self.by_peer.get(&(event.into(), peer)) > Some(&reported);
+        line.matcher
+            .over
+            .iter()
+            .any(|event| follows(*event, None) || follows(*event, line.peer.clone()))
+    }
+
+    /// Returns whether the messages on the topic of a line stopped long before the end of the log.
+    fn has_stopped(&self, line: &LogLine, end: Moment) -> bool {
+        let last = self.by_topic[&line.matcher.topic];
+        last.at_us + SILENT_US < end.at_us && last.number + SILENT_LINES < end.number
+    }
 }
 
 /// Marks the lines of one log whose cause has ended: an event says so, they belong to planned work, or they stopped long ago.
-/// `led` is the last time at which a leader says that it reached this server.
-fn mark_over(lines: &mut [LogLine], led: Option<Moment>, log: &Log) {
-    let end = log.last;
-    // The latest line of each topic: about any server, about a certain one, and about none.
-    let mut latest = BTreeMap::from_iter(led.map(|moment| (("has-leader", Some(None)), moment)));
-    for line in &*lines {
-        for peer in [None, Some(line.peer.clone())] {
-            let moment = latest
-                .entry((line.rule.topic, peer))
-                .or_insert(line.quote.moment);
-            *moment = line.quote.moment.max(*moment);
-        }
-    }
+/// `reached_by_leader` is the last time at which a leader says that it reached this server.
+fn mark_over(lines: &mut [LogLine], reached_by_leader: Option<Moment>, log: &Log) {
+    let latest = LatestLines::of(lines, reached_by_leader);
     // A new process repeats what still keeps it from its leader, once it has run for a while.
     let restart = log
         .moments_of(Transition::Start)
-        .filter(|start| start.at_us + AFTERMATH_US < end.at_us)
+        .filter(|start| start.at_us + AFTERMATH_US < log.last.at_us)
         .last();
-    let (mut stopping_us, mut busy_us) = (None, None);
+
+    let mut stopping_until_us = None;
+    let mut defragmenting_until_us = None;
     for line in lines {
-        if line.is("shutdown") || line.is("started") {
+        let number = line.quote.moment.number;
+        if line.is(LogEvent::Shutdown) {
             // The line itself may have no time.
             let stop = log
                 .moments_of(Transition::Stop)
-                .find(|stop| stop.number == line.quote.moment.number);
-            let at_us = stop.map_or(line.at_us(), |stop| stop.at_us);
-            stopping_us = line.is("shutdown").then_some(at_us + AFTERMATH_US);
+                .find(|stop| stop.number == number);
+            let stop_us = stop.map_or(line.at_us(), |stop| stop.at_us);
+            stopping_until_us = Some(stop_us + AFTERMATH_US);
+        } else if line.is(LogEvent::Started) {
+            stopping_until_us = None;
+        } else if line.is(LogEvent::Defragmentation) {
+            defragmenting_until_us = Some(line.at_us() + AFTERMATH_US);
         }
+
+        let ending_events = line.matcher.over;
+        let is_stopping = !ending_events.is_empty() && Some(line.at_us()) < stopping_until_us;
         // Requests wait for a defragmentation, and are logged as slow when it ends.
-        busy_us = line
-            .is("defragmentation")
-            .then(|| line.at_us() + AFTERMATH_US)
-            .or(busy_us);
-        let has_waited = line.is("slow-disk") && Some(line.at_us()) < busy_us;
-        let peers = [Some(None), line.peer.clone().map(Some)];
-        let keys = line
-            .rule
-            .over
-            .iter()
-            .flat_map(|event| peers.clone().map(|peer| (event.as_str(), peer)));
-        let at_us = line
-            .at_us()
-            .saturating_sub(line.rule.message.late_s * 1_000_000);
-        let has_ended = keys.filter_map(|key| latest.get(&key)).any(|it| {
-            *it > Moment {
-                at_us,
-                ..line.quote.moment
-            }
-        });
-        let is_stopping = !line.rule.over.is_empty() && Some(line.at_us()) < stopping_us;
-        let last = latest[&(line.rule.topic, None)];
-        let has_stopped =
-            last.at_us + SILENT_US < end.at_us && last.number + SILENT_LINES < end.number;
-        let is_of_earlier_run = line.rule.over.iter().any(|event| event == "has-leader")
-            && restart.is_some_and(|start| line.quote.moment.number < start.number);
-        line.is_over = has_ended || is_of_earlier_run || is_stopping || has_waited || has_stopped;
+        let has_waited =
+            line.is(CauseName::SlowDisk) && Some(line.at_us()) < defragmenting_until_us;
+        let is_of_earlier_run = ending_events.contains(&LogEvent::HasLeader)
+            && restart.is_some_and(|start| number < start.number);
+
+        line.is_over = is_stopping
+            || has_waited
+            || is_of_earlier_run
+            || latest.has_ended(line)
+            || latest.has_stopped(line, log.last);
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
-use raftlab_observe::Sample;
 use raftlab_observe::metrics::{Page, count};
+use raftlab_observe::{Sample, Span};
 use raftlab_units::{Failure, exit};
 use serde::Deserialize;
 
@@ -53,72 +53,71 @@ struct Series {
 impl Input {
     /// Queries a Prometheus server. Without a query in the URL, asks for the last 30 minutes.
     pub(super) fn query(&mut self, url: &str, credentials: &Credentials) -> Result<(), Failure> {
-        let (_, path) = url.split_once(authority(url)).unwrap_or_default();
         let mut client = Client::new(url, credentials, TIMEOUT)?;
-        client.header = credentials
-            .token
-            .as_ref()
-            .map(|it| ("Authorization".into(), format!("Bearer {it}")));
-        let (mut path, end) = (path.to_string(), unix_us(SystemTime::now()) / 1_000_000);
+        if let Some(token) = &credentials.token {
+            client.header = Some(("Authorization".into(), format!("Bearer {token}")));
+        }
+
+        let (_, path) = url.split_once(authority(url)).unwrap_or_default();
+        let mut path = path.to_string();
         if !path.contains('?') {
-            path = format!(
-                "{path}?query={QUERY}&start={}&end={end}&step={STEP_S}",
-                end - RANGE_S
-            );
+            let end = unix_us(SystemTime::now()) / 1_000_000;
+            let start = end - RANGE_S;
+            path = format!("{path}?query={QUERY}&start={start}&end={end}&step={STEP_S}");
             let advice = "pass the address with its own query, start, end and step";
             self.missing
                 .push(format!("whatever lasted less than {STEP_S} s: {advice}"));
         }
+
+        let address = &client.address;
         let text = client.text(&path).map_err(|problem| Failure {
             exit: exit::UNREACHABLE,
             message: format!(
-                "{}: {problem}. Pass query, start, end and step, or none of them",
-                client.address
+                "{address}: {problem}. Pass query, start, end and step, or none of them"
             ),
         })?;
-        self.read.push(format!("a range from {}", client.address));
+        self.read.push(format!("a range from {address}"));
         self.add_range(&text)
-            .map_err(|problem| Failure::data(format!("{}: {problem}", client.address)))
+            .map_err(|problem| Failure::data(format!("{address}: {problem}")))
     }
 
     /// Adds the samples of a range.
     pub(super) fn add_range(&mut self, text: &str) -> Result<(), String> {
         let incomplete = |error| format!("not a complete answer to a range query: {error}");
         let Response { error, data } = serde_json::from_str(text).map_err(incomplete)?;
-        let pages = pages(data.map(|data| data.result).unwrap_or_default()).ok_or(
-            "a series without __name__ or instance. Export the metrics themselves, without functions: \
-             query={__name__=~\"etcd_.+|process_.+|.+_raft_.+\"}",
+        let series = data.map(|data| data.result).unwrap_or_default();
+        let pages_by_server = pages(series).ok_or(
+            "a series without __name__ or instance. Export the metrics themselves, without \
+             functions: query={__name__=~\"etcd_.+|process_.+|.+_raft_.+\"}",
         )?;
-        let times = || pages.values().flat_map(BTreeMap::keys).copied();
-        let (first_us, last_us) = (times().min().unwrap_or(0), times().max().unwrap_or(0));
-        let pairs = pages
+
+        // The answer does not state the step of the query, so take the usual time between two values.
+        let times = pages_by_server.values().flat_map(BTreeMap::keys).copied();
+        let range = Span::around(times).unwrap_or_default();
+        let intervals = pages_by_server
             .values()
-            .flat_map(|pages| pages.keys().zip(pages.keys().skip(1)));
-        let step_us = median(pairs.map(|(one, next)| next - one))
-            .unwrap_or(last_us - first_us)
-            .max(1);
-        let known = self.samples.len();
-        for (server, pages) in &pages {
-            let samples = pages
+            .flat_map(|pages| pages.keys().zip(pages.keys().skip(1)))
+            .map(|(at_us, next_us)| next_us - at_us);
+        let step_us = median(intervals).unwrap_or(range.us()).max(1);
+
+        let samples_before = self.samples.len();
+        for (server, pages) in &pages_by_server {
+            let samples: Vec<Sample> = pages
                 .iter()
-                .filter_map(|(at_us, page)| Sample::of_page(*at_us, server, Page::new(page)));
-            let samples: Vec<Sample> = samples.collect();
-            if let Some((at_us, page)) = pages.last_key_value().filter(|_| !samples.is_empty()) {
+                .filter_map(|(at_us, page)| Sample::of_page(*at_us, server, Page::new(page)))
+                .collect();
+            if !samples.is_empty()
+                && let Some((at_us, page)) = pages.last_key_value()
+            {
                 self.add_gauges(*at_us, server.clone(), gauges::findings(&Page::new(page)));
             }
-            // Where a value is missing, Prometheus had no answer. Before its first one, the server may not have existed.
-            let mut before_us = samples.first().map_or(first_us, |first| first.at_us);
-            let end_us = samples.last().map(|_| last_us + step_us / 2);
-            for until_us in samples.iter().map(|sample| sample.at_us).chain(end_us) {
-                while until_us.saturating_sub(before_us) > step_us * 7 / 4 {
-                    before_us += step_us;
-                    self.samples.push(Sample::silent(before_us, server.clone()));
-                }
-                before_us = until_us;
+            for at_us in missed_scrapes(&samples, step_us, range.until_us) {
+                self.samples.push(Sample::silent(at_us, server.clone()));
             }
             self.samples.extend(samples);
         }
-        if self.samples.len() == known {
+
+        if self.samples.len() == samples_before {
             let error = error
                 .as_deref()
                 .unwrap_or("no metrics of a Raft server in it");
@@ -128,24 +127,37 @@ impl Input {
     }
 }
 
+/// Returns the times at which a server has no value, because Prometheus had no answer. Times before its first value do
+/// not count: the server may not have existed yet.
+fn missed_scrapes(samples: &[Sample], step_us: u64, end_us: u64) -> Vec<u64> {
+    let mut missed = Vec::new();
+    for (index, sample) in samples.iter().enumerate() {
+        let next_us = samples
+            .get(index + 1)
+            .map_or(end_us + step_us / 2, |next| next.at_us);
+        let mut at_us = sample.at_us;
+        while next_us.saturating_sub(at_us) > step_us * 7 / 4 {
+            at_us += step_us;
+            missed.push(at_us);
+        }
+    }
+    missed
+}
+
 /// Restores the pages that Prometheus has scraped, by server and time. `None` if a series lacks its name or server.
-fn pages(all: Vec<Series>) -> Option<BTreeMap<String, BTreeMap<u64, String>>> {
+fn pages(series: Vec<Series>) -> Option<BTreeMap<String, BTreeMap<u64, String>>> {
     let mut pages = BTreeMap::<String, BTreeMap<u64, String>>::new();
-    for Series { metric, values } in all {
-        let (name, server) = (
-            metric.get("__name__")?,
-            metric.get("instance").or(metric.get("pod"))?,
-        );
+    for Series { metric, values } in series {
+        let name = metric.get("__name__")?;
+        let server = metric.get("instance").or(metric.get("pod"))?;
         let labels: Vec<String> = metric
             .iter()
             .map(|(label, value)| format!("{label}={value:?}"))
             .collect();
+
         for (seconds, value) in values {
-            let page = pages
-                .entry(server.clone())
-                .or_default()
-                .entry(count(seconds * 1e6))
-                .or_default();
+            let pages_of_server = pages.entry(server.clone()).or_default();
+            let page = pages_of_server.entry(count(seconds * 1e6)).or_default();
             page.extend([name, "{", &labels.join(","), "} ", &value, "\n"]);
         }
     }

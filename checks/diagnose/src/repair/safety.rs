@@ -88,44 +88,38 @@ impl Situation<'_> {
     /// leader's copy.
     fn doubt_about_data(&self, risk: Risk) -> Option<Safety> {
         let cluster = &self.input.cluster;
-        if let Some(why) = cluster
-            .uncompared
-            .as_ref()
-            .filter(|_| cluster.unchecked().next().is_some())
+        if let Some(why) = &cluster.uncompared
+            && cluster.unchecked().next().is_some()
         {
             let advice = if cluster.skips_hashes {
                 ". Diagnose again without it"
             } else {
                 ""
             };
-            let copies_data = matches!(risk, Risk::Replace | Risk::ReplaceOdd | Risk::Rejoin);
-            let verdict = if copies_data {
-                Safety::Unsafe
-            } else {
-                Safety::Unknown
-            };
-            return Some(verdict(format!("{why}{advice}")));
+            let reason = format!("{why}{advice}");
+            return Some(match risk {
+                // These repairs copy the data of another member.
+                Risk::Replace | Risk::ReplaceOdd | Risk::Rejoin => Safety::Unsafe(reason),
+                Risk::Restart | Risk::Remove | Risk::Disarm => Safety::Unknown(reason),
+            });
         }
 
-        let odd = self.affected.first().filter(|_| risk == Risk::ReplaceOdd)?;
-        odd.digest?.last_revision.is_none().then(|| {
-            Safety::Unsafe(format!(
-                "while clients write, it is not known whether {} has writes that the others lack. Pause the clients, \
-                 and diagnose again",
-                odd.name
-            ))
-        })
+        // The latest revisions can be compared only at a moment without writes.
+        let odd = self.affected.first()?;
+        if risk != Risk::ReplaceOdd || odd.digest?.last_revision.is_some() {
+            return None;
+        }
+        Some(Safety::Unsafe(format!(
+            "while clients write, it is not known whether {} has writes that the others lack. \
+             Pause the clients, and diagnose again",
+            odd.name
+        )))
     }
 
     fn why_no_odd_member(&self) -> String {
         let cluster = &self.input.cluster;
         let ahead = listed(cluster.ahead().into_iter().map(|member| &member.name));
-        let missing = listed(
-            cluster
-                .listed()
-                .filter(|member| !member.is_active())
-                .map(|member| &member.name),
-        );
+        let missing = cluster.inactive_names();
 
         let why = if !ahead.is_empty() {
             &format!(
@@ -138,6 +132,7 @@ impl Situation<'_> {
         } else {
             "a log does not show which member is damaged. Diagnose again with the address of a member"
         };
+
         let alarm = if cluster.has_corrupt_alarm || !cluster.is_listed {
             ", and leave the alarm on"
         } else {
@@ -223,12 +218,7 @@ impl Situation<'_> {
 
     fn of_disarming(&self) -> Safety {
         let cluster = &self.input.cluster;
-        let missing = listed(
-            cluster
-                .listed()
-                .filter(|member| !member.is_active())
-                .map(|member| &member.name),
-        );
+        let missing = cluster.inactive_names();
         if cluster.differs() || cluster.has_corrupt_alarm && !cluster.agrees() {
             Safety::Unsafe(
                 "the members' data may differ, and etcdctl disarms the alarm CORRUPT, too".into(),
@@ -285,7 +275,7 @@ impl Situation<'_> {
             ));
         }
 
-        // A new member gets the data of whoever leads.
+        // A new member gets the data of the leader, which may be any of the others.
         let good: Vec<&&Member> = active
             .iter()
             .filter(|member| member.has_good_data == Some(true))
@@ -293,13 +283,13 @@ impl Situation<'_> {
         let is_disputed =
             cluster.differs() || cluster.has_corrupt_alarm || risk == Risk::ReplaceOdd;
         let is_unchecked = |member: &&Member| member.has_good_data.is_none() && member.is_active();
-        if is_disputed
-            && (risk != Risk::ReplaceOdd && !cluster.agrees() || good.len() < cluster.majority())
-        {
+        let has_other_suspect = risk != Risk::ReplaceOdd && !cluster.agrees();
+        if is_disputed && (has_other_suspect || good.len() < cluster.majority()) {
             return Safety::Unsafe(format!(
                 "the data of the others may differ, and {name} could get the wrong one"
             ));
-        } else if let Some(member) = others().find(is_unchecked).filter(|_| is_disputed) {
+        }
+        if is_disputed && let Some(member) = others().find(is_unchecked) {
             return Safety::Unsafe(format!(
                 "the data of {} was not compared, and may be damaged, too",
                 member.name

@@ -36,8 +36,9 @@ pub fn resolve(name: &str, input: &Input) -> Member {
 
     // The user knows best, then the running server, and then its log.
     let logs = input.logs.iter().filter(|log| log.server == member.alias);
-    let found = logs.fold(member.setup, |setup, log| setup.or(&log.setup));
-    member.setup = found;
+    for log in logs {
+        member.setup = member.setup.or(&log.setup);
+    }
     if let Some(data_dir) = &input.site.data_dir {
         member.setup.set_data_dir(data_dir);
     }
@@ -59,14 +60,9 @@ pub fn resolve(name: &str, input: &Input) -> Member {
 
     // Only its log knows a server that was removed.
     if member.id.is_none() {
-        member.peer_urls.extend(
-            member
-                .setup
-                .peer_url
-                .iter()
-                .flat_map(|urls| urls.split(','))
-                .map(String::from),
-        );
+        if let Some(urls) = &member.setup.peer_url {
+            member.peer_urls.extend(urls.split(',').map(String::from));
+        }
         member.name = member.setup.name.clone().unwrap_or(member.name);
     }
     member
@@ -116,6 +112,7 @@ impl Situation<'_> {
             .as_ref()
             .filter(|_| server.setup.supervisor != Supervisor::K3s);
         let learner = if server.is_learner { " --learner" } else { "" };
+
         let values = [
             ("tool", good.and_then(|member| self.tool(member))),
             (
@@ -125,8 +122,8 @@ impl Situation<'_> {
             ("tool-at-server", self.tool(server)),
             (
                 "good-id",
-                good.filter(|it| self.is_unaffected(it))
-                    .and_then(|it| plain(it.id.as_ref()?)),
+                good.filter(|member| self.is_unaffected(member))
+                    .and_then(|member| plain(member.id.as_ref()?)),
             ),
             ("id", server.id.as_deref().and_then(plain)),
             ("name", plain(&server.name)),
@@ -250,13 +247,12 @@ impl Situation<'_> {
             .filter(|member| member.id != server.id)
             .chain([server])
         {
-            member.peer_urls.first()?;
-            entries.extend(
-                member
-                    .peer_urls
-                    .iter()
-                    .map(|url| format!("{}={url}", member.name)),
-            );
+            if member.peer_urls.is_empty() {
+                return None;
+            }
+            for url in &member.peer_urls {
+                entries.push(format!("{}={url}", member.name));
+            }
         }
         plain(&entries.join(","))
     }
@@ -277,5 +273,10 @@ fn quoted(path: &str) -> Option<String> {
 
 /// Returns a directory as one word of a shell. A relative one is of no use: the server's working directory is not known.
 fn directory(path: &str) -> Option<String> {
-    quoted(Some(path.trim_end_matches('/')).filter(|path| path.starts_with('/'))?)
+    let path = path.trim_end_matches('/');
+    if path.starts_with('/') {
+        quoted(path)
+    } else {
+        None
+    }
 }

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::client::{Client, Problem, authority};
 use super::credentials::Credentials;
+use crate::names::CauseName;
 use crate::systems::{List, SYSTEMS, api};
 
 /// The fields of an item in a list, as text. Those that it lacks are left out.
@@ -15,7 +16,7 @@ type Row = BTreeMap<&'static str, String>;
 
 /// A member of the cluster, as the cluster lists it.
 #[derive(Clone, Debug, Default)]
-pub struct Member {
+pub struct ListedMember {
     pub id: String,
     pub name: String,
     /// Host and port at which the other servers reach it.
@@ -28,8 +29,15 @@ pub struct Member {
     pub url: Option<String>,
     /// True if its cluster has contact with it. `None` if no server can tell.
     pub is_reached: Option<bool>,
-    /// Set if the list itself shows what is wrong with it: the cause, and the evidence.
-    pub fault: Option<(&'static str, &'static str)>,
+    /// Set if the list itself shows what is wrong with it.
+    pub fault: Option<MemberFault>,
+}
+
+/// The reason why a member is missing.
+#[derive(Clone, Copy, Debug)]
+pub struct MemberFault {
+    pub cause: CauseName,
+    pub evidence: &'static str,
 }
 
 /// Finds out which system answers, without credentials. `None` stands for Prometheus.
@@ -38,32 +46,32 @@ pub fn recognize(client: &Client) -> Result<Option<System>, Problem> {
     if let Some((system, _)) = System::recognize(Page::new(&page)) {
         return Ok(Some(system));
     }
+
     // Vault comes before the others: it refuses every path that it does not know.
     for (system, api) in SYSTEMS.apis.iter().rev() {
-        let Some((path, starts)) = &api.probe else {
+        let Some((path, expected_starts)) = &api.probe else {
             continue;
         };
         let (status, body) = client.send(path, None)?;
-        if starts
+        let answer = format!("{status} {body}");
+        if expected_starts
             .iter()
-            .any(|start| format!("{status} {body}").starts_with(start))
+            .any(|start| answer.starts_with(start))
         {
             return Ok(Some(*system));
         }
     }
-    let unknown = Problem::status(
-        status,
-        "/metrics",
-        if status == 200 {
-            "no metrics of Raft"
-        } else {
-            &page
-        },
-    );
-    client
-        .json("/api/v1/query?query=1", None)
-        .map(|_| None)
-        .or(Err(unknown))
+
+    let is_prometheus = client.json("/api/v1/query?query=1", None).is_ok();
+    if is_prometheus {
+        return Ok(None);
+    }
+    let text = if status == 200 {
+        "no metrics of Raft"
+    } else {
+        &page
+    };
+    Err(Problem::status(status, "/metrics", text))
 }
 
 /// Gives a client the token for its system. etcd hands one out for a name and a password.
@@ -92,38 +100,34 @@ pub fn ask(client: &Client, path: &str) -> Result<Value, Problem> {
     client.json(path, path.starts_with("/v3/").then_some(&json!({})))
 }
 
+/// Asks for a list, and picks the fields that the table names from each of its items.
 fn rows(client: &Client, list: &'static List) -> Result<Vec<Row>, Problem> {
     let answer = ask(client, &list.path)?;
-    let items: Vec<&Value> = match list.each.as_ref().map(|each| answer.pointer(each)) {
+    let items: Vec<&Value> = match &list.each {
         None => vec![&answer],
-        Some(Some(Value::Object(items))) => items.values().collect(),
-        Some(items) => items
-            .and_then(Value::as_array)
-            .into_iter()
-            .flatten()
-            .collect(),
+        Some(pointer) => match answer.pointer(pointer) {
+            Some(Value::Object(items)) => items.values().collect(),
+            Some(Value::Array(items)) => items.iter().collect(),
+            _ => Vec::new(),
+        },
     };
-    let field = |item: &Value, name: &'static str, at: &str| {
-        let value = item.pointer(at).filter(|value| !value.is_null())?;
-        let text = value
-            .as_str()
-            .map_or_else(|| value.to_string(), str::to_string);
-        Some((
-            name,
-            if name.ends_with("peer") {
-                authority(&text).to_string()
-            } else {
-                text
-            },
-        ))
-    };
-    let row = |item| {
-        list.fields
-            .iter()
-            .filter_map(|(name, at)| field(item, name, at))
-            .collect()
-    };
-    Ok(items.into_iter().map(row).collect())
+    Ok(items.into_iter().map(|item| row(item, list)).collect())
+}
+
+fn row(item: &Value, list: &'static List) -> Row {
+    let mut row = Row::new();
+    for (name, pointer) in &list.fields {
+        let mut text = match item.pointer(pointer) {
+            None | Some(Value::Null) => continue,
+            Some(Value::String(text)) => text.clone(),
+            Some(value) => value.to_string(),
+        };
+        if name.ends_with("peer") {
+            text = authority(&text).to_string();
+        }
+        row.insert(name, text);
+    }
+    row
 }
 
 /// Returns what a server says of itself apart from its metrics. `member_id` is how the list of members knows it.
@@ -132,15 +136,18 @@ pub fn status(client: &Client, system: System) -> Result<Sample, Problem> {
         return Ok(Sample::default());
     };
     let mut row = rows(client, list)?.remove(0);
+
     // An agent that is no server has no role.
     let role = row.get("role").map(|role| match role.as_str() {
         "Leader" | "true" => Role::Leader,
         _ if row.get("leader").is_none_or(String::is_empty) => Role::PreCandidate,
         _ => Role::Follower,
     });
-    let member_id = row.remove("id").or(row
-        .remove("leader-peer")
-        .filter(|_| role == Some(Role::Leader)));
+    let mut member_id = row.remove("id");
+    if member_id.is_none() && role == Some(Role::Leader) {
+        member_id = row.remove("leader-peer");
+    }
+
     let number = |name| row.get(name)?.parse().ok();
     Ok(Sample {
         role,
@@ -152,79 +159,93 @@ pub fn status(client: &Client, system: System) -> Result<Sample, Problem> {
 }
 
 /// Returns the members of a server's cluster.
-pub fn members(client: &Client, system: System) -> Result<Vec<Member>, Problem> {
-    let mut all = rows(client, &api(system).members[0])?;
-    // A learner that has not started yet is missed by nobody.
-    all.retain(|row| row.contains_key("name") || !row.contains_key("learner"));
+pub fn members(client: &Client, system: System) -> Result<Vec<ListedMember>, Problem> {
+    let lists = &api(system).members;
+    let mut listed = rows(client, &lists[0])?;
+    // A learner that has not started yet is not missed.
+    listed.retain(|row| row.contains_key("name") || !row.contains_key("learner"));
+
     // An address that several members advertise, such as that of a load balancer, leads to none of them for sure.
-    let urls: Vec<String> = all
+    let urls: Vec<String> = listed
         .iter()
         .filter_map(|row| row.get("url").cloned())
         .collect();
-    for row in &mut all {
-        row.retain(|name, value| {
-            *name != "url" || urls.iter().filter(|url| *url == value).count() == 1
-        });
+    for row in &mut listed {
+        let sharers = urls.iter().filter(|url| row.get("url") == Some(url));
+        if sharers.count() > 1 {
+            row.remove("url");
+        }
     }
-    // Only a leader answers the other lists.
-    for more in api(system).members[1..]
-        .iter()
-        .flat_map(|list| rows(client, list))
-        .flatten()
-    {
-        let same = all
-            .iter_mut()
-            .filter(|row| row.get("peer") == more.get("peer"));
-        same.for_each(|row| row.extend(more.clone()));
+
+    // The other lists add details. Only a leader answers them, so an error is normal.
+    for list in &lists[1..] {
+        for details in rows(client, list).unwrap_or_default() {
+            for row in &mut listed {
+                if row.get("peer") == details.get("peer") {
+                    row.extend(details.clone());
+                }
+            }
+        }
     }
+
     // Autopilot removes a dead server within a minute, and then calls the cluster healthy. That looks just like a removal
     // by an operator, but few operators stop at two servers.
-    let gossip = api(system).gossip.iter().filter(|_| all.len() < 3);
-    let gossip: Vec<Row> = gossip
-        .flat_map(|list| rows(client, list))
-        .flatten()
-        .collect();
-    let is_member = |node: &&Row| all.iter().any(|row| row.get("id") == node.get("id"));
-    let region = gossip
-        .iter()
-        .find(is_member)
-        .and_then(|node| node.get("region"));
-    let is_server = |node: &&Row| node.contains_key("raft") && node.get("region") == region;
-    let is_gone = |node: &&Row| {
-        node.get("state")
-            .is_some_and(|state| state != "1" && state != "alive")
-    };
-    let fault = Some((
-        "server-down",
-        "it has failed or left, and the other servers tolerate no failure",
-    ));
-    let dropped = gossip
-        .iter()
-        .filter(is_server)
-        .filter(is_gone)
-        .filter(|node| !is_member(node));
-    Ok(all
-        .iter()
-        .map(member)
-        .chain(dropped.map(|node| Member {
-            fault,
-            ..member(node)
-        }))
-        .collect())
+    let mut members: Vec<ListedMember> = listed.iter().map(member).collect();
+    if listed.len() < 3
+        && let Some(list) = &api(system).gossip
+    {
+        let nodes = rows(client, list).unwrap_or_default();
+        members.extend(dropped_servers(&nodes, &listed));
+    }
+    Ok(members)
 }
 
-fn member(row: &Row) -> Member {
+/// Returns the servers of the same region that gossip knows as failed or left, and that are no longer members.
+fn dropped_servers(nodes: &[Row], members: &[Row]) -> Vec<ListedMember> {
+    let is_member = |node: &Row| members.iter().any(|row| row.get("id") == node.get("id"));
+    let region = nodes
+        .iter()
+        .find(|node| is_member(node))
+        .and_then(|node| node.get("region"));
+
+    let mut dropped = Vec::new();
+    for node in nodes {
+        let is_server = node.contains_key("raft") && node.get("region") == region;
+        let is_gone = node
+            .get("state")
+            .is_some_and(|state| state != "1" && state != "alive");
+        if is_server && is_gone && !is_member(node) {
+            let fault = Some(MemberFault {
+                cause: CauseName::ServerDown,
+                evidence: "it has failed or left, and the other servers tolerate no failure",
+            });
+            dropped.push(ListedMember {
+                fault,
+                ..member(node)
+            });
+        }
+    }
+    dropped
+}
+
+fn member(row: &Row) -> ListedMember {
     let field = |name: &str| row.get(name).cloned();
+
     // etcd lists IDs as decimal numbers, and writes them in hexadecimal everywhere else.
-    let id = field("id").or_else(|| Some(format!("{:x}", field("number")?.parse::<u64>().ok()?)));
-    let (id, name) = (
-        id.unwrap_or_default(),
-        field("name").filter(|name| name != "(unknown)"),
-    );
-    let is_stale = name.is_none();
+    let number = field("number").and_then(|number| number.parse::<u64>().ok());
+    let id = field("id")
+        .or(number.map(|number| format!("{number:x}")))
+        .unwrap_or_default();
+
+    let name = field("name").filter(|name| name != "(unknown)");
+    let fault = name.is_none().then_some(MemberFault {
+        cause: CauseName::StaleVoters,
+        evidence: "it is a member, but the cluster knows no such server",
+    });
+
     let urls = field("urls").and_then(|urls| serde_json::from_str(&urls).ok());
     let lacks_vote = field("voter").is_some_and(|voter| voter == "false" || voter == "non-voter");
-    Member {
+    ListedMember {
         name: name.unwrap_or(id.clone()),
         id,
         peer: field("peer").unwrap_or_default(),
@@ -232,9 +253,6 @@ fn member(row: &Row) -> Member {
         is_learner: lacks_vote || field("learner").is_some_and(|learner| learner == "true"),
         url: field("url"),
         is_reached: field("healthy").map(|healthy| healthy == "true"),
-        fault: is_stale.then_some((
-            "stale-voters",
-            "it is a member, but the cluster knows no such server",
-        )),
+        fault,
     }
 }

@@ -5,12 +5,13 @@
 
 use raftlab_observe::{PeerSample, Role, Sample, System};
 
-use super::api::Member;
+use super::api::ListedMember;
 use super::client::{Problem, accepts};
 use super::endpoint::Endpoint;
-use crate::evidence::{DECISIVE, STRONG};
+use crate::evidence::{DECISIVE, decisive_if};
 use crate::facts::listed;
 use crate::input::{Finding, Input};
+use crate::names::CauseName;
 use crate::systems::api;
 
 /// Time since the last message, in milliseconds, up to which a server has contact with another.
@@ -39,67 +40,48 @@ impl Input {
     pub(super) fn add_checks(
         &mut self,
         servers: Vec<Endpoint>,
-        members: Result<Vec<Member>, Problem>,
+        members: Result<Vec<ListedMember>, Problem>,
     ) {
         let mut checks = Checks {
             has_members: members.is_ok(),
             ..Checks::default()
         };
-        let unlisted = |why| {
-            format!(
-                "no list of members: {why}{}",
-                advice(&servers[0], self.system, why)
-            )
-        };
-        checks.open.extend(members.as_ref().err().map(unlisted));
-        let all = members.unwrap_or_default();
-        checks.members = all.len();
-        let judge = |member: &Member| Member {
-            is_reached: contact(member, &servers, &all),
-            ..member.clone()
-        };
-        let members: Vec<Member> = all.iter().map(judge).collect();
-        for member in &members {
-            self.add_member(
-                member,
-                servers.iter().find(|server| server.is(member)),
-                &mut checks,
-            );
+        if let Err(why) = &members {
+            let advice = advice(&servers[0], self.system, why);
+            checks
+                .open
+                .push(format!("no list of members: {why}{advice}"));
         }
+
+        // Account for every member, by the cluster's own view of it.
+        let as_listed = members.unwrap_or_default();
+        let mut members = as_listed.clone();
+        for member in &mut members {
+            member.is_reached = contact(member, &servers, &as_listed);
+            let server = servers.iter().find(|server| server.is(member));
+            self.add_member(member, server, &mut checks);
+        }
+        checks.members = members.len();
         let is_complete = checks.open.is_empty() && checks.failed.is_empty();
-        checks.passed.extend(
-            is_complete.then(|| format!("every member is accounted for ({})", members.len())),
-        );
-        let passed = servers
-            .iter()
-            .filter(|one| one.answers() && one.seen.refusals.is_empty());
-        let passed =
-            passed.filter(|one| one.seen.fault.is_none() && one.client.server_errors().is_empty());
-        let passed = listed(passed.map(Endpoint::name));
-        checks
-            .passed
-            .extend((!passed.is_empty()).then(|| format!("{passed}: own health check passed")));
-        if let Some(revision) = self
-            .cluster
-            .revision
-            .filter(|_| self.cluster.agrees() && members.len() > 1)
-        {
-            checks.passed.push(format!(
-                "all members have the same data at revision {revision}"
-            ));
+        if is_complete {
+            checks
+                .passed
+                .push(format!("every member is accounted for ({})", members.len()));
         }
-        checks.failed.extend(
-            self.cluster
-                .differs()
-                .then(|| "reads depend on the member that answers".into()),
-        );
+
+        let healthy = servers.iter().filter(|server| server.is_healthy());
+        let healthy = listed(healthy.map(Endpoint::name));
+        if !healthy.is_empty() {
+            checks
+                .passed
+                .push(format!("{healthy}: own health check passed"));
+        }
+        self.check_data(&mut checks);
         self.add_leader(&servers, members.len(), &mut checks);
-        self.missing.extend(
-            servers
-                .iter()
-                .any(|one| one.seen.has_only_json)
-                .then(|| ONLY_JSON.into()),
-        );
+        if servers.iter().any(|server| server.seen.has_only_json) {
+            self.missing.push(ONLY_JSON.into());
+        }
+
         for mut server in servers {
             let member = members.iter().find(|member| server.is(member));
             self.add_health(&server, member.is_some(), &mut checks);
@@ -109,98 +91,115 @@ impl Input {
         self.checks = Some(checks);
     }
 
-    pub(super) fn add_finding(
-        &mut self,
-        cause: &'static str,
-        weight: i32,
-        server: &str,
-        text: &str,
-    ) {
-        let (server, text) = (server.to_string(), text.to_string());
+    /// Notes whether the members have the same data, if that was compared.
+    fn check_data(&self, checks: &mut Checks) {
+        if let Some(revision) = self.cluster.revision
+            && self.cluster.agrees()
+            && checks.members > 1
+        {
+            checks.passed.push(format!(
+                "all members have the same data at revision {revision}"
+            ));
+        }
+        if self.cluster.differs() {
+            checks
+                .failed
+                .push("reads depend on the member that answers".into());
+        }
+    }
+
+    pub(super) fn add_finding(&mut self, cause: CauseName, weight: i32, server: &str, text: &str) {
         self.findings.push(Finding {
             cause,
-            server,
+            server: server.to_string(),
             weight,
-            text,
+            text: text.to_string(),
             is_cumulative: false,
         });
     }
 
+    /// Adds the result of a server's own health check, or the reason why there is none.
     fn add_health(&mut self, server: &Endpoint, is_member: bool, checks: &mut Checks) {
         let name = server.name();
+        let has_timed_out = server.seen.refusals.iter().any(Problem::is_silence);
+
         if let Some(problem) = server.seen.refusals.first() {
             let text = format!("{name}: {problem}{}", advice(server, self.system, problem));
             // A member that was found may refuse a client without credentials. Its health check must not time out.
-            let is_needed = server.is_named || server.seen.refusals.iter().any(Problem::is_silence);
-            if is_needed {
-                &mut checks.open
+            if server.is_named || has_timed_out {
+                checks.open.push(text);
             } else {
-                &mut self.missing
+                self.missing.push(text);
             }
-            .push(text);
             if *problem == Problem::Expired {
-                self.add_finding("certificate-expired", DECISIVE, &name, &problem.to_string());
+                let text = problem.to_string();
+                self.add_finding(CauseName::CertificateExpired, DECISIVE, &name, &text);
             }
         }
+
         let Some(check) = server.seen.fault else {
-            let error = server.client.server_errors().values().next().cloned();
-            let silence = server
-                .seen
-                .refusals
-                .iter()
-                .find(|problem| problem.is_silence());
-            checks
-                .failed
-                .extend(error.map(|error| format!("{name} answers with {error}")));
-            checks
-                .failed
-                .extend(silence.map(|_| format!("{name} does not answer its own health check")));
+            // Its check reports no fault, but the server may have failed in other ways.
+            if let Some(error) = server.client.server_errors().values().next() {
+                checks.failed.push(format!("{name} answers with {error}"));
+            }
+            if has_timed_out {
+                checks
+                    .failed
+                    .push(format!("{name} does not answer its own health check"));
+            }
             return;
         };
+
         checks
             .failed
             .push(format!("{name} fails its own health check"));
-        if let Some((cause, text)) = check.cause.as_deref().zip(check.say.as_ref()) {
+        if let (Some(mut cause), Some(text)) = (check.cause, &check.say) {
             // A member that looks new has lost its data. To initialize it would found a second cluster.
-            let cause = if is_member && cause == "not-bootstrapped" {
-                "data-lost"
-            } else {
-                cause
-            };
+            if is_member && cause == CauseName::NotBootstrapped {
+                cause = CauseName::DataLost;
+            }
             self.add_finding(cause, DECISIVE, &name, text);
         }
     }
 
-    fn add_member(&mut self, member: &Member, server: Option<&Endpoint>, checks: &mut Checks) {
+    /// Notes the aliases of a member, and what is wrong with it unless its cluster has contact with it.
+    fn add_member(
+        &mut self,
+        member: &ListedMember,
+        server: Option<&Endpoint>,
+        checks: &mut Checks,
+    ) {
         let name = server.map_or(member.name.clone(), Endpoint::name);
-        self.names.extend(
-            [&member.id, &member.peer, &member.name].map(|alias| (alias.clone(), name.clone())),
-        );
+        for alias in [&member.id, &member.peer, &member.name] {
+            self.names.insert(alias.clone(), name.clone());
+        }
+
         let hangs = server.is_some_and(|server| server.seen.silence == Some(Problem::Hangs));
-        let (cause, text) = match (member.fault, member.is_reached) {
-            (Some(fault), _) => fault,
-            (_, Some(true)) => return,
-            (_, Some(false)) if hangs => (
-                "server-paused",
+        let answers = server.is_some_and(Endpoint::answers);
+        let (cause, evidence) = match (member.fault, member.is_reached) {
+            (Some(fault), _) => (fault.cause, fault.evidence),
+            (None, Some(true)) => return,
+            (None, Some(false)) if hangs => (
+                CauseName::ServerPaused,
                 "it accepts connections, but answers nothing",
             ),
-            (_, Some(false)) if !server.is_some_and(Endpoint::answers) => {
-                ("server-down", "the other members have no contact with it")
-            }
+            (None, Some(false)) if !answers => (
+                CauseName::ServerDown,
+                "the other members have no contact with it",
+            ),
             // It may be catching up, or its own check says what is wrong.
-            (_, Some(false)) => {
-                return checks.failed.push(format!(
-                    "the member {name} answers, but its cluster misses it"
-                ));
+            (None, Some(false)) => {
+                let text = format!("the member {name} answers, but its cluster misses it");
+                return checks.failed.push(text);
             }
-            (_, None) => {
-                return checks
-                    .open
-                    .push(format!("no leader counts the member {name} as healthy"));
+            (None, None) => {
+                let text = format!("no leader counts the member {name} as healthy");
+                return checks.open.push(text);
             }
         };
+
         checks.failed.push(format!("the member {name} is missing"));
-        self.add_finding(cause, DECISIVE, &name, text);
+        self.add_finding(cause, DECISIVE, &name, evidence);
     }
 
     /// Notes if no server has a leader. If they are too few to elect one, the majority is lost.
@@ -209,43 +208,48 @@ impl Input {
             .iter()
             .filter_map(|server| server.last()?.role)
             .collect();
-        // An agent that is no server has no role, but its health check asks for the leader.
-        let misses =
-            |server: &Endpoint| server.seen.fault.is_some_and(|check| check.cause.is_none());
-        let has_leader = roles
-            .iter()
-            .any(|role| matches!(role, Role::Leader | Role::Follower));
-        if !has_leader && (!roles.is_empty() || servers.iter().any(misses)) {
-            checks
-                .failed
-                .push("no server that answers has a leader".into());
-            let is_majority = members > 0 && roles.len() * 2 > members;
-            let weight = if is_majority { STRONG } else { DECISIVE };
-            let text = format!(
-                "no server has a leader; servers that answered with a role: {}",
-                roles.len()
-            );
-            self.add_finding("majority-lost", weight, "", &text);
+        if roles.contains(&Role::Leader) || roles.contains(&Role::Follower) {
+            return;
         }
+
+        // An agent that is not a server has no role, but its health check asks for the leader.
+        let misses_leader =
+            |server: &Endpoint| server.seen.fault.is_some_and(|check| check.cause.is_none());
+        if roles.is_empty() && !servers.iter().any(misses_leader) {
+            return;
+        }
+
+        checks
+            .failed
+            .push("no server that answers has a leader".into());
+        let answered = roles.len();
+        let is_majority = members > 0 && answered * 2 > members;
+        let text = format!("no server has a leader; servers that answered with a role: {answered}");
+        self.add_finding(
+            CauseName::MajorityLost,
+            decisive_if(!is_majority),
+            "",
+            &text,
+        );
     }
 
-    fn add_samples(&mut self, server: Endpoint, members: &[Member]) {
-        let (name, count) = (server.name(), server.seen.samples.len());
-        self.read
-            .extend((count > 0).then(|| format!("{name}: {count} scrapes")));
+    fn add_samples(&mut self, server: Endpoint, members: &[ListedMember]) {
+        let name = server.name();
+        let scrapes = server.seen.samples.len();
+        if scrapes > 0 {
+            self.read.push(format!("{name}: {scrapes} scrapes"));
+        }
+
         // etcd keeps the metrics of members that were removed.
         let is_member = |peer: &PeerSample| {
-            members.is_empty() || members.iter().any(|one| one.id == peer.server)
+            members.is_empty() || members.iter().any(|member| member.id == peer.server)
         };
         for mut sample in server.seen.samples {
-            sample
-                .peers
-                .iter_mut()
-                .for_each(|peers| peers.retain(is_member));
-            self.samples.push(Sample {
-                server: name.clone(),
-                ..sample
-            });
+            if let Some(peers) = &mut sample.peers {
+                peers.retain(is_member);
+            }
+            sample.server.clone_from(&name);
+            self.samples.push(sample);
         }
         self.add_gauges(u64::MAX, name, server.seen.gauges);
     }
@@ -253,28 +257,36 @@ impl Input {
 
 /// Says what to change if a request to a server fails.
 pub fn advice(server: &Endpoint, system: Option<System>, problem: &Problem) -> String {
-    let wrong_address = ". Pass the address for clients. If the servers are down, pass their logs";
-    let (Some(system), Problem::Status(status @ 400..=404, ..)) = (system, problem) else {
-        let is_lost =
-            system.is_none() && matches!(problem, Problem::Unreachable(_) | Problem::Status(..));
-        return if is_lost { wrong_address } else { "" }.into();
-    };
-    let withheld = match (
-        server.client.header.is_some() || *status == 404,
-        server.is_named,
-        server.is_guessed,
-    ) {
-        (false, false, _) => return ". It got no credentials, because you did not name it".into(),
-        (false, _, true) => {
-            ". If your settings expect TLS, a token is sent only with http:// in the address"
+    let Some(system) = system else {
+        if matches!(problem, Problem::Unreachable(_) | Problem::Status(..)) {
+            return ". Pass the address for clients. If the servers are down, pass their logs"
+                .into();
         }
-        _ => "",
+        return String::new();
+    };
+    let Problem::Status(status @ 400..=404, ..) = problem else {
+        return String::new();
+    };
+
+    // The server has refused access. That may be because we withheld the credentials.
+    let lacks_credentials = server.client.header.is_none() && *status != 404;
+    if lacks_credentials && !server.is_named {
+        return ". It got no credentials, because you did not name it".into();
+    }
+    let withheld = if lacks_credentials && server.is_guessed {
+        ". If your settings expect TLS, a token is sent only with http:// in the address"
+    } else {
+        ""
     };
     format!(". {}{withheld}", api(system).refused)
 }
 
 /// Returns whether the cluster has contact with a member. `None` if no server can tell.
-pub fn contact(member: &Member, servers: &[Endpoint], members: &[Member]) -> Option<bool> {
+pub fn contact(
+    member: &ListedMember,
+    servers: &[Endpoint],
+    members: &[ListedMember],
+) -> Option<bool> {
     if let Some(is_reached) = member.is_reached {
         // Autopilot needs up to a minute to notice a death. A closed port is no proof if all are closed to this machine.
         let answers = servers
@@ -284,57 +296,65 @@ pub fn contact(member: &Member, servers: &[Endpoint], members: &[Member]) -> Opt
             || !accepts(&member.peer) && members.iter().any(|other| accepts(&other.peer));
         return Some(is_reached && (answers || !is_closed()));
     }
-    // Otherwise the metrics about peers tell: those of the leader, if there is one.
-    let leader = servers
-        .iter()
-        .find(|server| server.last().is_some_and(Sample::is_leader));
-    let is_near = |peer: &PeerSample| {
-        peer.is_connected
-            .or(peer.heard_ms.map(|ms| ms < CONTACT_MS))
-            == Some(true)
+
+    // Otherwise the metrics about peers tell.
+    let has_contact = |peer: &PeerSample| {
+        let is_heard = peer.heard_ms.is_some_and(|ms| ms < CONTACT_MS);
+        peer.server == member.id && peer.is_connected.unwrap_or(is_heard)
     };
-    let view = |server: &Endpoint| {
-        let peers = server
-            .last()?
-            .peers
-            .as_ref()
-            .filter(|peers| !peers.is_empty() || members.len() == 1)?;
-        Some(
-            server.is(member)
-                || peers
-                    .iter()
-                    .any(|peer| peer.server == member.id && is_near(peer)),
-        )
+    let view_of = |server: &Endpoint| {
+        let peers = server.last()?.peers.as_ref()?;
+        if peers.is_empty() && members.len() != 1 {
+            return None;
+        }
+        Some(server.is(member) || peers.iter().any(has_contact))
     };
-    leader.map_or_else(|| servers.iter().filter_map(view).max(), view)
+
+    // The leader's view decides. Without a leader, contact with any server is enough.
+    let is_leader = |server: &&Endpoint| server.last().is_some_and(Sample::is_leader);
+    match servers.iter().find(is_leader) {
+        Some(leader) => view_of(leader),
+        None => servers.iter().filter_map(view_of).max(),
+    }
 }
 
 /// Drops the silence at the end of a server's samples, unless it means that a member is missing.
-fn settle(server: &mut Endpoint, member: Option<&Member>, is_complete: bool, checks: &mut Checks) {
+fn settle(
+    server: &mut Endpoint,
+    member: Option<&ListedMember>,
+    is_complete: bool,
+    checks: &mut Checks,
+) {
     let Some(problem) = &server.seen.silence else {
         return;
     };
-    let (name, answered) = (
-        server.name(),
-        server
-            .seen
-            .samples
-            .iter()
-            .rposition(|sample| sample.reachable),
-    );
-    match member.map(|member| (member.is_reached, &member.url)) {
-        // If it has answered, it may have just died: the cluster notices that later than a scrape does.
-        Some((Some(true), _)) if answered.is_none() => {
-            let text = format!("{name}: {problem}; but its cluster has contact with it");
-            checks.open.extend(server.is_named.then_some(text));
-        }
-        // The address was a guess.
-        Some((None, None)) if !server.is_named && answered.is_none() => {}
-        None if is_complete => checks.strangers.extend(server.is_named.then_some(name)),
-        _ => return,
-    }
-    server
+    let name = server.name();
+    let last_answer = server
         .seen
         .samples
-        .truncate(answered.map_or(0, |last| last + 1));
+        .iter()
+        .rposition(|sample| sample.reachable);
+
+    match member {
+        // If it has answered, it may have just died: the cluster notices that later than a scrape does.
+        Some(_) if last_answer.is_some() => return,
+        Some(member) if member.is_reached == Some(true) => {
+            if server.is_named {
+                let text = format!("{name}: {problem}; but its cluster has contact with it");
+                checks.open.push(text);
+            }
+        }
+        // The address was a guess.
+        Some(member) if member.is_reached.is_none() && member.url.is_none() && !server.is_named => {
+        }
+        None if is_complete => {
+            if server.is_named {
+                checks.strangers.push(name);
+            }
+        }
+        _ => return,
+    }
+
+    let kept = last_answer.map_or(0, |index| index + 1);
+    server.seen.samples.truncate(kept);
 }

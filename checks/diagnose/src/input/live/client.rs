@@ -79,38 +79,33 @@ impl Resolver for Fixed {
 impl Client {
     /// Creates a client without a token. The path of the URL is ignored.
     pub fn new(url: &str, tls: &Credentials, timeout: Duration) -> Result<Client, Failure> {
-        let scheme = if url.starts_with("https://") {
-            "https"
-        } else {
-            "http"
-        }
-        .to_string();
-        let address = authority(url)
-            .rsplit('@')
-            .next()
-            .unwrap_or_default()
-            .to_string();
-        let wrong =
+        let has_tls = url.starts_with("https://");
+        let scheme = if has_tls { "https" } else { "http" };
+        let address = authority(url).rsplit('@').next().unwrap_or_default();
+
+        // The connection always goes to the address, so the URL is free to have the name in the certificate.
+        let invalid =
             |error| Failure::data(format!("{address}: not a file, and no address: {error}"));
-        let resolver = Fixed(format!("{scheme}://{address}").parse().map_err(wrong)?);
-        let name = tls.server_name.as_deref().filter(|_| scheme == "https");
-        let base = format!("{scheme}://{}", name.unwrap_or(authority(url)));
-        let config = Agent::config_builder()
+        let resolver = Fixed(format!("{scheme}://{address}").parse().map_err(invalid)?);
+        let host = match &tls.server_name {
+            Some(name) if has_tls => name,
+            _ => authority(url),
+        };
+
+        let mut config = Agent::config_builder()
             .http_status_as_error(false)
             .max_redirects(0)
-            .proxy(None);
-        let config = if scheme == "https" {
-            config.tls_config(tls_config(tls)?)
-        } else {
-            config
-        };
-        let config = config.timeout_global(Some(timeout)).build();
-        let agent = Agent::with_parts(config, DefaultConnector::new(), resolver);
+            .proxy(None)
+            .timeout_global(Some(timeout));
+        if has_tls {
+            config = config.tls_config(tls_config(tls)?);
+        }
+
         Ok(Client {
-            agent,
-            scheme,
-            address,
-            base,
+            agent: Agent::with_parts(config.build(), DefaultConnector::new(), resolver),
+            scheme: scheme.to_string(),
+            address: address.to_string(),
+            base: format!("{scheme}://{host}"),
             header: None,
             server_errors: Mutex::default(),
         })
@@ -141,12 +136,13 @@ impl Client {
         path: &str,
         body: Option<&Value>,
     ) -> Result<(u16, String), Problem> {
-        let request = Request::builder()
+        let mut request = Request::builder()
             .method(method)
             .uri(format!("{}{path}", self.base));
-        let request = self.header.iter().fold(request, |request, (name, value)| {
-            request.header(name, value)
-        });
+        if let Some((name, value)) = &self.header {
+            request = request.header(name, value);
+        }
+
         let exchange = || {
             let mut answer = match body {
                 Some(body) => self.agent.run(request.body(body.to_string())?)?,
@@ -160,6 +156,7 @@ impl Client {
             body.read_to_string()
                 .map(|text| (answer.status().as_u16(), text))
         };
+
         let (status, text) = exchange().map_err(|error| self.problem(&error))?;
         self.note_status(status, path, &text);
         Ok((status, text))
@@ -203,31 +200,36 @@ impl Client {
             .ok_or_else(|| Problem::status(status, path, &text))
     }
 
+    /// Translates an error of the HTTP client into what it means for the user.
     fn problem(&self, error: &Error) -> Problem {
-        let (tls, kind) = match error {
-            Error::Rustls(tls) => (Some(tls), None),
-            Error::Io(io) => (
-                io.get_ref().and_then(|inner| inner.downcast_ref()),
-                Some(io.kind()),
-            ),
-            _ => (None, None),
+        // An error of TLS may come wrapped in one of I/O.
+        let tls_error = match error {
+            Error::Rustls(tls_error) => Some(tls_error),
+            Error::Io(io) => io.get_ref().and_then(|inner| inner.downcast_ref()),
+            _ => None,
         };
-        let advise =
-            |advice| Problem::Tls(tls.map(ToString::to_string).unwrap_or_default(), advice);
-        match (tls, kind) {
-            (Some(InvalidCertificate(Expired | ExpiredContext { .. })), _) => Problem::Expired,
-            (Some(InvalidCertificate(NotValidForName | NotValidForNameContext { .. })), _) => {
-                advise(NAME_ADVICE)
-            }
-            (Some(InvalidCertificate(_)), _) => {
-                advise("Pass the authority that signed it with --cacert")
-            }
-            (Some(InvalidMessage(_)), _)
-            | (_, Some(BrokenPipe | ConnectionReset | UnexpectedEof)) => Problem::Closes,
-            (Some(_), _) => advise("Pass a valid client certificate with --cert and --key"),
-            _ if matches!(error, Error::Protocol(_)) => Problem::Closes,
-            _ if matches!(error, Error::Timeout(_)) && accepts(&self.address) => Problem::Hangs,
-            _ if matches!(error, Error::Http(_) | Error::BadUri(_)) => {
+        let has_hung_up = match error {
+            Error::Io(io) => matches!(io.kind(), BrokenPipe | ConnectionReset | UnexpectedEof),
+            _ => false,
+        };
+
+        if let Some(tls_error) = tls_error {
+            let advice = match tls_error {
+                InvalidCertificate(Expired | ExpiredContext { .. }) => return Problem::Expired,
+                InvalidCertificate(NotValidForName | NotValidForNameContext { .. }) => NAME_ADVICE,
+                InvalidCertificate(_) => "Pass the authority that signed it with --cacert",
+                InvalidMessage(_) => return Problem::Closes,
+                _ if has_hung_up => return Problem::Closes,
+                _ => "Pass a valid client certificate with --cert and --key",
+            };
+            return Problem::Tls(tls_error.to_string(), advice);
+        }
+
+        match error {
+            _ if has_hung_up => Problem::Closes,
+            Error::Protocol(_) => Problem::Closes,
+            Error::Timeout(_) if accepts(&self.address) => Problem::Hangs,
+            Error::Http(_) | Error::BadUri(_) => {
                 Problem::Unreachable("invalid URL or token".into())
             }
             _ => Problem::Unreachable(error.to_string()),
@@ -281,40 +283,33 @@ pub fn accepts(address: &str) -> bool {
 /// Returns the `host:port` of a URL, after its `user:password@` if it has that.
 pub fn authority(url: &str) -> &str {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
-    let host = rest
-        .split("/api/")
-        .next()
-        .and_then(|start| start.rfind('@'))
-        .unwrap_or(0);
-    &rest[..rest[host..]
-        .find('/')
-        .map_or(rest.len(), |path| host + path)]
+    // A password may contain a slash, so the path starts only after the `@`.
+    let before_query = rest.split("/api/").next().unwrap_or(rest);
+    let host_start = before_query.rfind('@').unwrap_or(0);
+    match rest[host_start..].find('/') {
+        Some(host_len) => &rest[..host_start + host_len],
+        None => rest,
+    }
 }
 
-fn tls_config(
-    Credentials {
-        cacert, cert, key, ..
-    }: &Credentials,
-) -> Result<TlsConfig, Failure> {
-    let of_machine = || {
+fn tls_config(credentials: &Credentials) -> Result<TlsConfig, Failure> {
+    let authorities = if let Some(path) = &credentials.cacert {
+        certificates(path)?
+    } else {
         let trusted = rustls_native_certs::load_native_certs().certs;
-        Ok(trusted
+        trusted
             .iter()
             .map(|der| Certificate::from_der(der).to_owned())
-            .collect())
+            .collect()
     };
-    let roots =
-        RootCerts::new_with_certs(&cacert.as_deref().map_or_else(of_machine, certificates)?);
-    let client = match (cert, key) {
-        (Some(cert), Some(key)) => {
-            let no_key = |_| {
-                Failure::data(format!(
-                    "{}: no key in PEM without a password",
-                    key.display()
-                ))
-            };
-            let key = PrivateKey::from_pem(&fs_err::read(key)?).map_err(no_key)?;
-            Some(ClientCert::new_with_certs(&certificates(cert)?, key))
+
+    let client_cert = match (&credentials.cert, &credentials.key) {
+        (Some(cert_path), Some(key_path)) => {
+            let key = PrivateKey::from_pem(&fs_err::read(key_path)?).map_err(|_| {
+                let path = key_path.display();
+                Failure::data(format!("{path}: no key in PEM without a password"))
+            })?;
+            Some(ClientCert::new_with_certs(&certificates(cert_path)?, key))
         }
         (None, None) => None,
         _ => {
@@ -323,25 +318,28 @@ fn tls_config(
             ));
         }
     };
+
     // The other provider has post-quantum key exchange, but takes minutes to compile.
     #[expect(deprecated, reason = "a short build")]
     let provider = rustls::crypto::ring::default_provider().into();
-    let config = TlsConfig::builder().root_certs(roots).client_cert(client);
-    Ok(config.unversioned_rustls_crypto_provider(provider).build())
+    let config = TlsConfig::builder()
+        .root_certs(RootCerts::new_with_certs(&authorities))
+        .client_cert(client_cert)
+        .unversioned_rustls_crypto_provider(provider);
+    Ok(config.build())
 }
 
 fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, Failure> {
-    let certificate = |item| {
-        if let PemItem::Certificate(one) = item {
-            Some(one)
-        } else {
-            None
+    let mut certificates = Vec::new();
+    for item in ureq::tls::parse_pem(&fs_err::read(path)?) {
+        if let Ok(PemItem::Certificate(certificate)) = item {
+            certificates.push(certificate);
         }
-    };
-    let all: Vec<_> = ureq::tls::parse_pem(&fs_err::read(path)?)
-        .flatten()
-        .filter_map(certificate)
-        .collect();
-    let none = || Failure::data(format!("{}: no certificate in PEM", path.display()));
-    if all.is_empty() { Err(none()) } else { Ok(all) }
+    }
+
+    if certificates.is_empty() {
+        let path = path.display();
+        return Err(Failure::data(format!("{path}: no certificate in PEM")));
+    }
+    Ok(certificates)
 }

@@ -10,7 +10,7 @@ use raftlab_units::Failure;
 use crate::facts::listed;
 use crate::systems::{SYSTEMS, api};
 
-/// Length from which on a secret is looked for in the output. The gaps left by a shorter one would give it away.
+/// Length of the shortest secret that is looked for in the output. The gaps left by a shorter one would give it away.
 const SECRET_BYTES_MIN: usize = 8;
 
 /// Settings for running servers: the time to watch them, and credentials.
@@ -28,7 +28,7 @@ pub struct Options {
     pub site: Site,
 }
 
-/// Settings of a server that the user tells. Each takes precedence over what servers and logs show.
+/// Settings of a server, as given by the user. Each takes precedence over what servers and logs show.
 #[derive(Clone, Default)]
 pub struct Site {
     /// Name of its unit of systemd.
@@ -87,27 +87,29 @@ impl Options {
 
     /// Returns the credentials for a system.
     pub(crate) fn credentials(&self, system: System) -> Credentials {
-        let (given, variable) = (self.credentials.clone(), |purpose| {
-            self.variable(system, purpose)
-        });
-        let file = variable("token-file").or(variable("home").map(|home| home + "/.vault-token"));
-        let saved = || Some(fs_err::read_to_string(file?).ok()?.trim().to_string());
-        let password = variable("password")
-            .map(|password| format!(":{password}"))
-            .unwrap_or_default();
+        let given = self.credentials.clone();
+        let variable = |purpose| self.variable(system, purpose);
+
+        let token_file =
+            variable("token-file").or(variable("home").map(|home| home + "/.vault-token"));
+        let saved_token = || Some(fs_err::read_to_string(token_file?).ok()?.trim().to_string());
+
+        // The password is either part of the user, or in a variable of its own.
+        let mut user = given.user.or(variable("user"));
+        if let Some(user) = &mut user
+            && !user.contains(':')
+            && let Some(password) = variable("password")
+        {
+            user.extend([":", &password]);
+        }
+
         Credentials {
             cacert: given.cacert.or(variable("cacert").map(PathBuf::from)),
             cert: given.cert.or(variable("cert").map(PathBuf::from)),
             key: given.key.or(variable("key").map(PathBuf::from)),
             server_name: given.server_name.or(variable("server-name")),
-            token: given.token.or(variable("token")).or_else(saved),
-            user: given.user.or(variable("user")).map(|user| {
-                if user.contains(':') {
-                    user
-                } else {
-                    user + &password
-                }
-            }),
+            token: given.token.or(variable("token")).or_else(saved_token),
+            user,
         }
     }
 
@@ -132,14 +134,15 @@ impl Options {
 
     /// Returns all tokens and passwords that a server could repeat in an answer or in its log.
     pub(crate) fn secrets(&self) -> Vec<String> {
-        let password = |user: Option<String>| Some(user?.split_once(':')?.1.to_string());
-        let all = System::ALL
-            .map(|system| self.credentials(system))
-            .map(|one| [one.token, password(one.user)]);
-        all.into_iter()
-            .flatten()
-            .flatten()
-            .filter(|word| word.len() >= SECRET_BYTES_MIN)
-            .collect()
+        let mut secrets = Vec::new();
+        for system in System::ALL {
+            let Credentials { token, user, .. } = self.credentials(system);
+            secrets.extend(token);
+            if let Some((_, password)) = user.unwrap_or_default().split_once(':') {
+                secrets.push(password.to_string());
+            }
+        }
+        secrets.retain(|secret| secret.len() >= SECRET_BYTES_MIN);
+        secrets
     }
 }

@@ -10,7 +10,7 @@ use raftlab_observe::metrics::Page;
 use raftlab_observe::{Sample, System};
 use raftlab_units::{Failure, micros};
 
-use super::api::{self, Member};
+use super::api::{self, ListedMember};
 use super::client::{Client, Problem, TIMEOUT};
 use super::credentials::{Credentials, Options};
 use crate::input::{Finding, gauges, unix_us};
@@ -47,11 +47,32 @@ pub struct Seen {
     pub fault: Option<&'static Check>,
 }
 
+/// The clock that all scrapes share. It is monotonic, but shows the time since 1970, as logs do.
+#[derive(Clone, Copy)]
+pub struct Clock {
+    start: Instant,
+    start_us: u64,
+}
+
+impl Clock {
+    pub fn start() -> Clock {
+        Clock {
+            start: Instant::now(),
+            start_us: unix_us(SystemTime::now()),
+        }
+    }
+
+    fn now_us(self) -> u64 {
+        self.start_us + micros(self.start.elapsed())
+    }
+}
+
 impl Endpoint {
     /// Creates the endpoint at a URL, and finds out what answers there.
     pub fn new(url: &str, tls: Credentials, is_named: bool) -> Result<Endpoint, Failure> {
-        let (client, mut seen) = (Client::new(url, &tls, TIMEOUT)?, Seen::default());
+        let client = Client::new(url, &tls, TIMEOUT)?;
         let system = api::recognize(&client);
+        let mut seen = Seen::default();
         seen.note(system.clone());
         // Most of those requests were meant for other systems.
         client.server_errors().clear();
@@ -75,6 +96,8 @@ impl Endpoint {
         } else {
             format!("https://{address}")
         };
+
+        // The system is not known yet, so try the certificates of each until some are accepted.
         let mut rejected = None;
         for tls in options.for_tls() {
             let found = Endpoint::new(&url, tls, true)?;
@@ -85,7 +108,12 @@ impl Endpoint {
                 _ => break,
             }
         }
-        rejected.map_or_else(|| Endpoint::new(address, Credentials::default(), true), Ok)
+
+        // Fall back on plain HTTP only if nothing there spoke TLS.
+        match rejected {
+            Some(endpoint) => Ok(endpoint),
+            None => Endpoint::new(address, Credentials::default(), true),
+        }
     }
 
     /// Logs in, if credentials may go to this server, and learns its ID.
@@ -107,80 +135,79 @@ impl Endpoint {
         }
     }
 
-    /// Scrapes the server until the time is over, and then runs its own checks. `clock` is the start, twice.
-    pub fn follow(&mut self, system: System, options: &Options, (start, start_us): (Instant, u64)) {
-        let profile = system.profile();
+    /// Scrapes the server until the time is over, and then runs its own checks.
+    pub fn follow(&mut self, system: System, options: &Options, clock: Clock) {
+        let interval = system.profile().scrape_interval;
         while self.is_open() {
-            let asked = start.elapsed();
-            let answer = self.scrape(system).map(|one| Sample {
-                at_us: start_us + micros(start.elapsed()),
-                ..one
-            });
-            let hangs = self
-                .seen
-                .silence
-                .as_ref()
-                .map(|problem| *problem == Problem::Hangs);
-            let silent = Sample {
-                hangs,
-                ..Sample::silent(start_us + micros(asked), String::new())
-            };
-            self.seen.samples.extend(answer.or(hangs.map(|_| silent)));
-            if start.elapsed() >= options.watch {
+            let next_scrape = Instant::now() + interval;
+            let asked_us = clock.now_us();
+            if let Some(mut sample) = self.scrape(system) {
+                sample.at_us = clock.now_us();
+                self.seen.samples.push(sample);
+            } else if let Some(problem) = &self.seen.silence {
+                let mut sample = Sample::silent(asked_us, String::new());
+                sample.hangs = Some(*problem == Problem::Hangs);
+                self.seen.samples.push(sample);
+            }
+
+            if clock.start.elapsed() >= options.watch {
                 break;
             }
-            thread::sleep((asked + profile.scrape_interval).saturating_sub(start.elapsed()));
+            thread::sleep(next_scrape.saturating_duration_since(Instant::now()));
         }
         if !self.answers() {
             return;
         }
-        let (client, seen) = (&self.client, &mut self.seen);
-        let fault = api(system).health.iter().find(|check| {
-            let answer = api::ask(client, &check.path)
-                .inspect_err(|problem| seen.refusals.push(problem.clone()));
-            answer.is_ok_and(|json| {
-                json.pointer(&check.at)
-                    .is_some_and(|it| it.to_string().contains(&check.fault))
-            })
-        });
-        seen.fault = fault;
-        if seen.has_only_json {
-            let metrics = client.json(
-                profile.metrics_path.trim_end_matches("?format=prometheus"),
-                None,
-            );
-            seen.gauges =
-                gauges::findings(&Page::of(&gauges::of_json(&metrics.unwrap_or_default())));
+
+        self.seen.fault = self.first_failed_check(system);
+        if self.seen.has_only_json {
+            let path = system
+                .profile()
+                .metrics_path
+                .trim_end_matches("?format=prometheus");
+            let metrics = self.client.json(path, None).unwrap_or_default();
+            self.seen.gauges = gauges::findings(&Page::of(&gauges::of_json(&metrics)));
         }
+    }
+
+    /// Runs the parts of the server's own health check until one fails. Notes the requests that it refuses.
+    fn first_failed_check(&mut self, system: System) -> Option<&'static Check> {
+        for check in &api(system).health {
+            match api::ask(&self.client, &check.path) {
+                Ok(answer) => {
+                    let value = answer.pointer(&check.at);
+                    if value.is_some_and(|value| value.to_string().contains(&check.fault)) {
+                        return Some(check);
+                    }
+                }
+                Err(problem) => self.seen.refusals.push(problem),
+            }
+        }
+        None
     }
 
     /// Asks for the status and the metrics. A server that refuses either has still answered.
     fn scrape(&mut self, system: System) -> Option<Sample> {
-        let (client, seen, profile) = (&self.client, &mut self.seen, system.profile());
-        // A sealed Vault has no status, and its health check says why. A standby refers to the leader for metrics.
-        let is_mute = |problem: &Problem| matches!(problem, Problem::Status(307 | 500 | 503, ..));
-        let status = api::status(client, system);
-        let status = seen.note(if status.as_ref().is_err_and(is_mute) {
-            Ok(Sample::default())
-        } else {
-            status
-        })?;
-        let page = match (!seen.has_only_json).then(|| client.text(profile.metrics_path)) {
-            // HashiCorp's servers have Prometheus' format only if it is turned on.
-            None | Some(Err(Problem::Status(400 | 415, ..))) => None,
-            Some(Err(problem)) if is_mute(&problem) => Some(String::new()),
-            Some(page) => Some(seen.note(page)?),
+        let status = match api::status(&self.client, system) {
+            Err(problem) if is_mute(&problem) => Ok(Sample::default()),
+            result => result,
         };
-        seen.has_only_json = page.is_none();
-        let (now_us, page) = (unix_us(SystemTime::now()), page.unwrap_or_default());
-        seen.gauges = gauges::findings(&Page::new(&page));
-        if profile.has_status {
-            let status = serde_json::from_value(seen.note(api::ask(client, "/status"))?).ok()?;
-            return Some(Sample::of(now_us, status, &page));
+        let status = self.seen.note(status)?;
+
+        let page = self.metrics_page(system)?;
+        let now_us = unix_us(SystemTime::now());
+        self.seen.gauges = gauges::findings(&Page::new(&page));
+
+        if system.profile().has_status {
+            let document = self.seen.note(api::ask(&self.client, "/status"))?;
+            let document = serde_json::from_value(document).ok()?;
+            return Some(Sample::of(now_us, document, &page));
         }
+
+        // Where both have a value, the one from the status counts.
         let metrics = Sample::of_page(now_us, "", Page::new(&page)).unwrap_or_default();
         Some(Sample {
-            server: client.address.clone(),
+            server: self.client.address.clone(),
             reachable: true,
             role: status.role.or(metrics.role),
             term: status.term.or(metrics.term),
@@ -188,6 +215,30 @@ impl Endpoint {
             member_id: status.member_id.or(metrics.member_id.clone()),
             ..metrics
         })
+    }
+
+    /// Asks for the metrics in Prometheus' format. The page is empty if the server refuses, and `None` without an answer.
+    fn metrics_page(&mut self, system: System) -> Option<String> {
+        if self.seen.has_only_json {
+            return Some(String::new());
+        }
+        match self.client.text(system.profile().metrics_path) {
+            // HashiCorp's servers have Prometheus' format only if it is turned on.
+            Err(Problem::Status(400 | 415, ..)) => {
+                self.seen.has_only_json = true;
+                Some(String::new())
+            }
+            Err(problem) if is_mute(&problem) => Some(String::new()),
+            result => self.seen.note(result),
+        }
+    }
+
+    /// Returns whether the server answers, has refused nothing, and has reported no failure of its own.
+    pub fn is_healthy(&self) -> bool {
+        self.answers()
+            && self.seen.refusals.is_empty()
+            && self.seen.fault.is_none()
+            && self.client.server_errors().is_empty()
     }
 
     /// Returns false once TLS has failed. Every further attempt would only add an error to the server's log.
@@ -210,8 +261,9 @@ impl Endpoint {
 
     /// Returns the name that the server gives itself, or else its address.
     pub fn name(&self) -> String {
-        let own = self.seen.samples.iter().find(|sample| sample.reachable);
-        own.map_or(&self.client.address, |sample| &sample.server)
+        let answer = self.seen.samples.iter().find(|sample| sample.reachable);
+        answer
+            .map_or(&self.client.address, |sample| &sample.server)
             .clone()
     }
 
@@ -219,7 +271,7 @@ impl Endpoint {
         format!("{}://{}", self.client.scheme, self.client.address)
     }
 
-    pub fn is(&self, member: &Member) -> bool {
+    pub fn is(&self, member: &ListedMember) -> bool {
         self.seen
             .id
             .as_ref()
@@ -230,17 +282,24 @@ impl Endpoint {
 impl Seen {
     /// Notes how a request went. Returns its value, an empty one if it was refused, and `None` without an answer.
     fn note<T: Default>(&mut self, result: Result<T, Problem>) -> Option<T> {
-        self.silence = result
-            .as_ref()
-            .err()
-            .filter(|problem| problem.is_silence())
-            .cloned();
-        let Err(problem) = result else {
-            return result.ok();
+        self.silence = None;
+        let problem = match result {
+            Ok(value) => return Some(value),
+            Err(problem) => problem,
         };
+
         let is_answer = matches!(problem, Problem::Status(..));
-        self.refusals
-            .extend(Some(problem).filter(|new| !new.is_silence() && !self.refusals.contains(new)));
+        if problem.is_silence() {
+            self.silence = Some(problem);
+        } else if !self.refusals.contains(&problem) {
+            self.refusals.push(problem);
+        }
         is_answer.then(T::default)
     }
+}
+
+/// Returns whether a server runs but has nothing to say. A sealed Vault has no status, and its health check says why. A
+/// standby refers to the leader for metrics.
+fn is_mute(problem: &Problem) -> bool {
+    matches!(problem, Problem::Status(307 | 500 | 503, ..))
 }

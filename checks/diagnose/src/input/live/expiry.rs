@@ -20,7 +20,7 @@ use crate::cluster::Member;
 use crate::input::Warning;
 use crate::setup::Supervisor;
 
-/// Time before its expiry from which on a certificate is reported.
+/// Time before its expiry within which a certificate is reported.
 const NOTICE: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 /// The field `validity` of a certificate in DER: two times, each with a year of two or four digits (RFC 5280, 4.1.2.5).
@@ -29,69 +29,76 @@ static VALIDITY: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&format!(r"(?-u)\x30[\x1e\x20\x22]{time}{time}")).expect("it is valid")
 });
 
-/// Returns a warning for each certificate that expires soon, and whether a certificate for peers could not be read.
-pub fn warnings(server: &Endpoint, member: Option<&Member>) -> (Vec<Warning>, bool) {
+/// The result of checking the certificates of one server.
+#[derive(Default)]
+pub struct Report {
+    /// A warning for each certificate that expires soon, the earliest first.
+    pub warnings: Vec<Warning>,
+    /// True if the certificate for peers could not be read.
+    pub lacks_peer_certificate: bool,
+}
+
+/// Finds the certificates that expire soon: those of a server, and those with which it is asked.
+pub fn check(server: &Endpoint, member: Option<&Member>) -> Report {
     if !server.answers() {
-        return Default::default();
+        return Report::default();
     }
 
     let expiry_at = |address: &str| expiries_of(&presented(address, &server.tls)?).min();
     let has_tls = server.client.scheme == "https";
-    let for_clients = has_tls.then(|| expiry_at(&server.client.address)).flatten();
+    let for_clients = if has_tls {
+        expiry_at(&server.client.address)
+    } else {
+        None
+    };
 
-    let peer_url = member.and_then(|member| {
-        member
-            .peer_urls
-            .iter()
-            .find(|url| url.starts_with("https://"))
-    });
+    let peer_url = member
+        .into_iter()
+        .flat_map(|member| &member.peer_urls)
+        .find(|url| url.starts_with("https://"));
     let may_ask = member.is_some_and(|member| accepts_as_peer(member, &server.tls));
-    let for_peers = peer_url
-        .filter(|_| may_ask)
-        .and_then(|url| expiry_at(authority(url)));
+    let for_peers = match peer_url {
+        Some(url) if may_ask => expiry_at(authority(url)),
+        _ => None,
+    };
     if !has_tls && for_peers.is_none() {
-        return (Vec::new(), peer_url.is_some());
-    }
-
-    let mut expiries = vec![(server.name(), "the certificate".to_string(), for_clients)];
-    if for_peers != for_clients {
-        expiries.push((
-            server.name(),
-            "the certificate for peers".to_string(),
-            for_peers,
-        ));
-    }
-    if let Some(path) = &server.tls.cacert {
-        // While an authority is replaced, the file has both the old and the new one.
-        let latest = expiries_of(&read(path)).max();
-        expiries.push((
-            String::new(),
-            format!("the authority in {}", path.display()),
-            latest,
-        ));
-    }
-    if let Some(path) = &server.tls.cert {
-        let earliest = expiries_of(&read(path)).min();
-        expiries.push((
-            String::new(),
-            format!("the client certificate {}", path.display()),
-            earliest,
-        ));
+        return Report {
+            warnings: Vec::new(),
+            lacks_peer_certificate: peer_url.is_some(),
+        };
     }
 
     let limit = Timestamp::now() + NOTICE;
-    let warn = |(server, what, expiry): (String, String, Option<Timestamp>)| {
-        let date = expiry.filter(|expiry| *expiry < limit)?.strftime("%F %R");
-        Some(Warning {
-            server,
-            text: format!("{what} expires on {date} UTC, so renew it"),
-        })
+    let mut expiring = Vec::new();
+    let mut consider = |server: String, what: &str, expiry: Option<Timestamp>| {
+        if let Some(expiry) = expiry
+            && expiry < limit
+        {
+            let date = expiry.strftime("%F %R");
+            let text = format!("{what} expires on {date} UTC, so renew it");
+            expiring.push((expiry, Warning { server, text }));
+        }
     };
-    expiries.sort_by_key(|(.., expiry)| *expiry);
-    (
-        expiries.into_iter().filter_map(warn).collect(),
-        for_peers.is_none(),
-    )
+
+    consider(server.name(), "the certificate", for_clients);
+    if for_peers != for_clients {
+        consider(server.name(), "the certificate for peers", for_peers);
+    }
+    if let Some(path) = &server.tls.cacert {
+        // While an authority is replaced, the file has both the old and the new one.
+        let what = format!("the authority in {}", path.display());
+        consider(String::new(), &what, expiries_of(&read(path)).max());
+    }
+    if let Some(path) = &server.tls.cert {
+        let what = format!("the client certificate {}", path.display());
+        consider(String::new(), &what, expiries_of(&read(path)).min());
+    }
+
+    expiring.sort_by_key(|(expiry, _)| *expiry);
+    Report {
+        warnings: expiring.into_iter().map(|(_, warning)| warning).collect(),
+        lacks_peer_certificate: for_peers.is_none(),
+    }
 }
 
 /// Returns whether the port for peers may accept our certificate. If not, an attempt would only add an error to its log.

@@ -21,6 +21,7 @@ use crate::cluster::{Cluster, Digest, Member};
 use crate::evidence::{DECISIVE, STRONG};
 use crate::facts::{grouped, listed};
 use crate::input::Input;
+use crate::names::CauseName;
 
 /// Time that a member may take to read its whole database.
 const HASH_TIMEOUT: Duration = Duration::from_secs(120);
@@ -91,8 +92,8 @@ impl Input {
         let missing = listed(
             self.cluster
                 .listed()
-                .filter(|it| it.digest.is_none())
-                .map(|it| &it.name),
+                .filter(|member| member.digest.is_none())
+                .map(|member| &member.name),
         );
         let why = problem.unwrap_or(NO_ANSWER.into());
         self.cluster.uncompared =
@@ -101,85 +102,66 @@ impl Input {
 
     /// Turns the digests and the alarm into evidence.
     fn add_comparison(&mut self) {
-        let cluster = &self.cluster;
-        let mut findings = Vec::new();
-        for (server, text) in differences(cluster) {
-            findings.push(("data-differs", DECISIVE + STRONG, server, text));
-        }
-        if cluster.has_corrupt_alarm {
-            let (cause, text) = if cluster.agrees() {
-                (
-                    "stale-alarm",
-                    "the alarm CORRUPT is raised, but all members have the same hash",
-                )
-            } else {
-                (
-                    "data-differs",
-                    "the alarm CORRUPT is raised. Every member shows it, whichever is damaged",
-                )
-            };
-            findings.push((cause, DECISIVE, String::new(), text.to_string()));
+        for Difference { blamed, text } in differences(&self.cluster) {
+            let server = blamed.unwrap_or_default();
+            self.add_finding(CauseName::DataDiffers, DECISIVE + STRONG, &server, &text);
         }
 
-        for (cause, weight, server, text) in findings {
-            self.add_finding(cause, weight, &server, &text);
+        if self.cluster.has_corrupt_alarm && self.cluster.agrees() {
+            let text = "the alarm CORRUPT is raised, but all members have the same hash";
+            self.add_finding(CauseName::StaleAlarm, DECISIVE, "", text);
+        } else if self.cluster.has_corrupt_alarm {
+            let text = "the alarm CORRUPT is raised. Every member shows it, whichever is damaged";
+            self.add_finding(CauseName::DataDiffers, DECISIVE, "", text);
         }
     }
 }
 
-/// Describes how the members' data differs. Each text comes after the member that it blames, or after an empty name.
-fn differences(cluster: &Cluster) -> Vec<(String, String)> {
+/// A way in which the members' data differs.
+struct Difference {
+    /// The member whose data is wrong, if that is known.
+    blamed: Option<String>,
+    text: String,
+}
+
+/// Describes how the members' data differs.
+fn differences(cluster: &Cluster) -> Vec<Difference> {
     if !cluster.differs() {
         return Vec::new();
     }
 
-    let revision = cluster.revision.unwrap_or_default();
     let Some(common) = cluster.majority_digest() else {
         let describe = |(digest, names): (Digest, Vec<&String>)| match digest.last_revision {
             Some(last) => format!("{} at revision {last}", listed(names)),
             None => listed(names),
         };
         let groups: Vec<String> = cluster.by_digest().into_iter().map(describe).collect();
-        return vec![(
-            String::new(),
-            format!("no majority has the same data: {}", groups.join(" | ")),
-        )];
+        let text = format!("no majority has the same data: {}", groups.join(" | "));
+        return vec![Difference { blamed: None, text }];
     };
 
-    let majority = listed(
-        cluster
-            .listed()
-            .filter(|it| it.digest == Some(common))
-            .map(|it| &it.name),
-    );
+    let revision = cluster.revision.unwrap_or_default();
+    let agreeing = cluster
+        .listed()
+        .filter(|member| member.digest == Some(common));
+    let majority = listed(agreeing.map(|member| &member.name));
+
     let mut differences = Vec::new();
     for member in cluster.listed() {
         let Some(digest) = member.digest.filter(|digest| *digest != common) else {
             continue;
         };
-        let text = match digest.last_revision.zip(common.last_revision) {
-            Some((last, others)) if last != others => {
-                format!(
-                    "{} is at revision {last}, and {majority} at {others}, after the same entries",
-                    member.name
-                )
-            }
+        let name = &member.name;
+        let text = match (digest.last_revision, common.last_revision) {
+            (Some(last), Some(others)) if last != others => format!(
+                "{name} is at revision {last}, and {majority} at {others}, after the same entries"
+            ),
             _ => {
-                format!(
-                    "the hash of {} at revision {revision} differs from that of {majority}",
-                    member.name
-                )
+                format!("the hash of {name} at revision {revision} differs from that of {majority}")
             }
         };
-        let is_blamed = member.has_good_data == Some(false);
-        differences.push((
-            if is_blamed {
-                member.alias.clone()
-            } else {
-                String::new()
-            },
-            text,
-        ));
+        let blamed = (member.has_good_data == Some(false)).then(|| member.alias.clone());
+        differences.push(Difference { blamed, text });
     }
     differences
 }
@@ -247,7 +229,7 @@ fn compare(cluster: &mut Cluster, sources: &mut [Source<'_>]) -> Option<String> 
         let hashes = answers
             .iter()
             .enumerate()
-            .filter_map(|(index, it)| Some((index, it.clone().ok()?)));
+            .filter_map(|(index, answer)| Some((index, answer.clone().ok()?)));
         let by_range = grouped(hashes.map(|(index, (range, hash))| (range, (index, hash))));
         let (range, hashes) = by_range
             .into_iter()
@@ -340,11 +322,8 @@ fn hash(source: &Source<'_>, revision: u64) -> Result<(Range, u64), Problem> {
     let answer = match client.json("/v3/maintenance/hashkv", Some(&request)) {
         Err(refusal @ Problem::Status(..)) if !refusal.to_string().contains("mvcc: ") => {
             // The server has failed, even if its port for peers gives the hash.
-            source
-                .server
-                .client
-                .server_errors()
-                .append(&mut client.server_errors());
+            let watched = &source.server.client;
+            watched.server_errors().append(&mut client.server_errors());
 
             let is_old = matches!(refusal, Problem::Status(404, ..));
             let refusal = if is_old {

@@ -13,7 +13,11 @@ use crate::cluster::{Cluster, Member, MemberState};
 use crate::setup::{Setup, Supervisor};
 
 /// Returns the listed members, and the other servers that the user named.
-pub fn cluster(servers: &[Endpoint], listed: &[api::Member], system: Option<System>) -> Cluster {
+pub fn cluster(
+    servers: &[Endpoint],
+    listed: &[api::ListedMember],
+    system: Option<System>,
+) -> Cluster {
     let mut members = Vec::new();
     for entry in listed {
         let server = servers.iter().find(|server| server.is(entry));
@@ -69,7 +73,7 @@ fn state(server: Option<&Endpoint>, is_reached: Option<bool>) -> MemberState {
     let Some(server) = server.filter(|server| server.answers()) else {
         // The cluster notices a death later than a scrape does.
         let has_answered =
-            server.is_some_and(|it| it.seen.samples.iter().any(|sample| sample.reachable));
+            server.is_some_and(|server| server.seen.samples.iter().any(|sample| sample.reachable));
         return if is_reached == Some(true) && !has_answered {
             MemberState::Vouched
         } else {

@@ -13,8 +13,9 @@ use raftlab_observe::metrics::count;
 use regex::{Regex, RegexSet};
 use serde_json::{Map, Value};
 
-use super::phrases::{PHRASES, Rule};
+use super::phrases::{Matcher, PHRASES};
 use super::wording;
+use crate::names::{LogEvent, Topic};
 use crate::secrets::is_secret_name;
 use crate::systems::{SYSTEMS, Writer, regex};
 
@@ -27,22 +28,30 @@ const FRAME: [&str; 4] = ["logger", "stacktrace", "ts", "time"];
 /// Colors, and the keys and values in etcd's requests: those of clients must not pass for messages, or be printed.
 static NOISE: LazyLock<Regex> =
     LazyLock::new(|| regex(r#"\x1b\[[0-9;]*[A-Za-z]|(?:key|range_end|value):\\*"[^"]*""#));
-/// The prefixes all at once, to find the one that matches; and one by one, to take it apart.
-static PREFIXES: LazyLock<(RegexSet, Vec<Regex>)> = LazyLock::new(|| {
-    let all: Vec<_> = SYSTEMS
+/// The prefixes of lines one by one, to take a prefix apart.
+static PREFIXES: LazyLock<Vec<Regex>> = LazyLock::new(|| {
+    SYSTEMS
         .prefixes
         .iter()
         .map(|prefix| regex(&format!("^(?:{})", prefix.regex)))
-        .collect();
-    (
-        RegexSet::new(all.iter().map(Regex::as_str)).expect("each is valid"),
-        all,
-    )
+        .collect()
 });
-static PEERS: LazyLock<[Vec<Regex>; 2]> = LazyLock::new(|| {
-    [&SYSTEMS.peer_ids, &SYSTEMS.peer_addresses]
-        .map(|list| list.iter().map(|text| regex(text)).collect())
+/// The same prefixes all at once, to find the one that matches.
+static PREFIX_SET: LazyLock<RegexSet> =
+    LazyLock::new(|| RegexSet::new(PREFIXES.iter().map(Regex::as_str)).expect("each is valid"));
+/// The ways in which a line gives the ID of a peer, and its address.
+static PEER_IDS: LazyLock<Vec<Regex>> =
+    LazyLock::new(|| SYSTEMS.peer_ids.iter().map(|text| regex(text)).collect());
+static PEER_ADDRESSES: LazyLock<Vec<Regex>> = LazyLock::new(|| {
+    SYSTEMS
+        .peer_addresses
+        .iter()
+        .map(|text| regex(text))
+        .collect()
 });
+
+/// Starts of the lines in which the runtime of Go, or a server that cannot start, ends without stating a level.
+const FATAL_STARTS: [&str; 4] = ["panic: ", "fatal error: ", "Error ", "CRITICAL: "];
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
@@ -82,34 +91,28 @@ pub struct Entry {
     pub is_known: bool,
     /// The systems that it mentions, and the messages of the table that it has.
     pub mentions: Vec<System>,
-    pub rules: Vec<&'static Rule>,
+    pub matchers: Vec<&'static Matcher>,
     /// The ID and the address of the other server that it speaks of.
-    pub peer: [Option<String>; 2],
+    pub peer_id: Option<String>,
+    pub peer_address: Option<String>,
 }
 
 impl Entry {
     pub fn parse(line: &[u8]) -> Entry {
-        // The first is much faster.
+        // `from_utf8` is much faster, and nearly all lines are valid.
         let line = str::from_utf8(line).map_or_else(|_| String::from_utf8_lossy(line), Into::into);
         let mut entry = Entry {
             text: NOISE.replace_all(&line, "").trim_end().to_string(),
             ..Entry::default()
         };
-        for _ in 0..DEPTH_MAX {
-            let is_unwrapped = entry
-                .unwrap_json()
-                .or_else(|| entry.unwrap_prefix())
-                .is_some();
-            entry.is_known |= is_unwrapped;
-            if !is_unwrapped || entry.writer.is_some() {
-                break;
-            }
-        }
-        let event = entry
-            .text
-            .contains("event={")
-            .then(|| Event::from_log_line(line.trim()))
-            .flatten();
+        entry.unwrap_all();
+
+        // raftlab's own servers log structured events.
+        let event = if entry.text.contains("event={") {
+            Event::from_log_line(line.trim())
+        } else {
+            None
+        };
         if entry.writer.is_none()
             && let Some(level) = wording::stated_level(&entry.text)
         {
@@ -118,37 +121,57 @@ impl Entry {
             entry.has_other_format = event.is_none() && !entry.text.contains("raftlab");
         }
         if let Some(event) = &event {
+            entry.text = event.to_string();
+            entry.module = "raftlab".into();
             entry.has_level = true;
-            (entry.text, entry.module, entry.is_known) =
-                (event.to_string(), "raftlab".into(), true);
+            entry.is_known = true;
         }
-        // The runtime of Go, and a server that cannot start, write no level.
-        let is_last = ["panic: ", "fatal error: ", "Error ", "CRITICAL: "]
-            .iter()
-            .any(|start| entry.text.starts_with(start));
-        let kind = event.map(|event| event.kind);
-        if is_last && entry.level == Level::Info || matches!(kind, Some(EventKind::Panicked { .. }))
-        {
-            (entry.level, entry.is_known) = (Level::Fatal, true);
+
+        let event_kind = event.map(|event| event.kind);
+        let is_crash = entry.level == Level::Info
+            && FATAL_STARTS
+                .iter()
+                .any(|start| entry.text.starts_with(start));
+        if is_crash || matches!(event_kind, Some(EventKind::Panicked { .. })) {
+            entry.level = Level::Fatal;
+            entry.is_known = true;
         }
         entry.read_wording();
+
         let program = entry.program.as_deref().unwrap_or_default();
-        (entry.mentions, entry.rules) = PHRASES.search([&entry.text, &entry.module, program]);
-        if let Some(EventKind::Stopping { .. }) = kind {
-            entry
-                .rules
-                .extend(PHRASES.rules.iter().find(|rule| rule.topic == "shutdown"));
+        (entry.mentions, entry.matchers) = PHRASES.search([&entry.text, &entry.module, program]);
+        if let Some(EventKind::Stopping { .. }) = event_kind {
+            entry.matchers.extend(PHRASES.first_of(LogEvent::Shutdown));
         }
-        if entry.rules.iter().any(|rule| rule.message.is_about_peer()) {
-            let find =
-                |regex: &Regex| Some(regex.captures(&entry.text)?[1].chars().take(100).collect());
-            entry.peer = PEERS.each_ref().map(|all| {
-                all.iter()
-                    .find(|it| it.is_match(&entry.text))
-                    .and_then(find)
-            });
+        if entry
+            .matchers
+            .iter()
+            .any(|matcher| matcher.message.is_about_peer())
+        {
+            entry.peer_id = first_capture(&PEER_IDS, &entry.text);
+            entry.peer_address = first_capture(&PEER_ADDRESSES, &entry.text);
         }
         entry
+    }
+
+    /// Returns whether the line has a message of this event.
+    pub fn has(&self, event: LogEvent) -> bool {
+        self.matchers
+            .iter()
+            .any(|matcher| matcher.topic == Topic::Event(event))
+    }
+
+    /// Takes off one wrapping after the other, until the text of the program that wrote the line is left.
+    fn unwrap_all(&mut self) {
+        for _ in 0..DEPTH_MAX {
+            if self.unwrap_json().is_none() && self.unwrap_prefix().is_none() {
+                return;
+            }
+            self.is_known = true;
+            if self.writer.is_some() {
+                return;
+            }
+        }
     }
 
     /// Returns whether the line is empty, or continues the line before.
@@ -173,58 +196,57 @@ impl Entry {
         }
     }
 
+    /// Takes off a prefix of the table, and notes what it says. `None` if the text has none.
     fn unwrap_prefix(&mut self) -> Option<()> {
         let text = self.text.trim_start_matches([' ', '\0']);
-        let at = PREFIXES.0.matches(text).iter().next()?;
-        let (parts, names) = (
-            PREFIXES.1[at].captures(text)?,
-            PREFIXES.1[at].capture_names(),
-        );
-        let mut end = parts.get_match().end();
-        for (name, part) in names
-            .zip(parts.iter())
-            .filter_map(|(name, part)| name.zip(part))
-        {
+        let index = PREFIX_SET.matches(text).iter().next()?;
+        let captures = PREFIXES[index].captures(text)?;
+
+        let mut prefix_end = captures.get_match().end();
+        for (name, part) in PREFIXES[index].capture_names().zip(captures.iter()) {
+            let (Some(name), Some(part)) = (name, part) else {
+                continue;
+            };
+            let value = part.as_str();
             match name {
-                "host" => self.host = Some(part.as_str().into()),
-                "program" => self.program = Some(part.as_str().into()),
+                "host" => self.host = Some(value.into()),
+                "program" => self.program = Some(value.into()),
                 "time" => {
-                    self.time_us = self.time_us.or_else(|| time_us(part.as_str()));
+                    self.time_us = self.time_us.or_else(|| time_us(value));
                     // Python and Java write milliseconds after a comma, and no supported system does.
-                    self.has_other_format |= part
-                        .as_str()
+                    self.has_other_format |= value
                         .rsplit_once(',')
-                        .is_some_and(|(_, rest)| rest.len() == 3);
+                        .is_some_and(|(_, fraction)| fraction.len() == 3);
                 }
-                "clock" => self.clock = Some(part.as_str().into()),
-                "tag" => self.tag = Some(part.as_str().into()),
+                "clock" => self.clock = Some(value.into()),
+                "tag" => self.tag = Some(value.into()),
                 "level" => {
-                    self.level = Level::of(Some(part.as_str()));
+                    self.level = Level::of(Some(value));
                     self.has_level = true;
                 }
-                _ => end = part.start(),
+                // Any other group is the start of the message.
+                _ => prefix_end = part.start(),
             }
         }
-        let start = self.text.len() - text[end..].trim_start_matches(' ').len();
-        self.text.drain(..start);
-        self.writer = SYSTEMS.prefixes[at].writer;
-        self.has_unique_format = SYSTEMS.prefixes[at].unique;
+
+        let message = text[prefix_end..].trim_start_matches(' ');
+        let prefix_len = self.text.len() - message.len();
+        self.text.drain(..prefix_len);
+        self.writer = SYSTEMS.prefixes[index].writer;
+        self.has_unique_format = SYSTEMS.prefixes[index].unique;
         Some(())
     }
 
+    /// Reads a line in JSON: either a wrapping of journald or Docker, or a server's own line. `None` if it is neither.
     fn unwrap_json(&mut self) -> Option<()> {
-        let text = Some(self.text.trim_start()).filter(|text| text.starts_with("{\""))?;
+        let text = self.text.trim_start();
+        if !text.starts_with("{\"") {
+            return None;
+        }
         let Ok(mut fields) = serde_json::from_str::<Map<String, Value>>(text) else {
-            // Terminals and pagers cut long lines off. What is left can still be searched.
-            self.level = Level::of(text.strip_prefix("{\"level\":\""));
-            self.has_level = text.starts_with("{\"level\":");
-            self.writer = text.starts_with("{\"level\":").then_some(Writer::Etcd);
-            self.text = text
-                .replace("\":", "=")
-                .replace(",\"", " ")
-                .replace(['"', '\\'], "");
-            return self.writer.map(drop);
+            return self.unwrap_cut_json();
         };
+
         self.writer = fields.contains_key("@message").then_some(Writer::Hashicorp);
         // logrus writes these fields. The supported systems use other libraries for JSON.
         self.has_other_format =
@@ -237,36 +259,67 @@ impl Entry {
         };
         let time = take(&["__REALTIME_TIMESTAMP", "ts", "@timestamp", "time"]);
         self.time_us = self.time_us.or_else(|| time_us(&time?));
-        // journalctl leaves out a long message, unless it has `--all`.
-        if let Some(line) = take(&["MESSAGE", "log"]).filter(|line| line != "null") {
-            (self.host, self.program) = (take(&["_HOSTNAME"]), take(&["SYSLOG_IDENTIFIER"]));
-            // It writes one with colors as a list of bytes.
-            let line = serde_json::from_str::<Vec<u8>>(&line)
-                .map_or(line, |it| String::from_utf8_lossy(&it).into());
+
+        // A wrapping has the inner line in one field. journalctl leaves out a long one, unless it has `--all`.
+        if let Some(mut line) = take(&["MESSAGE", "log"]).filter(|line| line != "null") {
+            self.host = take(&["_HOSTNAME"]);
+            self.program = take(&["SYSLOG_IDENTIFIER"]);
+            // journalctl writes a line with colors as a list of bytes.
+            if let Ok(bytes) = serde_json::from_str::<Vec<u8>>(&line) {
+                line = String::from_utf8_lossy(&bytes).into();
+            }
             self.text = NOISE.replace_all(line.trim_end(), "").into();
             return Some(());
         }
+
         self.text = take(&["msg", "@message", "message"])?;
         let level = take(&["level", "@level"]);
         self.level = Level::of(level.as_deref());
         self.has_level = level.is_some();
         self.module = take(&["caller", "@module"]).unwrap_or_default();
         self.writer.get_or_insert(Writer::Etcd);
+
         // The error comes first, because a long line is shortened.
-        self.text
-            .extend(take(&["error"]).map(|error| format!(" error={error}")));
-        for (name, value) in fields
-            .into_iter()
-            .filter(|(name, _)| !FRAME.contains(&name.as_str()))
-        {
+        if let Some(error) = take(&["error"]) {
+            self.text.extend([" error=", &error]);
+        }
+        self.append_fields(fields);
+        Some(())
+    }
+
+    /// Makes the rest of a line in JSON searchable after a terminal or a pager has cut it off. `None` unless it is etcd's.
+    fn unwrap_cut_json(&mut self) -> Option<()> {
+        let text = self.text.trim_start();
+        let is_etcd = text.starts_with("{\"level\":");
+        self.level = Level::of(text.strip_prefix("{\"level\":\""));
+        self.has_level = is_etcd;
+        self.writer = is_etcd.then_some(Writer::Etcd);
+        self.text = text
+            .replace("\":", "=")
+            .replace(",\"", " ")
+            .replace(['"', '\\'], "");
+        is_etcd.then_some(())
+    }
+
+    /// Appends the fields of a line in JSON to its message, as `key=value`.
+    fn append_fields(&mut self, fields: Map<String, Value>) {
+        for (name, value) in fields {
+            if FRAME.contains(&name.as_str()) {
+                continue;
+            }
             // Without its quotes, only the first word of a secret could be recognized later.
             let value = words(value);
             let is_secret = value.contains(' ') && is_secret_name(&name);
-            self.text
-                .extend([" ", &name, "=", if is_secret { "***" } else { &value }]);
+            let shown = if is_secret { "***" } else { &value };
+            self.text.extend([" ", &name, "=", shown]);
         }
-        Some(())
     }
+}
+
+/// Returns up to 100 characters of what the first matching expression captures.
+fn first_capture(regexes: &[Regex], text: &str) -> Option<String> {
+    let regex = regexes.iter().find(|regex| regex.is_match(text))?;
+    Some(regex.captures(text)?[1].chars().take(100).collect())
 }
 
 /// Returns a string without its quotes, and any other value as JSON.

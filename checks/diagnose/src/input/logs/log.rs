@@ -7,9 +7,10 @@ use std::fmt::{self, Display, Formatter};
 use raftlab_observe::Role;
 
 use super::formats::{Entry, Level, clock_us};
-use super::phrases::Rule;
+use super::phrases::Matcher;
 use super::wording::is_about_contact;
 use crate::input::RoleChange;
+use crate::names::{CauseName, LogEvent, Topic};
 use crate::secrets::{hide, shorten};
 use crate::setup::Setup;
 
@@ -28,16 +29,16 @@ const MOMENTS_MAX: usize = 200;
 const TRANSITIONS_MAX: usize = 2000;
 
 /// The events by which a server shows that it has found the others, or that its leader or its peers have changed.
-const CONTACT_EVENTS: [&str; 9] = [
-    "has-leader",
-    "ready",
-    "unsealed",
-    "peer-back",
-    "peer-seen",
-    "peer-restarted",
-    "replicating",
-    "transfer",
-    "member-left",
+const CONTACT_EVENTS: [LogEvent; 9] = [
+    LogEvent::HasLeader,
+    LogEvent::Ready,
+    LogEvent::Unsealed,
+    LogEvent::PeerBack,
+    LogEvent::PeerSeen,
+    LogEvent::PeerRestarted,
+    LogEvent::Replicating,
+    LogEvent::Transfer,
+    LogEvent::MemberLeft,
 ];
 
 /// A line of a log, and where it is.
@@ -61,7 +62,7 @@ pub struct Moment {
 pub struct LogLine {
     pub server: String,
     pub quote: Quote,
-    pub rule: &'static Rule,
+    pub matcher: &'static Matcher,
     /// The other server that the line speaks of, if the message has one.
     pub peer: Option<String>,
     /// Number of lines that this one stands for: itself, and those after it that were not kept.
@@ -79,7 +80,7 @@ pub struct Errors {
     pub moments: VecDeque<Moment>,
     pub level: Level,
     /// The cause whose message they have, if the table knows them.
-    pub cause: Option<&'static str>,
+    pub cause: Option<CauseName>,
     pub is_about_contact: bool,
     /// The longest duration in microseconds, if they report slow requests.
     pub slowest_us: Option<u64>,
@@ -134,41 +135,46 @@ impl Log {
 
     /// Adds the line with this number in a file. Of another program, only fatal errors count.
     pub(super) fn add(&mut self, entry: &Entry, file: &str, number: u64, is_foreign: bool) {
-        let (moment, text) = (self.advance(entry, number), &entry.text);
+        let moment = self.advance(entry, number);
         let quote = || Quote {
             place: format!("{file}:{number}"),
             moment,
-            text: shorten(text, KEPT_BYTES),
+            text: shorten(&entry.text, KEPT_BYTES),
         };
-        let is = |topic: &str| entry.rules.iter().any(|rule| rule.topic == topic);
+
         if entry.level == Level::Fatal {
             self.fatal = Some(quote());
-        }
-        if entry.level == Level::Fatal
-            || entry.level > Level::Info && !is_foreign && !is("harmless")
-        {
+            self.add_error(entry, moment, quote);
+        } else if entry.level > Level::Info && !is_foreign && !entry.has(LogEvent::Harmless) {
             self.add_error(entry, moment, quote);
         }
+
+        // Note what the line says about the server and its peers.
         self.add_transition(entry, moment);
-        self.setup.read_line(text, entry.program.as_deref());
-        if is("role") || is("has-leader") {
-            self.add_role(moment.at_us, text);
+        self.setup.read_line(&entry.text, entry.program.as_deref());
+        if entry.has(LogEvent::Role) || entry.has(LogEvent::HasLeader) {
+            self.add_role(moment.at_us, &entry.text);
         }
-        if let ([Some(id), Some(address)], true) = (&entry.peer, self.addresses.len() < KINDS_MAX) {
+        if let (Some(id), Some(address)) = (&entry.peer_id, &entry.peer_address)
+            && self.addresses.len() < KINDS_MAX
+        {
             self.addresses.insert(id.clone(), address.clone());
         }
-        for rule in entry.rules.iter().filter(|rule| rule.topic != "role") {
-            let peer = entry
-                .peer
-                .iter()
-                .flatten()
-                .next()
-                .filter(|_| rule.message.is_about_peer())
-                .cloned();
+
+        // Keep the line once for each of its messages. Changes of role are already stored.
+        for matcher in &entry.matchers {
+            if matcher.topic == Topic::Event(LogEvent::Role) {
+                continue;
+            }
+            let peer = if matcher.message.is_about_peer() {
+                entry.peer_id.clone().or_else(|| entry.peer_address.clone())
+            } else {
+                None
+            };
             self.keep(LogLine {
                 server: String::new(),
                 quote: quote(),
-                rule,
+                matcher,
                 peer,
                 count: 1,
                 is_over: false,
@@ -180,12 +186,15 @@ impl Log {
         // Slow requests, and lines of a higher level, must not hide among harmless lines with the same words.
         let is_slow = entry.slow_request_us.is_some();
         let cause = entry
-            .rules
+            .matchers
             .iter()
-            .find(|rule| rule.is_cause)
-            .map(|rule| rule.topic);
+            .find_map(|matcher| matcher.topic.cause());
+        let cause_name = cause.map(CauseName::as_str);
         let is_about_contact = entry.level < Level::Fatal && is_about_contact(&entry.text);
-        let class = format!("{:?},{is_slow},{cause:?},{is_about_contact}", entry.level);
+        let class = format!(
+            "{:?},{is_slow},{cause_name:?},{is_about_contact}",
+            entry.level
+        );
 
         // A warning counts only if it is repeated, so its names and values must not tell its lines apart.
         let key = if entry.level == Level::Warning && cause.is_none() {
@@ -228,21 +237,19 @@ impl Log {
     fn add_transition(&mut self, entry: &Entry, moment: Moment) {
         // HashiCorp's servers announce a start or a stop without a time. It is that of the next line.
         let has_time = entry.time_us.is_some() || entry.clock.is_some();
-        if let Some((last, _)) = self
-            .transitions
-            .back_mut()
-            .filter(|_| self.is_transition_undated && has_time)
+        if self.is_transition_undated
+            && has_time
+            && let Some((last, _)) = self.transitions.back_mut()
         {
             last.at_us = moment.at_us;
             self.is_transition_undated = false;
         }
 
-        let is = |topic: &str| entry.rules.iter().any(|rule| rule.topic == topic);
-        let kind = if is("started") {
+        let kind = if entry.has(LogEvent::Started) {
             Transition::Start
-        } else if is("shutdown") {
+        } else if entry.has(LogEvent::Shutdown) {
             Transition::Stop
-        } else if CONTACT_EVENTS.into_iter().any(is) {
+        } else if CONTACT_EVENTS.into_iter().any(|event| entry.has(event)) {
             Transition::Contact
         } else {
             return;
@@ -273,37 +280,41 @@ impl Log {
     /// Takes the lines with messages of the table, in the order of the file.
     pub fn take_lines(&mut self) -> Vec<LogLine> {
         let mut lines: Vec<LogLine> = self.kinds.drain().flat_map(|(_, lines)| lines).collect();
-        lines.sort_by_key(|line| (line.quote.moment.number, line.rule.topic));
+        lines.sort_by_key(|line| (line.quote.moment.number, line.matcher.topic.as_str()));
         lines
     }
 
     /// Returns the moment of a new line. One without a time, such as a panic, has that of the line before.
     fn advance(&mut self, entry: &Entry, number: u64) -> Moment {
-        if let Some(first_us) = entry.time_us.filter(|_| !self.is_dated) {
-            // The year of the lines before was a guess.
+        if !self.is_dated
+            && let Some(first_us) = entry.time_us
+        {
+            // The year of the lines before was a guess. None of them can be later than this one.
             let kept = self
                 .kinds
                 .values_mut()
                 .flatten()
-                .map(|line| &mut line.quote)
-                .chain(&mut self.fatal);
-            let moments = kept.map(|quote| &mut quote.moment);
-            moments.for_each(|moment| moment.at_us = moment.at_us.min(first_us));
+                .map(|line| &mut line.quote);
+            for quote in kept.chain(&mut self.fatal) {
+                quote.moment.at_us = quote.moment.at_us.min(first_us);
+            }
             self.is_dated = true;
         }
+
         let last_us = self.last.at_us;
-        let is_new = !self.is_dated && entry.clock.is_some() && entry.clock != self.clock;
-        let clock = is_new.then(|| self.clock.insert(entry.clock.clone().unwrap_or_default()));
-        let at_us = entry
-            .time_us
-            .or_else(|| clock_us(clock?))
-            .unwrap_or(last_us);
+        let mut at_us = entry.time_us.unwrap_or(last_us);
+        if !self.is_dated
+            && let Some(clock) = &entry.clock
+            && entry.clock != self.clock
+        {
+            at_us = clock_us(clock).unwrap_or(last_us);
+            self.clock = Some(clock.clone());
+        }
+
         // Some lines of etcd's plain format have only whole seconds. Within a second, keep the order of the lines.
-        let at_us = if at_us / 1_000_000 == last_us / 1_000_000 {
-            at_us.max(last_us)
-        } else {
-            at_us
-        };
+        if at_us / 1_000_000 == last_us / 1_000_000 {
+            at_us = at_us.max(last_us);
+        }
         self.last = Moment { at_us, number };
         self.last
     }
@@ -320,63 +331,59 @@ impl Log {
         }
     }
 
+    /// Keeps a line with the others of its message and peer. If they are too many, the second is counted with the first.
     fn keep(&mut self, line: LogLine) {
-        let mut kind = (std::ptr::from_ref(line.rule).addr(), line.peer.clone());
+        let matcher = std::ptr::from_ref(line.matcher).addr();
+        let mut kind = (matcher, line.peer.clone());
         if self.kinds.len() >= KINDS_MAX && !self.kinds.contains_key(&kind) {
-            kind.1 = None;
+            kind = (matcher, None);
         }
+
         let lines = self.kinds.entry(kind).or_default();
-        if lines.len() >= LINES_OF_A_KIND {
-            lines[0].count += lines.remove(1).map_or(0, |dropped| dropped.count);
+        if lines.len() >= LINES_OF_A_KIND
+            && let Some(dropped) = lines.remove(1)
+        {
+            lines[0].count += dropped.count;
         }
         lines.push_back(line);
     }
 
     /// Notes a change of the server's role, or the election of a leader that it has seen.
-    fn add_role(&mut self, at_us: u64, text: &str) -> Option<()> {
+    fn add_role(&mut self, at_us: u64, text: &str) {
         let words: Vec<&str> = text
             .split([' ', '=', '"'])
             .filter(|word| !word.is_empty())
             .collect();
-        let after = |word: &str| {
-            words
-                .windows(2)
-                .find(|pair| pair[0] == word)
-                .map(|pair| pair[1])
-        };
-        let term = after("term")
+        let after = |word: &str| Some(words.windows(2).find(|pair| pair[0] == word)?[1]);
+        let before = |word: &str| Some(words.windows(2).find(|pair| pair[1] == word)?[0]);
+
+        let stated_term = after("term")
             .and_then(|term| term.parse().ok())
             .filter(|term| *term < u64::MAX / 2);
         let last_term = self.role_changes.back().map_or(0, |last| last.term);
-        let (changes, server, role) = if let Some(role) = after("became").or(after("entering")) {
-            // etcd: `ID became leader at term 2`. hashicorp/raft: `entering leader state: Node at ADDRESS`.
-            let id = words
-                .windows(2)
-                .find(|pair| pair[1] == "became")
-                .map(|pair| pair[0])
-                .or(after("at"));
-            (
-                &mut self.role_changes,
-                id.unwrap_or(&self.server),
-                role.to_lowercase().parse().ok()?,
-            )
-        } else {
-            (
-                &mut self.leaders,
-                term.and(after("to").or(after("leader")))?,
-                Role::Leader,
-            )
+        let push = |changes: &mut VecDeque<RoleChange>, server: &str, role| {
+            changes.drain(..changes.len().saturating_sub(KINDS_MAX));
+            changes.push_back(RoleChange {
+                at_us,
+                server: shorten(server, PRINTED_BYTES),
+                role,
+                term: stated_term.unwrap_or(last_term),
+                is_transfer: false,
+            });
         };
-        let (server, term) = (shorten(server, PRINTED_BYTES), term.unwrap_or(last_term));
-        changes.drain(..changes.len().saturating_sub(KINDS_MAX));
-        changes.push_back(RoleChange {
-            at_us,
-            server,
-            role,
-            term,
-            is_transfer: false,
-        });
-        Some(())
+
+        if let Some(role) = after("became").or(after("entering")) {
+            // etcd: `ID became leader at term 2`. hashicorp/raft: `entering leader state: Node at ADDRESS`.
+            let server = before("became").or(after("at")).unwrap_or(&self.server);
+            if let Ok(role) = role.to_lowercase().parse() {
+                push(&mut self.role_changes, server, role);
+            }
+        } else if stated_term.is_some()
+            && let Some(leader) = after("to").or(after("leader"))
+        {
+            // etcd: `changed leader from ID to ID at term 2`, or `elected leader ID at term 2`.
+            push(&mut self.leaders, leader, Role::Leader);
+        }
     }
 }
 
@@ -411,8 +418,8 @@ fn is_similar(key: &str, other: &str) -> bool {
 
 impl LogLine {
     /// Returns whether the line has a message of this cause or event.
-    pub fn is(&self, topic: &str) -> bool {
-        self.rule.topic == topic
+    pub fn is(&self, topic: impl Into<Topic>) -> bool {
+        self.matcher.topic == topic.into()
     }
 
     pub fn at_us(&self) -> u64 {
@@ -421,10 +428,10 @@ impl LogLine {
 
     /// Returns the server at which the line locates its cause.
     pub fn at(&self) -> Option<&String> {
-        if self.rule.message.is_about_cluster() {
+        if self.matcher.message.is_about_cluster() {
             return None;
         }
-        if self.rule.message.is_about_peer() {
+        if self.matcher.message.is_about_peer() {
             self.peer.as_ref()
         } else {
             Some(&self.server)

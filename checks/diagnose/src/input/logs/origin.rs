@@ -68,11 +68,11 @@ impl Signs {
 
         let is_crash = entry.level == Level::Fatal && !entry.has_level;
         let is_shared = entry
-            .rules
+            .matchers
             .iter()
-            .any(|rule| rule.message.anywhere || !rule.message.is_generic());
+            .any(|matcher| matcher.message.anywhere || !matcher.message.is_generic());
         let fits_format = matches!(entry.writer, Some(Writer::Etcd | Writer::Hashicorp))
-            && !entry.rules.is_empty();
+            && !entry.matchers.is_empty();
         self.has_shared_message |= is_crash || is_shared || fits_format;
     }
 
@@ -93,7 +93,12 @@ impl Signs {
 
 /// Returns whether a line names a supported system, or has both the format and the words of one.
 fn is_supported(entry: &Entry) -> bool {
-    let has_message_of = |system: &str| entry.rules.iter().any(|rule| rule.message.is_from(system));
+    let has_message_of = |system: &str| {
+        entry
+            .matchers
+            .iter()
+            .any(|matcher| matcher.message.is_from(system))
+    };
     let mentions_etcd = entry.mentions.contains(&System::Etcd);
     let has_its_words = match entry.writer {
         // A frame of a stack trace has no level, and its format is that of any Go program.
@@ -103,17 +108,21 @@ fn is_supported(entry: &Entry) -> bool {
             let is_mentioned = entry.mentions.iter().any(|system| *system != System::Etcd);
             let is_own = ["Consul", "Nomad", "Vault"].into_iter().any(has_message_of)
                 && !entry
-                    .rules
+                    .matchers
                     .iter()
-                    .any(|rule| rule.message.is_from_library());
+                    .any(|matcher| matcher.message.is_from_library());
             is_mentioned || is_own || entry.text.starts_with("agent: ")
         }
         Some(Writer::Other) | None => false,
     };
 
     // Clients name the server, too. In their lines, that says nothing about the writer.
-    let is_client = |program: &String| !is_carrier(program) && entry.writer.is_none();
-    let text = Some(entry.text.as_str()).filter(|_| !entry.program.as_ref().is_some_and(is_client));
+    let is_client = entry.writer.is_none()
+        && entry
+            .program
+            .as_ref()
+            .is_some_and(|program| !is_carrier(program));
+    let text = (!is_client).then_some(entry.text.as_str());
 
     let programs = entry
         .program

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use aho_corasick::{AhoCorasick, AhoCorasickKind, Match};
+use aho_corasick::{AhoCorasick, AhoCorasickKind};
 use raftlab_observe::System;
 use regex::Regex;
 
+use crate::names::{LogEvent, Topic};
 use crate::systems::{SYSTEMS, regex};
 use crate::table::{Message, TABLE, fill_in};
 
@@ -15,8 +16,8 @@ pub static PHRASES: LazyLock<Phrases> = LazyLock::new(Phrases::new);
 /// All phrases of the table, each known by its number.
 pub struct Phrases {
     finder: AhoCorasick,
-    pub rules: Vec<Rule>,
-    /// For each phrase, the positions of the rules whose first part it can be.
+    matchers: Vec<Matcher>,
+    /// For each phrase, the positions of the matchers whose first part it can be.
     starts: Vec<Vec<usize>>,
     /// The phrases that mark each system.
     marks: Vec<(System, Vec<usize>)>,
@@ -24,126 +25,173 @@ pub struct Phrases {
 
 /// A message of the table, ready to be searched for.
 #[derive(Debug)]
-pub struct Rule {
-    /// Name of its cause or event.
-    pub topic: &'static str,
+pub struct Matcher {
+    pub topic: Topic,
     pub message: &'static Message,
-    /// True if its topic is a cause, and false if it is an event.
-    pub is_cause: bool,
     /// The events that end its cause.
-    pub over: &'static [String],
+    pub over: &'static [LogEvent],
+    /// The numbers of its phrases. A line must have one from each of these lists.
     has: Vec<Vec<usize>>,
+    /// The numbers of the phrases that a line must not have.
     not: Vec<usize>,
     regex: Option<Regex>,
 }
 
+/// Gives each distinct phrase a number, in the order in which the phrases first appear.
+#[derive(Default)]
+struct Numbering {
+    phrases: Vec<String>,
+    numbers: BTreeMap<String, usize>,
+}
+
+impl Numbering {
+    /// Returns the numbers of alternatives such as `a|b|{list}`.
+    fn number(&mut self, alternatives: &str) -> Vec<usize> {
+        let mut numbers = Vec::new();
+        for phrase in fill_in(alternatives, &TABLE.lists).split('|') {
+            let entry = self.numbers.entry(phrase.to_lowercase());
+            let number = entry.or_insert_with_key(|phrase| {
+                self.phrases.push(phrase.clone());
+                self.phrases.len() - 1
+            });
+            numbers.push(*number);
+        }
+        numbers
+    }
+}
+
+impl Matcher {
+    fn new(
+        topic: Topic,
+        message: &'static Message,
+        over: &'static [LogEvent],
+        numbering: &mut Numbering,
+    ) -> Matcher {
+        let has = message
+            .has
+            .iter()
+            .map(|part| numbering.number(part))
+            .collect();
+        let not = message.not.as_deref().map(|part| numbering.number(part));
+        Matcher {
+            topic,
+            message,
+            over,
+            has,
+            not: not.unwrap_or_default(),
+            regex: message.regex.as_deref().map(regex),
+        }
+    }
+}
+
 impl Phrases {
     fn new() -> Phrases {
-        let mut numbers = BTreeMap::new();
-        let mut number = |alternatives: &str| -> Vec<usize> {
-            let number = |phrase: &str| {
-                let next = numbers.len();
-                *numbers.entry(phrase.to_lowercase()).or_insert(next)
-            };
-            fill_in(alternatives, &TABLE.lists)
-                .split('|')
-                .map(number)
-                .collect()
-        };
-        let causes = TABLE
-            .causes
-            .iter()
-            .map(|cause| (&cause.name, &cause.messages, &cause.over[..]));
-        let mut rules = Vec::new();
-        for (topic, messages, over) in
-            causes.chain(TABLE.events.iter().map(|(name, all)| (name, all, &[][..])))
-        {
+        let mut numbering = Numbering::default();
+        let mut matchers = Vec::new();
+        for cause in &TABLE.causes {
+            let topic = Topic::Cause(cause.name);
+            for message in &cause.messages {
+                matchers.push(Matcher::new(topic, message, &cause.over, &mut numbering));
+            }
+        }
+        for (event, messages) in &TABLE.events {
+            let topic = Topic::Event(*event);
             for message in messages {
-                let has = message.has.iter().map(|part| number(part)).collect();
-                let not = message.not.as_deref().map(&mut number).unwrap_or_default();
-                rules.push(Rule {
-                    topic,
-                    is_cause: !TABLE.events.contains_key(topic),
-                    message,
-                    over,
-                    has,
-                    not,
-                    regex: message.regex.as_deref().map(regex),
-                });
+                matchers.push(Matcher::new(topic, message, &[], &mut numbering));
             }
         }
         let marks = SYSTEMS
             .apis
             .iter()
-            .map(|(system, api)| (*system, number(&api.marks)))
+            .map(|(system, api)| (*system, numbering.number(&api.marks)))
             .collect();
-        let phrases: BTreeMap<_, _> = numbers
-            .iter()
-            .map(|(phrase, number)| (number, phrase))
-            .collect();
-        let starts_with = |number| {
-            (0..rules.len())
-                .filter(|at| rules[*at].has[0].contains(number))
+
+        // With this index, a search tries only the matchers whose first part the line has.
+        let starting_with = |phrase: usize| {
+            (0..matchers.len())
+                .filter(|index| matchers[*index].has[0].contains(&phrase))
                 .collect()
         };
-        let starts = phrases.keys().copied().map(starts_with).collect();
-        let mut builder = AhoCorasick::builder();
-        let finder = builder
+        let starts = (0..numbering.phrases.len()).map(starting_with).collect();
+
+        let finder = AhoCorasick::builder()
             .ascii_case_insensitive(true)
             .kind(Some(AhoCorasickKind::DFA))
-            .build(phrases.values());
+            .build(&numbering.phrases)
+            .expect("few enough phrases");
         Phrases {
-            finder: finder.expect("few enough phrases"),
-            rules,
+            finder,
+            matchers,
             starts,
             marks,
         }
     }
 
-    /// Searches the parts of a line, of which the first is its text. Returns the systems that it mentions, and the rules
-    /// that it matches: of each cause or event, the first in the table.
-    pub fn search(&self, parts: [&str; 3]) -> (Vec<System>, Vec<&Rule>) {
-        let mut found = Vec::new();
-        for part in parts {
-            // A phrase does not start in the middle of a word: "renewal" has no "wal".
-            let is_letter =
-                |at: usize| part.as_bytes().get(at).is_some_and(u8::is_ascii_alphabetic);
-            let is_word =
-                |it: &Match| !is_letter(it.start()) || !is_letter(it.start().wrapping_sub(1));
-            found.extend(
-                self.finder
-                    .find_overlapping_iter(part)
-                    .filter(is_word)
-                    .map(|it| it.pattern().as_usize()),
-            );
-        }
-        found.sort_unstable();
-        found.dedup();
-        let has = |phrases: &Vec<usize>| {
+    /// Returns the matcher for the first message of an event.
+    pub fn first_of(&self, event: LogEvent) -> Option<&Matcher> {
+        self.matchers
+            .iter()
+            .find(|matcher| matcher.topic == Topic::Event(event))
+    }
+
+    /// Searches the parts of a line, of which the first is its text. Returns the systems that it mentions, and the messages
+    /// that it has: for each cause or event, the first in the table.
+    pub fn search(&self, parts: [&str; 3]) -> (Vec<System>, Vec<&Matcher>) {
+        let found = self.find_phrases(parts);
+        let has_any = |phrases: &Vec<usize>| {
             phrases
                 .iter()
                 .any(|phrase| found.binary_search(phrase).is_ok())
         };
+
         let mut candidates: Vec<_> = found
             .iter()
             .flat_map(|phrase| &self.starts[*phrase])
             .collect();
         candidates.sort_unstable();
-        let mut rules: Vec<_> = candidates.into_iter().map(|at| &self.rules[*at]).collect();
-        rules.retain(|rule| rule.has.iter().all(has) && !has(&rule.not));
-        rules.retain(|rule| {
-            rule.regex
+        let mut matchers: Vec<_> = candidates
+            .into_iter()
+            .map(|index| &self.matchers[*index])
+            .collect();
+        matchers.retain(|matcher| matcher.has.iter().all(has_any) && !has_any(&matcher.not));
+        matchers.retain(|matcher| {
+            matcher
+                .regex
                 .as_ref()
                 .is_none_or(|regex| regex.is_match(parts[0]))
         });
-        rules.dedup_by_key(|rule| rule.topic);
-        (
-            self.marks
-                .iter()
-                .filter(|(_, marks)| has(marks))
-                .map(|(system, _)| *system)
-                .collect(),
-            rules,
-        )
+        matchers.dedup_by_key(|matcher| matcher.topic);
+
+        let systems = self
+            .marks
+            .iter()
+            .filter(|(_, marks)| has_any(marks))
+            .map(|(system, _)| *system)
+            .collect();
+        (systems, matchers)
+    }
+
+    /// Returns the numbers of the phrases in the parts of a line, sorted and without repetitions.
+    fn find_phrases(&self, parts: [&str; 3]) -> Vec<usize> {
+        let mut found = Vec::new();
+        for part in parts {
+            let is_letter = |index: usize| {
+                part.as_bytes()
+                    .get(index)
+                    .is_some_and(u8::is_ascii_alphabetic)
+            };
+            for phrase in self.finder.find_overlapping_iter(part) {
+                // A phrase does not start in the middle of a word: "renewal" has no "wal".
+                let start = phrase.start();
+                let is_inside_word = start > 0 && is_letter(start - 1) && is_letter(start);
+                if !is_inside_word {
+                    found.push(phrase.pattern().as_usize());
+                }
+            }
+        }
+
+        found.sort_unstable();
+        found.dedup();
+        found
     }
 }

@@ -8,7 +8,7 @@ use regex::Regex;
 use super::formats::Level;
 use crate::systems::regex;
 
-/// Duration from which on a request is slow, in microseconds. A planned election delays requests by less.
+/// Shortest duration of a request that counts as slow, in microseconds. A planned election delays requests by less.
 const SLOW_REQUEST_US: u64 = 3_000_000;
 
 /// A level near the start of a line whose format is not known.

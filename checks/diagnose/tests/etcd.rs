@@ -18,6 +18,12 @@ fn captured(name: &str) -> PathBuf {
     fixture("etcd").join(name)
 }
 
+/// Saves a page of metrics under a name that states its server and its time.
+fn save_page(dir: &Path, server: &str, second: u32, page: impl AsRef<[u8]>) {
+    let name = format!("{server}-{}.prom", 1_700_000_000 + second);
+    fs::write(dir.join(name), page).unwrap();
+}
+
 /// Returns the names of the causes with this confidence.
 fn with(diagnosis: &Diagnosis, confidence: Confidence) -> Vec<&'static str> {
     let causes = diagnosis
@@ -96,6 +102,7 @@ fn metrics_or_logs_alone() {
         "other-cluster",
         &["n3"],
     );
+
     // Logs without a problem do not prove that there is none.
     let log = fresh("quiet").join("n1.log");
     fs::write(
@@ -110,13 +117,14 @@ fn metrics_or_logs_alone() {
 fn missing_metrics_rule_nothing_out() {
     let logs = ["n1", "n2", "n3"].map(|server| captured(&format!("mismatch/{server}.json")));
     let diagnosis = diagnose(&logs.each_ref().map(PathBuf::as_path));
+
     // Only a cause that a log would state can be ruled out by logs.
     let mut ruled_out = diagnosis
         .causes
         .iter()
-        .filter(|one| one.confidence == Confidence::RuledOut);
+        .filter(|cause| cause.confidence == Confidence::RuledOut);
     assert!(
-        ruled_out.all(|one| one.evidence.contra[0].text == "no server states it"),
+        ruled_out.all(|cause| cause.evidence.contra[0].text == "no server states it"),
         "{diagnosis}"
     );
     for cause in [
@@ -137,18 +145,15 @@ fn missing_metrics_rule_nothing_out() {
 
 /// Writes ten pages of metrics of follower n1, one per second.
 fn follower(name: &str, has_leader: bool) -> PathBuf {
-    let (dir, has) = (fresh(name), u8::from(has_leader));
+    let dir = fresh(name);
+    let has = u8::from(has_leader);
     let page = format!(
         "etcd_network_active_peers{{Local=\"a1\",Remote=\"b2\"}} {has}\n\
          etcd_network_active_peers{{Local=\"a1\",Remote=\"c3\"}} {has}\n\
          etcd_server_has_leader {has}\netcd_server_id{{server_id=\"a1\"}} 1\netcd_server_is_leader 0\n"
     );
     for second in 0..10 {
-        fs::write(
-            dir.join(format!("n1-{}.prom", 1_700_000_000 + second)),
-            &page,
-        )
-        .unwrap();
+        save_page(&dir, "n1", second, &page);
     }
     dir
 }
@@ -160,11 +165,7 @@ fn a_majority_that_was_lost_before_the_first_scrape() {
     assert_first(&diagnosis, "majority-lost", &["b2", "c3"]);
     for second in 0..10 {
         for server in ["n2", "n3"] {
-            fs::write(
-                dir.join(format!("{server}-{}.prom", 1_700_000_000 + second)),
-                "up 0\n",
-            )
-            .unwrap();
+            save_page(&dir, server, second, "up 0\n");
         }
     }
     let diagnosis = diagnose(&[&dir]);
@@ -176,11 +177,7 @@ fn one_server_without_a_leader_is_no_majority() {
     let dir = fresh("no-majority");
     for second in 0..10 {
         let page = "etcd_server_has_leader 0\netcd_server_is_leader 0\n";
-        fs::write(
-            dir.join(format!("n1-{}.prom", 1_700_000_000 + second)),
-            page,
-        )
-        .unwrap();
+        save_page(&dir, "n1", second, page);
     }
 
     let diagnosis = diagnose(&[&dir]);
@@ -208,11 +205,7 @@ fn a_backlog_without_a_calm_period_may_be_overload_or_slow_links() {
              etcd_server_proposals_committed_total {}\n",
             second * 10
         );
-        fs::write(
-            dir.join(format!("n1-{}.prom", 1_700_000_000 + second)),
-            page,
-        )
-        .unwrap();
+        save_page(&dir, "n1", second, page);
     }
     let diagnosis = diagnose(&[&dir]);
     assert_eq!(diagnosis.health, Health::Undecided, "{diagnosis}");
@@ -226,12 +219,10 @@ fn a_backlog_without_a_calm_period_may_be_overload_or_slow_links() {
 /// Diagnoses twelve pages of each of three servers. `page` gets the number of the server, and the second.
 fn scraped(name: &str, page: impl Fn(u32, u32) -> String) -> Diagnosis {
     let dir = fresh(name);
-    for (server, second) in (1..=3).flat_map(|server| (0..12).map(move |second| (server, second))) {
-        fs::write(
-            dir.join(format!("n{server}-{}.prom", 1_700_000_000 + second)),
-            page(server, second),
-        )
-        .unwrap();
+    for server in 1..=3 {
+        for second in 0..12 {
+            save_page(&dir, &format!("n{server}"), second, page(server, second));
+        }
     }
     diagnose(&[&dir])
 }
@@ -247,10 +238,8 @@ fn etcd(server: u32) -> String {
 #[test]
 fn a_pause_during_an_fsync_is_not_a_slow_disk() {
     let diagnosis = scraped("paused-in-fsync", |server, second| {
-        let (name, sum) = (
-            "etcd_disk_wal_fsync_duration_seconds",
-            if server == 2 && second > 3 { 4 } else { 0 },
-        );
+        let name = "etcd_disk_wal_fsync_duration_seconds";
+        let sum = if server == 2 && second > 3 { 4 } else { 0 };
         let is_paused = server == 2 && (4..8).contains(&second);
         if is_paused {
             "up 0\n".into()
@@ -331,11 +320,7 @@ fn a_pause_between_two_scrapes_shows_in_late_heartbeats() {
             let late = if (server, second) == (1, 15) { late } else { 0 };
             let role = etcd(if (server == 1) == (second == 0) { 1 } else { 2 });
             let page = format!("{role}{disk}etcd_server_heartbeat_send_failures_total {late}\n");
-            fs::write(
-                dir.join(format!("n{server}-{}.prom", 1_700_000_000 + second)),
-                page,
-            )
-            .unwrap();
+            save_page(&dir, &format!("n{server}"), second, page);
         }
         let diagnosis = diagnose(&[&dir]);
         assert_at_n1(&diagnosis, expected);
@@ -356,7 +341,10 @@ fn one_page_does_not_show_health() {
 fn single_slow_fsyncs_among_many_are_not_a_slow_disk() {
     let diagnosis = scraped("outliers", |server, second| {
         let name = "etcd_disk_wal_fsync_duration_seconds";
-        let (fast, all, sum) = (second * 39, second * 40, f64::from(second) * 0.4);
+        // One in 40 fsyncs is slow.
+        let fast = second * 39;
+        let all = second * 40;
+        let sum = f64::from(second) * 0.4;
         format!(
             "{}{name}_bucket{{le=\"0.128\"}} {fast}\n{name}_count {all}\n{name}_sum {sum}\n",
             etcd(server)
@@ -368,7 +356,8 @@ fn single_slow_fsyncs_among_many_are_not_a_slow_disk() {
 #[test]
 fn the_evidence_against_a_slow_disk_admits_its_slow_fsyncs() {
     let diagnosis = scraped("admitted", |server, second| {
-        let (name, all) = ("etcd_disk_wal_fsync_duration_seconds", 900 + second);
+        let name = "etcd_disk_wal_fsync_duration_seconds";
+        let all = 900 + second;
         format!(
             "{}{name}_bucket{{le=\"0.256\"}} {all}\n{name}_count {all}\n{name}_sum 9\n",
             etcd(server)
@@ -391,7 +380,9 @@ fn the_evidence_against_a_slow_disk_admits_its_slow_fsyncs() {
 #[test]
 fn slow_requests_of_idle_servers_are_not_overload() {
     let diagnosis = scraped("idle-and-slow", |server, second| {
-        let (late, commit) = (second.saturating_sub(4), 50 * second.min(4) + second);
+        // After four seconds, the throughput collapses and writes pile up.
+        let late = second.saturating_sub(4);
+        let commit = 50 * second.min(4) + second;
         format!(
             "{}etcd_server_slow_apply_total {late}\netcd_server_proposals_pending {late}\n\
              etcd_server_proposals_committed_total {commit}\n",
@@ -439,8 +430,8 @@ fn consul_with_a_slow_disk() {
         let dir = fresh("consul");
         for second in 0..10 {
             for server in ["n1", "n2", "n3"] {
-                let path = dir.join(format!("{server}-{}.prom", 1_700_000_000 + second));
-                fs::write(path, consul(server == "n1", 100 + second * 3, ms)).unwrap();
+                let page = consul(server == "n1", 100 + second * 3, ms);
+                save_page(&dir, server, second, page);
             }
         }
         let diagnosis = diagnose(&[&dir]);
@@ -468,10 +459,12 @@ fn alerts_are_valid_and_fire_for_captured_incidents() {
             count >= 4 && (system == "etcd" || rules.contains(&format!("{system}_raft_"))),
             "{rules}"
         );
+
         let path = dir.join(format!("{system}.yml"));
         fs::write(&path, rules).unwrap();
         promtool(&["check", "rules"], &path);
     }
+
     for name in [
         "alerts-etcd-limits.test.yml",
         "alerts-vault-limits.test.yml",

@@ -27,6 +27,7 @@ fn damage(path: &Path) -> String {
 fn a_recording_must_be_complete() {
     let dir = fresh("recording");
     assert!(damage(&dir).contains("no files"));
+
     let recording = |samples: &str, events: &str| {
         format!("{{\"samples\":[{samples}],\n\"events\":[{events}],\"load\":[]}}")
     };
@@ -46,6 +47,7 @@ fn a_recording_must_be_complete() {
         fs::write(dir.join(MONITORING), text).unwrap();
         assert!(damage(&dir).contains(expected), "{}", damage(&dir));
     }
+
     fs::write(dir.join(MONITORING), recording(SAMPLE, "")).unwrap();
     assert!(gather(&[&dir]).is_ok(), "events and load may be empty");
 }

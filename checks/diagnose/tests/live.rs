@@ -30,20 +30,22 @@ const HANGS_UP: u16 = 0;
 const EXPIRING: &str = "expiring";
 
 /// A web server, and the heads of the requests that it got.
-pub struct Server {
+pub struct FakeServer {
     pub address: String,
     requests: Arc<Mutex<String>>,
 }
 
-impl Server {
+impl FakeServer {
     /// Starts a server on a free port. With a certificate, it speaks TLS and demands one of its clients.
-    pub fn start(certificate: Option<&str>, pages: Pages) -> Server {
+    pub fn start(certificate: Option<&str>, pages: Pages) -> FakeServer {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-        let server = Server {
+        let server = FakeServer {
             address: listener.local_addr().unwrap().to_string(),
             requests: Arc::default(),
         };
-        let (requests, tls) = (server.requests.clone(), certificate.map(tls));
+
+        let requests = server.requests.clone();
+        let tls = certificate.map(tls);
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let _ = match tls.clone().map(ServerConnection::new) {
@@ -66,10 +68,9 @@ impl Server {
 #[expect(deprecated, reason = "the same provider as the client's")]
 fn tls(certificate: &str) -> Arc<ServerConfig> {
     let read = |name: &str| CertificateDer::from_pem_file(fixture("tls").join(name)).unwrap();
-    let (provider, mut roots) = (
-        Arc::new(rustls::crypto::ring::default_provider()),
-        RootCertStore::empty(),
-    );
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+
+    let mut roots = RootCertStore::empty();
     roots.add(read("ca.pem")).unwrap();
     let clients = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone())
         .build()
@@ -77,6 +78,7 @@ fn tls(certificate: &str) -> Arc<ServerConfig> {
     let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap();
+
     let key = PrivateKeyDer::from_pem_file(fixture("tls/server.key")).unwrap();
     let chain = match certificate {
         EXPIRING => vec![read("server.pem"), expiring(&read("server.pem"))],
@@ -109,30 +111,36 @@ fn answer(
     pages: &Pages,
     requests: &Mutex<String>,
 ) -> std::io::Result<()> {
-    let (mut reader, mut head) = (BufReader::new(stream), String::new());
+    // The head of a request ends with an empty line.
+    let mut reader = BufReader::new(stream);
+    let mut head = String::new();
     while reader.read_line(&mut head)? > 2 {}
     requests.lock().unwrap().push_str(&head);
-    let page = pages.iter().find(|(path, ..)| {
-        head.split(' ')
-            .nth(1)
-            .is_some_and(|asked| asked == *path || path.ends_with('?') && asked.starts_with(path))
-    });
+
+    // A path that ends with `?` stands for any query.
+    let asked = head.split(' ').nth(1).unwrap_or_default();
+    let page = pages
+        .iter()
+        .find(|(path, ..)| asked == *path || path.ends_with('?') && asked.starts_with(path));
     let (status, body) = page.map_or((404, ""), |(_, status, body)| (*status, body));
     if status == HANGS_UP {
         return Ok(());
     }
-    let head = format!("HTTP/1.1 {status} X\r\nconnection: close\r\nlocation: {body:.40}\r\n");
-    let head = if status == 307 {
-        &head
+
+    // The body of a redirect is also its target.
+    let head = format!("HTTP/1.1 {status} X\r\nconnection: close\r\n");
+    let location = if status == 307 {
+        format!("location: {body:.40}\r\n")
     } else {
-        head.split("location").next().unwrap()
+        String::new()
     };
+    let length = body.len();
+    let stream = reader.get_mut();
     write!(
-        reader.get_mut(),
-        "{head}content-length: {}\r\n\r\n{body}",
-        body.len()
+        stream,
+        "{head}{location}content-length: {length}\r\n\r\n{body}"
     )?;
-    reader.get_mut().flush()
+    stream.flush()
 }
 
 fn run(
@@ -154,7 +162,7 @@ fn run(
     Input::gather(&sources, &options, |_| ()).map(Diagnosis::of)
 }
 
-fn diagnose(server: &Server) -> Diagnosis {
+fn diagnose(server: &FakeServer) -> Diagnosis {
     run(&[&server.address], Credentials::default(), &[]).unwrap()
 }
 
@@ -175,7 +183,8 @@ fn etcd(peer: Option<&str>, is_connected: bool, changes: Pages) -> Pages {
          etcd_network_active_peers{{Remote=\"b2\"}} {}\netcd_network_active_peers{{Remote=\"removed\"}} 0\n",
         u8::from(is_connected)
     );
-    let follower = is_connected.then(|| Server::start(None, etcd_member(0xb2, false, SAME_DATA)));
+    let follower =
+        is_connected.then(|| FakeServer::start(None, etcd_member(0xb2, false, SAME_DATA)));
     let urls = Vec::from_iter(follower.map(|server| format!("http://{}", server.address)));
     let members = json!({"members": [{"ID": "161", "name": "n1"}, {"ID": "178", "name": peer, "clientURLs": urls}]});
     let usual = [
@@ -222,11 +231,12 @@ fn vault(other: Option<&str>, is_sealed: bool) -> Pages {
 #[test]
 fn healthy_needs_the_health_check_the_alarms_and_every_member() {
     let with = |peer, is_connected, changes| {
-        diagnose(&Server::start(None, etcd(peer, is_connected, changes)))
+        diagnose(&FakeServer::start(None, etcd(peer, is_connected, changes)))
     };
     assert_eq!(with(Some("n2"), true, vec![]).health, Health::Healthy);
     assert_first(&with(Some("n2"), false, vec![]), "server-down", &["n2"]);
     assert_first(&with(None, false, vec![]), "stale-voters", &["b2"]);
+
     let alarm = (
         "/v3/maintenance/status",
         200,
@@ -239,11 +249,13 @@ fn healthy_needs_the_health_check_the_alarms_and_every_member() {
             .as_str(),
         "quota-exceeded"
     );
+
     let failing = ("/health", 503, json!({"health": "false"}).to_string());
     assert_eq!(
         with(Some("n2"), true, vec![failing]).health,
         Health::Undecided
     );
+
     let hidden = with(
         Some("n2"),
         true,
@@ -263,7 +275,7 @@ fn a_server_that_reports_its_own_failure_is_not_healthy() {
         "/v3/cluster/member/list",
     ] {
         for body in ["{}", "out of widgets"] {
-            let diagnosis = diagnose(&Server::start(
+            let diagnosis = diagnose(&FakeServer::start(
                 None,
                 etcd(Some("n2"), true, vec![(path, 500, body.into())]),
             ));
@@ -284,7 +296,7 @@ fn a_server_that_reports_its_own_failure_is_not_healthy() {
         "/v1/operator/autopilot/health",
     ] {
         let pages = [vec![(path, 500, "out of widgets".to_string())], consul(3)].concat();
-        let diagnosis = diagnose(&Server::start(None, pages));
+        let diagnosis = diagnose(&FakeServer::start(None, pages));
         assert!(
             diagnosis
                 .impact
@@ -304,7 +316,7 @@ fn a_quiet_log_does_not_hide_a_server_that_is_down_or_fails() {
         "2026-01-10 10:00:00.000000 I | mvcc: finished compaction\n",
     )
     .unwrap();
-    let failing = Server::start(None, vec![("/metrics", 500, "out of widgets".into())]);
+    let failing = FakeServer::start(None, vec![("/metrics", 500, "out of widgets".into())]);
 
     for address in ["127.0.0.1:1", &failing.address] {
         let diagnosis = run(
@@ -319,7 +331,7 @@ fn a_quiet_log_does_not_hide_a_server_that_is_down_or_fails() {
 
 #[test]
 fn passed_checks_excuse_only_old_errors() {
-    let server = Server::start(None, etcd(Some("n2"), true, vec![]));
+    let server = FakeServer::start(None, etcd(Some("n2"), true, vec![]));
     let log = super::fresh("passed-checks").join("n1.log");
 
     for (hours_ago, expected) in [(0, Health::Undecided), (2, Health::Healthy)] {
@@ -346,7 +358,7 @@ fn a_nearly_full_quota_is_a_warning() {
         pages[0].2 += "etcd_server_quota_backend_bytes 100\netcd_mvcc_db_total_size_in_bytes ";
         pages[0].2 += &(used.to_string() + "\n");
 
-        let diagnosis = diagnose(&Server::start(None, pages));
+        let diagnosis = diagnose(&FakeServer::start(None, pages));
         assert_eq!(
             (diagnosis.health, diagnosis.warnings.len()),
             (health, warnings),
@@ -363,7 +375,7 @@ fn a_nearly_full_quota_is_a_warning() {
 #[test]
 fn a_certificate_that_expires_soon_is_a_warning() {
     for (certificate, warnings) in [("server.pem", 0), (EXPIRING, 1)] {
-        let server = Server::start(Some(certificate), etcd(Some("n2"), true, vec![]));
+        let server = FakeServer::start(Some(certificate), etcd(Some("n2"), true, vec![]));
         let diagnosis = run(&[&server.address], certificates("ca.pem"), &[]).unwrap();
         assert_eq!(
             (diagnosis.health, diagnosis.warnings.len()),
@@ -406,7 +418,7 @@ fn without_the_list_of_members_a_cluster_is_not_healthy() {
             "permission denied".into(),
         ),
     );
-    let diagnosis = diagnose(&Server::start(None, pages));
+    let diagnosis = diagnose(&FakeServer::start(None, pages));
     assert_eq!(diagnosis.health, Health::NoFault, "{diagnosis}");
     assert!(
         diagnosis.unconfirmed[0].contains("VAULT_TOKEN"),
@@ -419,8 +431,8 @@ fn a_member_that_was_found_must_answer_its_health_check() {
     for (status, expected) in [(429, Health::Healthy), (HANGS_UP, Health::Undecided)] {
         let mut pages = vault(None, false);
         pages.insert(0, ("/v1/sys/health", status, "{}".into()));
-        let found = Server::start(None, pages);
-        let diagnosis = diagnose(&Server::start(
+        let found = FakeServer::start(None, pages);
+        let diagnosis = diagnose(&FakeServer::start(
             None,
             vault(Some(&format!("http://{}", found.address)), false),
         ));
@@ -430,13 +442,14 @@ fn a_member_that_was_found_must_answer_its_health_check() {
 
 #[test]
 fn tls_is_verified_and_says_what_is_missing() {
-    let server = Server::start(Some("server.pem"), etcd(Some("n2"), true, vec![]));
+    let server = FakeServer::start(Some("server.pem"), etcd(Some("n2"), true, vec![]));
     assert_eq!(
         run(&[&server.address], certificates("ca.pem"), &[])
             .unwrap()
             .health,
         Health::Healthy
     );
+
     let misnamed = Credentials {
         server_name: Some("other.invalid".into()),
         ..certificates("ca.pem")
@@ -460,14 +473,15 @@ fn tls_is_verified_and_says_what_is_missing() {
             "{failure}"
         );
     }
-    let expired = Server::start(Some("expired.pem"), Vec::new());
+
+    let expired = FakeServer::start(Some("expired.pem"), Vec::new());
     let diagnosis = run(&[&expired.address], certificates("ca.pem"), &[]).unwrap();
     assert_first(&diagnosis, "certificate-expired", &[&expired.address]);
 }
 
 #[test]
 fn the_variables_of_etcdctl_are_enough() {
-    let server = Server::start(Some("server.pem"), etcd(Some("n2"), true, vec![]));
+    let server = FakeServer::start(Some("server.pem"), etcd(Some("n2"), true, vec![]));
     let [ca, cert, key] = ["ca.pem", "server.pem", "server.key"]
         .map(|name| fixture("tls").join(name).display().to_string());
     let variables = [
@@ -489,8 +503,8 @@ fn a_member_that_was_found_gets_the_token_only_over_verified_tls() {
     for (certificate, scheme, gets_token) in
         [(None, "http", false), (Some("server.pem"), "https", true)]
     {
-        let found = Server::start(certificate, vault(None, true));
-        let named = Server::start(
+        let found = FakeServer::start(certificate, vault(None, true));
+        let named = FakeServer::start(
             Some("server.pem"),
             vault(Some(&format!("{scheme}://{}", found.address)), false),
         );
@@ -510,7 +524,7 @@ fn a_member_that_was_found_gets_the_token_only_over_verified_tls() {
 
 #[test]
 fn no_token_is_sent_in_the_clear_if_tls_was_expected() {
-    let server = Server::start(None, vault(Some("http://127.0.0.1:1"), false));
+    let server = FakeServer::start(None, vault(Some("http://127.0.0.1:1"), false));
     let variables = [("VAULT_TOKEN", "the-token")];
     run(&[&server.address], certificates("ca.pem"), &variables).unwrap();
     assert!(!server.has_seen("the-token"));
@@ -554,10 +568,10 @@ fn consul(write_ms: u32) -> Pages {
 #[test]
 fn metrics_in_json_are_the_fallback() {
     assert_eq!(
-        diagnose(&Server::start(None, consul(3))).health,
+        diagnose(&FakeServer::start(None, consul(3))).health,
         Health::Healthy
     );
-    let slow = Server::start(None, consul(400));
+    let slow = FakeServer::start(None, consul(400));
     assert_first(&diagnose(&slow), "slow-disk", &[&slow.address]);
 }
 
@@ -567,7 +581,7 @@ fn a_refusal_is_reported_with_its_setting_and_without_the_token() {
         "/v1/status/leader?" => (path, status, body),
         _ => (path, 403, "ACL not found: the-token".into()),
     };
-    let server = Server::start(None, consul(3).into_iter().map(denied).collect());
+    let server = FakeServer::start(None, consul(3).into_iter().map(denied).collect());
     let failure = run(
         &[&server.address],
         Credentials::default(),
@@ -585,11 +599,11 @@ fn a_refusal_is_reported_with_its_setting_and_without_the_token() {
 #[test]
 fn a_running_prometheus_server() {
     let range = include_str!("fixtures/etcd/slow-disk/metrics.json").to_string();
-    let one = json!({"status": "success"}).to_string();
-    let server = Server::start(
+    let success = json!({"status": "success"}).to_string();
+    let server = FakeServer::start(
         None,
         vec![
-            ("/api/v1/query?", 200, one),
+            ("/api/v1/query?", 200, success),
             ("/api/v1/query_range?", 200, range),
         ],
     );

@@ -63,19 +63,13 @@ pub fn of_log(name: &str, text: impl AsRef<[u8]>) -> Diagnosis {
 
 /// Returns a log in etcd's plain format, with one line in each second.
 pub fn etcd(lines: &[&str]) -> String {
-    lines
-        .iter()
-        .enumerate()
-        .fold(String::new(), |mut log, (second, line)| {
-            writeln!(
-                log,
-                "2026-01-10 10:{:02}:{:02}.000000 {line}",
-                second / 60,
-                second % 60
-            )
-            .unwrap();
-            log
-        })
+    let mut log = String::new();
+    for (index, line) in lines.iter().enumerate() {
+        let minute = index / 60;
+        let second = index % 60;
+        writeln!(log, "2026-01-10 10:{minute:02}:{second:02}.000000 {line}").unwrap();
+    }
+    log
 }
 
 #[test]
@@ -132,6 +126,7 @@ fn the_lines_of_other_programs_are_no_evidence() {
         diagnosis.read,
         ["file.log: 5 lines, 1 not understood, 3 of other programs"]
     );
+
     let killed = "Jan 10 10:00:01 n1 kernel: Out of memory: Killed process 7 (vault)\n";
     let diagnosis = of_log("foreign", killed);
     assert_first(&diagnosis, "out-of-memory", &["n1"]);
@@ -162,15 +157,14 @@ fn journald_with_colors_and_a_fatal_line_of_any_program() {
 
 #[test]
 fn a_file_that_cannot_be_read_does_not_spoil_the_others() {
-    let (dir, mut packed) = (
-        fresh("spoil"),
-        GzEncoder::new(Vec::new(), Compression::none()),
-    );
+    let dir = fresh("spoil");
+    let mut packed = GzEncoder::new(Vec::new(), Compression::none());
     packed
         .write_all(format!("{}\n", LINES[1]).repeat(200).as_bytes())
         .unwrap();
     fs::write(dir.join("n1.log.gz"), &packed.finish().unwrap()[..15_000]).unwrap();
     fs::write(dir.join("notes.txt"), "Buy milk.\n").unwrap();
+
     let diagnosis = diagnose(&[&dir]);
     assert_first(&diagnosis, "disk-full", &["n1"]);
     assert!(
@@ -228,6 +222,7 @@ fn a_cause_that_has_ended_is_not_named() {
         Health::NoFault,
         "the prober lags"
     );
+
     let long = [&[REFUSED; 100][..], &[back]].concat();
     let conclusion = "no fault at the end of this data. Earlier: server-down at 192.0.2.3:2380, last at 2026-01-10 10:01:39";
     assert_eq!(of_log("ended", etcd(&long)).conclusion, conclusion);
@@ -426,7 +421,7 @@ fn secrets_in_a_log_are_not_printed() {
 #[test]
 fn binary_and_hostile_files_are_errors() {
     let noise: Vec<u8> = (0..9000_u32)
-        .map(|at| at.wrapping_mul(2_654_435_761).to_be_bytes()[0])
+        .map(|index| index.wrapping_mul(2_654_435_761).to_be_bytes()[0])
         .collect();
     for (bytes, expected) in [
         (noise, "binary data"),

@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use raftlab_diagnose::{Diagnosis, Health, Input, MONITORING};
+use raftlab_diagnose::{Assessment, Diagnosis, Health, Input, MONITORING};
 use raftlab_node::event::EventKind;
 use raftlab_observe::{EventLine, Monitoring};
 
@@ -21,14 +21,13 @@ fn diagnosed(run: &str) -> Diagnosis {
 }
 
 /// Returns whether a cause is not named, and there is evidence against it.
-fn is_ruled_out(diagnosis: &Diagnosis, cause: &str) -> bool {
-    !diagnosis
-        .named()
-        .any(|item| item.cause.name.as_str() == cause)
-        && diagnosis
-            .causes
-            .iter()
-            .any(|item| item.cause.name.as_str() == cause && !item.evidence.contra.is_empty())
+fn is_ruled_out(diagnosis: &Diagnosis, name: &str) -> bool {
+    let has_name = |assessment: &Assessment| assessment.cause.name.as_str() == name;
+    let is_contradicted = diagnosis
+        .causes
+        .iter()
+        .any(|assessment| has_name(assessment) && !assessment.evidence.contra.is_empty());
+    is_contradicted && !diagnosis.named().any(has_name)
 }
 
 #[test]
@@ -110,7 +109,8 @@ fn monitoring(run: &str) -> Monitoring {
 
 #[test]
 fn a_diagnosis_does_not_use_the_injected_faults() {
-    let (dir, mut monitoring) = (fresh("faults"), monitoring("pause"));
+    let dir = fresh("faults");
+    let mut monitoring = monitoring("pause");
     let mut fault = monitoring.events[0].clone();
     fault.event.kind = EventKind::Fault {
         request: raftlab_node::chaos::ChaosRequest::Heal,
@@ -124,7 +124,9 @@ fn a_diagnosis_does_not_use_the_injected_faults() {
     for name in ["record.jsonl", "report.json", "index.html"] {
         fs::write(dir.join(name), "no JSON: {").unwrap();
     }
-    let (with, without) = (diagnose(&[&dir]), diagnosed("pause"));
+
+    let with = diagnose(&[&dir]);
+    let without = diagnosed("pause");
     assert_eq!(
         serde_json::to_value(with).unwrap(),
         serde_json::to_value(without).unwrap()
@@ -134,7 +136,8 @@ fn a_diagnosis_does_not_use_the_injected_faults() {
 #[test]
 fn a_panic_in_the_log_is_evidence_that_a_leader_died() {
     // The leader of this run does not answer again.
-    let (dir, mut monitoring) = (fresh("panic"), monitoring("isolate"));
+    let dir = fresh("panic");
+    let mut monitoring = monitoring("isolate");
     let successor = monitoring
         .samples
         .iter()
@@ -150,12 +153,14 @@ fn a_panic_in_the_log_is_evidence_that_a_leader_died() {
     {
         *sample = raftlab_observe::Sample::silent(sample.at_us, "n1".into());
     }
+
     let score = || {
         let diagnosis = Diagnosis::of(Input::recorded(monitoring.clone()).unwrap().with_logs(&dir));
         assert_eq!(first(&diagnosis).0, "leader-died", "{diagnosis}");
         diagnosis.causes[0].evidence.score()
     };
     let without = score();
+
     let EventLine { mut event, .. } = monitoring.events[0].clone();
     event.kind = EventKind::Panicked {
         message: "overflow".into(),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use raftlab_diagnose::{Diagnosis, Health, Input, Options, Page, Safety, Site, StepKind};
 use serde_json::json;
 
-use super::live::{Pages, Server};
+use super::live::{FakeServer, Pages};
 use super::{assert_first, diagnose, fixture, fresh};
 
 /// The state of a member's database.
@@ -53,23 +53,25 @@ pub fn etcd_member(id: u64, leads: bool, data: Data) -> Pages {
 }
 
 /// Starts the leader n1 with the ID 1, and followers n2 and so on. One without data is down. Returns the leader.
-fn cluster(leader: Data, followers: &[Option<Data>]) -> Server {
+fn cluster(leader: Data, followers: &[Option<Data>]) -> FakeServer {
     cluster_of(etcd_member(1, true, leader), followers, "/var/lib/my etcd")
 }
 
 /// Starts a cluster whose leader has these pages, and in which all that run have this data directory.
-fn cluster_of(mut pages: Pages, followers: &[Option<Data>], data_dir: &str) -> Server {
+fn cluster_of(mut pages: Pages, followers: &[Option<Data>], data_dir: &str) -> FakeServer {
     let command_line = (
         "/debug/vars",
         200,
         json!({"cmdline": ["etcd", "--data-dir", data_dir]}).to_string(),
     );
     let entry = |id: u64| json!({"ID": id.to_string(), "name": format!("n{id}"), "peerURLs": [format!("http://n{id}.invalid:2380")]});
+
+    // The leader lists every follower, and has a connection to those that run.
     let mut members = vec![entry(1)];
     for (id, data) in (2..).zip(followers) {
         let mut member = entry(id);
         if let Some(data) = data {
-            let server = Server::start(
+            let server = FakeServer::start(
                 None,
                 [etcd_member(id, false, *data), vec![command_line.clone()]].concat(),
             );
@@ -81,13 +83,14 @@ fn cluster_of(mut pages: Pages, followers: &[Option<Data>], data_dir: &str) -> S
             "etcd_network_active_peers{{Remote=\"{id}\"}} {is_active}\n"
         )]);
     }
+
     pages.push((
         "/v3/cluster/member/list",
         200,
         json!({"members": members}).to_string(),
     ));
     pages.push(command_line);
-    Server::start(None, pages)
+    FakeServer::start(None, pages)
 }
 
 fn options() -> Options {
@@ -118,24 +121,23 @@ fn log(dir: &str, name: &str, text: &str) -> String {
     path.display().to_string()
 }
 
-/// Returns the commands that change something, by their names and as they are printed.
-fn commands(diagnosis: &Diagnosis) -> (Vec<&str>, String) {
-    let steps = diagnosis.causes[0]
-        .plan
-        .next
-        .iter()
-        .filter(|step| step.kind != StepKind::Check);
-    let names = steps
-        .clone()
-        .filter_map(|step| step.command_name.as_deref())
-        .collect();
-    (
-        names,
-        steps
-            .filter_map(|step| step.command.clone())
-            .collect::<Vec<_>>()
-            .join("\n"),
-    )
+/// The commands of a plan that change something.
+struct Commands<'a> {
+    names: Vec<&'a str>,
+    /// The commands as they are printed, one in each line.
+    text: String,
+}
+
+fn commands(diagnosis: &Diagnosis) -> Commands<'_> {
+    let plan = &diagnosis.causes[0].plan;
+    let steps = || plan.next.iter().filter(|step| step.kind != StepKind::Check);
+    let lines: Vec<&str> = steps().filter_map(|step| step.command.as_deref()).collect();
+    Commands {
+        names: steps()
+            .filter_map(|step| step.command_name.as_deref())
+            .collect(),
+        text: lines.join("\n"),
+    }
 }
 
 #[track_caller]
@@ -149,7 +151,7 @@ fn assert_no_repair(diagnosis: &Diagnosis, reason: &str) {
         plan.next.iter().all(|step| step.kind != StepKind::Repair),
         "{diagnosis}"
     );
-    assert!(commands(diagnosis).0.is_empty(), "{diagnosis}");
+    assert!(commands(diagnosis).names.is_empty(), "{diagnosis}");
 }
 
 #[test]
@@ -162,7 +164,7 @@ fn a_damaged_leader_hands_over_before_it_is_replaced() {
     let diagnosis = run(&[&leader.address], &options());
     assert_first(&diagnosis, "data-differs", &[&leader.address]);
 
-    let (names, text) = commands(&diagnosis);
+    let Commands { names, text } = commands(&diagnosis);
     let expected = "etcd.backup etcd.transfer systemd.stop etcd.remove etcd.move-data etcd.add \
                     systemd.set-initial-cluster systemd.resume etcd.disarm";
     assert_eq!(names.join(" "), expected);
@@ -206,7 +208,7 @@ fn data_is_compared_without_an_alarm() {
             .collect();
         assert_eq!(good, [Some(true), Some(true), Some(false)], "{diagnosis}");
 
-        let (names, _) = commands(&diagnosis);
+        let Commands { names, .. } = commands(&diagnosis);
         assert!(names.contains(&"etcd.remove"), "{diagnosis}");
         assert!(
             !names.contains(&"etcd.transfer") && !names.contains(&"etcd.disarm"),
@@ -343,7 +345,7 @@ fn a_repair_goes_on_after_the_damaged_member_was_stopped() {
         "{diagnosis}"
     );
     assert!(
-        commands(&diagnosis).1.contains("member remove 3"),
+        commands(&diagnosis).text.contains("member remove 3"),
         "{diagnosis}"
     );
     assert!(
@@ -360,7 +362,7 @@ fn a_member_is_not_removed_unless_its_data_can_be_moved() {
         "relative",
     );
     let diagnosis = run(&[&leader.address], &options());
-    assert_eq!(commands(&diagnosis).0, ["etcd.backup"]);
+    assert_eq!(commands(&diagnosis).names, ["etcd.backup"]);
     assert!(
         diagnosis.causes[0].plan.hints[0].contains("--data-dir"),
         "{diagnosis}"
@@ -425,14 +427,14 @@ fn the_alarm_is_disarmed_only_if_all_members_agree() {
     };
     let stale = of_cluster(alarmed, &[Some(alarmed); 2]);
     assert_first(&stale, "stale-alarm", &[]);
-    assert_eq!(commands(&stale).0, ["etcd.backup", "etcd.disarm"]);
+    assert_eq!(commands(&stale).names, ["etcd.backup", "etcd.disarm"]);
 
     let two_down = of_cluster(alarmed, &[Some(alarmed), Some(alarmed), None, None]);
     assert_no_repair(&two_down, "not every member's data was compared");
 
     let damaged = Some(Data { hash: 2, ..alarmed });
     let two_odd = of_cluster(alarmed, &[damaged, damaged, Some(alarmed), Some(alarmed)]);
-    let (names, _) = commands(&two_odd);
+    let Commands { names, .. } = commands(&two_odd);
     assert!(
         names.contains(&"etcd.remove") && !names.contains(&"etcd.disarm"),
         "{two_odd}"
@@ -471,7 +473,7 @@ fn the_cost_of_the_hashes_is_announced_first_and_can_be_avoided() {
     let note = |text: &str| {
         warnings
             .borrow_mut()
-            .push((text.contains("whole database"), leader.has_seen("hashkv")))
+            .push((text.contains("whole database"), leader.has_seen("hashkv")));
     };
     Input::gather(std::slice::from_ref(&leader.address), &options(), note).unwrap();
     assert!(warnings.borrow().contains(&(true, false)) && leader.has_seen("hashkv"));
@@ -494,7 +496,11 @@ fn data_is_discarded_only_if_the_running_cluster_can_spare_it() {
         run(&[&cluster(SAME_DATA, followers).address, &path], &with_dir)
     };
     let up = Some(SAME_DATA);
-    assert!(commands(&with(&[up, None])).1.contains("member remove 3"));
+    assert!(
+        commands(&with(&[up, None]))
+            .text
+            .contains("member remove 3")
+    );
     assert_no_repair(&with(&[None, None]), "last copy");
     assert_no_repair(
         &with(&[up, None, up, None]),
@@ -506,7 +512,7 @@ fn data_is_discarded_only_if_the_running_cluster_can_spare_it() {
         matches!(log_alone.causes[0].plan.safety, Some(Safety::Unknown(_))),
         "{log_alone}"
     );
-    assert!(commands(&log_alone).0.is_empty(), "{log_alone}");
+    assert!(commands(&log_alone).names.is_empty(), "{log_alone}");
 }
 
 #[test]
@@ -544,7 +550,7 @@ fn the_supervisor_is_recognized_in_a_log() {
             "disk-full",
             "{diagnosis}"
         );
-        assert_eq!(commands(&diagnosis).1, expected, "{diagnosis}");
+        assert_eq!(commands(&diagnosis).text, expected, "{diagnosis}");
     }
 }
 

@@ -66,6 +66,12 @@ fn n2_leads(server: &str, term: u64, sample: &mut Value) {
     sample["term"] = json!(term);
 }
 
+/// Sets the counters of a disk that has done this many fsyncs of 0.4 ms, and has spent `slow_us` more on a slow one.
+fn set_fsyncs(sample: &mut Value, count: u64, slow_us: u64) {
+    sample["fsyncs"] = json!(count);
+    sample["fsync_sum_us"] = json!(count * 400 + slow_us);
+}
+
 fn each_peer(sample: &mut Value, change: impl Fn(&str, &mut Value)) {
     for peer in sample["peers"].as_array_mut().unwrap() {
         let name = peer["server"].as_str().unwrap().to_string();
@@ -96,7 +102,7 @@ fn lossy_links() {
     let diagnosis = cluster(|ms, server, sample| {
         if server == "n2" {
             each_peer(sample, |peer, link| {
-                link["missing"] = json!(if peer == "n1" { ms / 5 } else { 0 })
+                link["missing"] = json!(if peer == "n1" { ms / 5 } else { 0 });
             });
         }
         if ms >= 6000 {
@@ -111,7 +117,7 @@ fn lossy_links() {
 fn slow_links() {
     let diagnosis = cluster(|ms, server, sample| {
         each_peer(sample, |_, link| {
-            link["round_trip_us"] = json!(if ms > 3000 { 1_200_000 } else { 500 })
+            link["round_trip_us"] = json!(if ms > 3000 { 1_200_000 } else { 500 });
         });
         if ms >= 6000 {
             n2_leads(server, 2, sample);
@@ -137,12 +143,14 @@ fn overload() {
 #[test]
 fn a_short_election_timeout() {
     let diagnosis = cluster(|ms, server, sample| {
-        (sample["heartbeat_ms"], sample["election_ms"]) = (json!(200), json!(300));
+        sample["heartbeat_ms"] = json!(200);
+        sample["election_ms"] = json!(300);
         if ms >= 3000 {
             n2_leads(server, 2, sample);
         }
         if ms >= 6000 {
-            (sample["term"], sample["leader"]) = (json!(3), json!("n1"));
+            sample["term"] = json!(3);
+            sample["leader"] = json!("n1");
             sample["role"] = json!(if server == "n1" { "leader" } else { "follower" });
         }
     });
@@ -232,21 +240,21 @@ fn stuck_leaders(sync_ms: u64, follower_ms: u64) -> Diagnosis {
         if server == "n3" && follower_ms > 0 {
             let quick = if ms < 1800 { ms.min(400) } else { ms - 1300 } / 10;
             let slow_us = if ms < 1800 { 0 } else { follower_ms * 1000 };
-            (sample["fsyncs"], sample["fsync_sum_us"]) =
-                (json!(quick), json!(quick * 400 + slow_us));
+            set_fsyncs(sample, quick, slow_us);
         }
         if ms >= 3400 {
             n2_leads(server, 2, sample);
         }
         if ms >= 7400 {
-            (sample["term"], sample["leader"]) = (json!(3), json!("n3"));
+            sample["term"] = json!(3);
+            sample["leader"] = json!("n3");
             sample["role"] = json!(if server == "n3" { "leader" } else { "follower" });
         }
-        let Some((from, term)) = [("n1", 2000, 1), ("n2", 6000, 2)]
-            .into_iter()
-            .find_map(|(leader, from, term)| (leader == server).then_some((from, term)))
-        else {
-            return;
+
+        let (from, term) = match server {
+            "n1" => (2000, 1),
+            "n2" => (6000, 2),
+            _ => return,
         };
         let is_stuck = (from..from + 2600).contains(&ms);
         // 100 fsyncs of 0.4 ms per second, and none while the leader is stuck.
@@ -257,11 +265,13 @@ fn stuck_leaders(sync_ms: u64, follower_ms: u64) -> Diagnosis {
             ms.min(from) / 10
         };
         let slow_us = if has_continued { sync_ms * 1000 } else { 0 };
-        (sample["fsyncs"], sample["fsync_sum_us"]) = (json!(quick), json!(quick * 400 + slow_us));
+        set_fsyncs(sample, quick, slow_us);
         if is_stuck {
-            (sample["role"], sample["term"], sample["leader"]) =
-                (json!("leader"), json!(term), json!(server));
-            (sample["commit"], sample["last"]) = (json!(from / 10), json!(from / 10));
+            sample["role"] = json!("leader");
+            sample["term"] = json!(term);
+            sample["leader"] = json!(server);
+            sample["commit"] = json!(from / 10);
+            sample["last"] = json!(from / 10);
             sample["quorum_age_s"] = json!(0.001 * f64::from(u32::try_from(ms - from).unwrap()));
         }
     })
@@ -292,7 +302,8 @@ fn a_slow_disk_of_a_follower_rules_out_slow_disks_of_leaders_only() {
 /// number, as in recorded runs on etcd.
 fn uncounted_fsyncs(slow: &[&str]) -> Diagnosis {
     cluster(|ms, server, sample| {
-        (sample["fsyncs"], sample["fsync_sum_us"]) = (Value::Null, Value::Null);
+        sample["fsyncs"] = Value::Null;
+        sample["fsync_sum_us"] = Value::Null;
         if ms >= 3000 && slow.contains(&server) {
             sample["fsync_p99_us"] = json!(2_048_000);
         }
@@ -319,7 +330,7 @@ fn a_disk_that_slows_every_write_without_an_election() {
             sample["fsync_p50_us"] = json!(80_000);
         }
     };
-    let second = |at: u64| json!({"at_us": at * 1_000_000, "done": 9, "failed": 0, "unknown": 0, "p50_us": 200_000});
+    let second = |number: u64| json!({"at_us": number * 1_000_000, "done": 9, "failed": 0, "unknown": 0, "p50_us": 200_000});
     let diagnosis = with_load(&(1..=10).map(second).collect::<Vec<_>>(), slow);
     assert_eq!(named(&diagnosis), ["slow-disk"], "{diagnosis}");
 }
@@ -341,8 +352,7 @@ fn a_pause_during_an_fsync_is_not_a_slow_disk() {
         }
         if ms >= 6000 && server == "n1" {
             let quick = (ms - 2800) / 10;
-            (sample["fsyncs"], sample["fsync_sum_us"]) =
-                (json!(quick), json!(quick * 400 + 3_000_000));
+            set_fsyncs(sample, quick, 3_000_000);
         }
     });
     assert_eq!(named(&diagnosis), ["leader-paused"], "{diagnosis}");
@@ -351,7 +361,7 @@ fn a_pause_during_an_fsync_is_not_a_slow_disk() {
 /// Leader n1 is removed after 3 s, and n2 is elected 1.4 s later. Clients finish `done` operations in the fourth
 /// second.
 fn removed(done: u64) -> Diagnosis {
-    let second = |at: u64| json!({"at_us": at * 1_000_000, "done": if at == 4 { done } else { 100 }, "failed": 0, "unknown": 0});
+    let second = |number: u64| json!({"at_us": number * 1_000_000, "done": if number == 4 { done } else { 100 }, "failed": 0, "unknown": 0});
     with_load(
         &(1..=10).map(second).collect::<Vec<_>>(),
         |ms, server, sample| {
@@ -359,7 +369,8 @@ fn removed(done: u64) -> Diagnosis {
                 return;
             }
             sample["voters"] = json!(["n2", "n3"]);
-            (sample["config_index"], sample["role"]) = (json!(300), json!("follower"));
+            sample["config_index"] = json!(300);
+            sample["role"] = json!("follower");
             sample["quorum_age_s"] = Value::Null;
             if ms >= 4400 {
                 n2_leads(server, 2, sample);
@@ -427,7 +438,7 @@ fn a_clock_at_half_speed() {
 fn a_disk_that_is_still_stalled() {
     let diagnosis = cluster(|ms, server, sample| {
         if server == "n1" && ms >= 3000 {
-            (sample["fsyncs"], sample["fsync_sum_us"]) = (json!(300), json!(300 * 400));
+            set_fsyncs(sample, 300, 0);
         }
         if ms >= 5000 {
             n2_leads(server, 2, sample);
@@ -466,7 +477,8 @@ fn servers_that_start_as_followers_and_never_have_a_leader() {
         } else {
             "pre-candidate"
         });
-        (sample["leader"], sample["leader_changes"]) = (Value::Null, json!(0));
+        sample["leader"] = Value::Null;
+        sample["leader_changes"] = json!(0);
     });
     assert!(
         diagnosis

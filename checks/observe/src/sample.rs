@@ -195,7 +195,7 @@ impl Sample {
             return None;
         }
 
-        // Systems have different names for the same value, and a page has at most one of them.
+        // Systems have different names for the same value.
         let first_of = |names: &[&str]| names.iter().find_map(|name| page.value(name, &[]));
         let number = |name: &str| first_of(&[name]).map(count);
         let ms = |name: &str| first_of(&[name]).map(|seconds| count(seconds * 1e3));

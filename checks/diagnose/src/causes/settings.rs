@@ -107,7 +107,7 @@ fn signs_of_load(server: &ServerFacts, has_backlog: bool, evidence: &mut Evidenc
     let mut add = |weight, text: String| {
         evidence
             .at([server])
-            .pro(weight, format!("{server} {text}"))
+            .pro(weight, format!("{server} {text}"));
     };
 
     let rejected = server.growth(|sample| sample.rejected);

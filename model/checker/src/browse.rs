@@ -24,16 +24,18 @@ pub fn model(setup: Setup) -> RaftModel {
 ///
 /// Returns the number of steps before the first one that is not possible.
 pub fn path(model: &RaftModel, labels: impl Iterator<Item = String>) -> Result<String, usize> {
-    let (mut state, mut places) = (model.initial(), vec!["/0".to_string()]);
+    let mut state = model.initial();
+    let mut path = "/0".to_string();
     for (step, wanted) in labels.enumerate() {
-        let mut possible = model.next_steps(&state).into_iter().enumerate();
-        let (place, (_, next)) = possible
-            .find(|(_, (action, _))| label(action) == wanted)
+        let mut possible = model.next_steps(&state);
+        let position = possible
+            .iter()
+            .position(|(action, _)| label(action) == wanted)
             .ok_or(step)?;
-        places.push(place.to_string());
-        state = next;
+        path = format!("{path}/{position}");
+        (_, state) = possible.swap_remove(position);
     }
-    Ok(places.join("/"))
+    Ok(path)
 }
 
 /// Takes the steps of a path. Returns `None` if one is not possible.

@@ -47,6 +47,27 @@ impl Step {
             .filter(|reason| reason.is_decision)
             .map(|reason| reason.text.as_str())
     }
+
+    /// Returns whether a client or an operator causes the step.
+    fn is_request(&self) -> bool {
+        matches!(
+            self.at,
+            Some((
+                _,
+                Event::Tick(Tick::Propose | Tick::Resend(_) | Tick::Read(_) | Tick::Change(_))
+            ))
+        )
+    }
+
+    /// Describes the kind of the step. Deliveries of the same type of message are of one kind.
+    fn kind(&self) -> String {
+        match &self.at {
+            Some((_, Event::Deliver { message, .. })) => {
+                format!("the delivery of {}", message.body.name())
+            }
+            _ => format!("`{}`", self.label),
+        }
+    }
 }
 
 impl Execution {
@@ -74,33 +95,16 @@ impl Execution {
     /// Describes the kind of step that is taken most often, and the latest among equals. Requests do not count, because the
     /// bounds limit them. `None` if no kind is repeated.
     pub fn most_repeated(&self) -> Option<String> {
-        let kind = |step: &Step| match &step.at {
-            Some((_, Event::Deliver { message, .. })) => {
-                format!("the delivery of {}", message.body.name())
-            }
-            _ => format!("`{}`", step.label),
-        };
-        let is_request = |step: &Step| {
-            matches!(
-                step.at,
-                Some((
-                    _,
-                    Event::Tick(Tick::Propose | Tick::Resend(_) | Tick::Read(_) | Tick::Change(_))
-                ))
-            )
-        };
         let kinds: Vec<String> = self
             .steps
             .iter()
-            .filter(|step| !is_request(step))
-            .map(kind)
+            .filter(|step| !step.is_request())
+            .map(Step::kind)
             .collect();
         let count = |kind: &String| kinds.iter().filter(|other| *other == kind).count();
-        kinds
-            .iter()
-            .max_by_key(|kind| count(kind))
-            .filter(|kind| count(kind) > 1)
-            .cloned()
+
+        let most_frequent = kinds.iter().max_by_key(|kind| count(kind))?;
+        (count(most_frequent) > 1).then(|| most_frequent.clone())
     }
 
     /// Takes one more step. Returns `None` if it is not possible.
@@ -113,6 +117,7 @@ impl Execution {
             Some((id, event)) => explain(server(before, *id), event, server(&after, *id), &done),
             None => vec![Reason::plain("networks can lose messages")],
         };
+
         self.steps.push(Step {
             label: label(&action),
             action,
@@ -136,9 +141,10 @@ impl Execution {
 
     /// Returns the state before step `index`, counted from 0.
     pub fn before(&self, index: usize) -> &State {
-        index
-            .checked_sub(1)
-            .map_or(&self.initial, |previous| &self.steps[previous].after)
+        match index {
+            0 => &self.initial,
+            _ => &self.steps[index - 1].after,
+        }
     }
 
     /// Returns what happened in step `index`, counted from 0, as the indented lines of a trace.
@@ -147,16 +153,17 @@ impl Execution {
         let Some((id, event)) = &step.at else {
             return Vec::new();
         };
-        let (before, after) = (server(self.before(index), *id), server(&step.after, *id));
-        let done = &step.done;
-        let mut lines: Vec<String> = done
-            .written
-            .iter()
-            .map(|write| format!("{id} disk: {write}"))
-            .collect();
+        let before = server(self.before(index), *id);
+        let after = server(&step.after, *id);
+
+        // The server's disk and Raft state.
+        let mut lines = Vec::new();
+        for write in &step.done.written {
+            lines.push(format!("{id} disk: {write}"));
+        }
         if matches!(event, Event::Fault(fault) if fault.is_restart()) {
             lines.push(format!("{id} restarts with {after}"));
-            lines.extend(kept(after));
+            lines.extend(surviving_state_machine(after));
         } else {
             lines.extend(changes(before.raft(), after.raft()));
             lines.extend(contacts(before.raft(), after.raft()));
@@ -164,6 +171,8 @@ impl Execution {
         if self.changes_configuration {
             lines.push(configuration(after.raft()));
         }
+
+        // Its state machine.
         lines.extend(applications(before, after));
         if let (None, Some(through)) = (before.saving, after.saving) {
             lines.push(format!("{id} starts a snapshot up to index {through}"));
@@ -172,27 +181,30 @@ impl Execution {
         if after.ghosts.reads_answered > before.ghosts.reads_answered {
             lines.push(format!("{id} answers a read as of index {}", after.applied));
         }
-        lines.extend(done.sent.iter().map(|(to, message)| {
-            Sent {
+
+        for (to, message) in &step.done.sent {
+            let sent = Sent {
                 from: *id,
                 to: *to,
                 message,
-            }
-            .to_string()
-        }));
-        let broken = after.violation.as_ref();
-        lines.extend(
-            broken.map(|broken| format!("{id} violates `{}`: {}", broken.property, broken.why)),
-        );
-        lines.extend(
-            step.decisions()
-                .map(|decision| format!("because {decision}")),
-        );
+            };
+            lines.push(sent.to_string());
+        }
+
+        if let Some(broken) = &after.violation {
+            lines.push(format!(
+                "{id} violates `{}`: {}",
+                broken.property, broken.why
+            ));
+        }
+        for decision in step.decisions() {
+            lines.push(format!("because {decision}"));
+        }
         lines
     }
 }
 
-/// Returns a server of `world`.
+/// Returns the server called `id` in `state`.
 ///
 /// # Panics
 ///
@@ -208,56 +220,48 @@ pub fn server(state: &State, id: NodeId) -> &Server {
 /// Returns lines about the changes of the Raft state. Role and term share one line. votedFor has none here, because its
 /// changes appear among the disk writes.
 fn changes(before: &Raft, after: &Raft) -> Vec<String> {
+    let id = after.id();
     let mut lines = Vec::new();
+
     let standing =
         |raft: &Raft| format!("{}@{} {}", raft.id(), raft.term(), role(raft.role()).name());
     if standing(before) != standing(after) {
         lines.push(format!("{} ⇨ {}", standing(before), standing(after)));
     }
+
     if before.log() != after.log() {
-        lines.push(format!(
-            "{} log {} ⇨ {}",
-            after.id(),
-            before.log(),
-            after.log()
-        ));
+        lines.push(format!("{id} log {} ⇨ {}", before.log(), after.log()));
     }
-    if before.snapshot() != after.snapshot() {
-        lines.extend(
-            after
-                .snapshot()
-                .map(|snapshot| format!("{} snapshot {snapshot}", after.id())),
-        );
+    if before.snapshot() != after.snapshot()
+        && let Some(snapshot) = after.snapshot()
+    {
+        lines.push(format!("{id} snapshot {snapshot}"));
     }
-    if before.kept() != after.kept() {
-        lines.extend(
-            after
-                .kept()
-                .map(|kept| format!("{} keeps {kept} for its followers", after.id())),
-        );
+    if before.kept() != after.kept()
+        && let Some(kept) = after.kept()
+    {
+        lines.push(format!("{id} keeps {kept} for its followers"));
     }
     if after.is_removed() && !before.is_removed() {
-        lines.push(format!("{} knows that it is removed", after.id()));
+        lines.push(format!("{id} knows that it is removed"));
     }
-    if before.incoming() != after.incoming() {
-        lines.extend(
-            after
-                .incoming()
-                .map(|part| format!("{} holds {part}", after.id())),
-        );
+    if before.incoming() != after.incoming()
+        && let Some(part) = after.incoming()
+    {
+        lines.push(format!("{id} holds {part}"));
     }
+
     for peer in after.peers() {
         if let (Some(old), Some(new)) = (before.progress(peer), after.progress(peer))
             && (old.match_index, old.next_index, old.flow)
                 != (new.match_index, new.next_index, new.flow)
         {
-            lines.push(format!("{} match/next of {peer} {old} ⇨ {new}", after.id()));
+            lines.push(format!("{id} match/next of {peer} {old} ⇨ {new}"));
         }
     }
     if before.commit() != after.commit() {
         lines.push(format!(
-            "{} commit {} ⇨ {}",
-            after.id(),
+            "{id} commit {} ⇨ {}",
             before.commit(),
             after.commit()
         ));
@@ -269,6 +273,7 @@ fn changes(before: &Raft, after: &Raft) -> Vec<String> {
 fn contacts(before: &Raft, after: &Raft) -> Vec<String> {
     let id = after.id();
     let mut lines = Vec::new();
+
     let hears = |raft: &Raft| {
         matches!(
             raft.role(),
@@ -286,6 +291,7 @@ fn contacts(before: &Raft, after: &Raft) -> Vec<String> {
         }
         _ => {}
     }
+
     let transfers = |raft: &Raft| raft.runs(Timer::Transfer);
     match (transfers(before), transfers(after)) {
         (false, true) => lines.push(format!(
@@ -309,49 +315,54 @@ fn applications(before: &Server, after: &Server) -> Vec<String> {
         .iter()
         .skip(before.ghosts.applied.len());
     let (restored, applied): (Vec<_>, Vec<_>) = new.partition(|entry| entry.id.index <= base.index);
-    let restore =
-        (!restored.is_empty()).then(|| format!("{id} restores its state machine as of {base}"));
-    restore
-        .into_iter()
-        .chain(
-            applied
-                .into_iter()
-                .map(|entry| format!("{id} applies {entry}")),
-        )
-        .collect()
+
+    let mut lines = Vec::new();
+    if !restored.is_empty() {
+        lines.push(format!("{id} restores its state machine as of {base}"));
+    }
+    for entry in applied {
+        lines.push(format!("{id} applies {entry}"));
+    }
+    lines
 }
 
 /// Returns a line about a state machine that is not empty after a restart: it is durable by itself, or its host has a bug.
-fn kept(server: &Server) -> Option<String> {
+fn surviving_state_machine(server: &Server) -> Option<String> {
     let executed = &server.machine.as_ref()?.executed;
-    let has_any = !executed.is_empty() || server.applied > Index(0);
-    has_any.then(|| {
-        let commands: Vec<_> = executed
-            .iter()
-            .map(|(command, _)| command.to_string())
-            .collect();
-        let (id, applied) = (server.raft().id(), server.applied);
-        format!(
-            "{id} treats its log as applied up to {applied}, and has executed [{}]",
-            commands.join(" ")
-        )
-    })
+    let applied = server.applied;
+    if executed.is_empty() && applied == Index(0) {
+        return None;
+    }
+
+    let id = server.raft().id();
+    let commands: Vec<_> = executed
+        .iter()
+        .map(|(command, _)| command.to_string())
+        .collect();
+    Some(format!(
+        "{id} treats its log as applied up to {applied}, and has executed [{}]",
+        commands.join(" ")
+    ))
 }
 
 /// Describes the configuration that a server uses:
 /// `n1 is a voter in {n1 n2 n3 | n4}: 3 voters, quorum 2, tolerates 1 failed`.
 fn configuration(raft: &Raft) -> String {
-    let (id, members) = (raft.id(), raft.membership());
+    let id = raft.id();
+    let members = raft.membership();
     let voters = members.voters();
     if voters.is_empty() {
         return format!("{id} has no configuration");
     }
+
     let standing = match members.standing(id) {
         Standing::Voter => "is a voter",
         Standing::Learner => "is a learner",
         Standing::NonMember => "is not",
     };
-    let (count, quorum, tolerates) = (voters.len(), voters.majority(), members.tolerates());
+    let count = voters.len();
+    let quorum = voters.majority();
+    let tolerates = members.tolerates();
     format!(
         "{id} {standing} in {members}: {count} voters, quorum {quorum}, tolerates {tolerates} failed"
     )

@@ -4,7 +4,7 @@
 //! log has only a short reason for each change of its role, the `RoleReason` of `raftlab-node`.
 
 use raftlab_core::{
-    Answer, AppendResult, Body, Change, Chunk, Index, LogId, Message, NodeId, Raft, Role,
+    Answer, AppendResult, Body, Change, Chunk, Entry, Index, LogId, Message, NodeId, Raft, Role,
 };
 use raftlab_model::{Event, Fault, Server, StepOutput, Tick};
 use raftlab_viewer::stream::Kind;
@@ -38,17 +38,18 @@ macro_rules! against {
 ///
 /// If a rule is disabled, the reason names what the server ignored.
 pub fn explain(before: &Server, input: &Event, after: &Server, output: &StepOutput) -> Vec<Reason> {
-    let (was, is) = (before.raft(), after.raft());
+    let was = before.raft();
+    let is = after.raft();
     match input {
         Event::Deliver { from, message } => of_delivery(was, *from, message, after, output),
         Event::Tick(Tick::Quorum) => vec![of_quorum(was, is).decided()],
         Event::Tick(Tick::Sync) if is.commit() > was.commit() => vec![of_commit(after)],
         Event::Tick(tick) => vec![of_tick(was, *tick, output)],
-        Event::Fault(fault) => vec![Reason::plain(fault_words(was.id(), *fault).1)],
+        Event::Fault(fault) => vec![of_fault(*fault)],
     }
 }
 
-/// Returns kind and description of an event at server `id`.
+/// Returns the kind and the description of an event at server `id`.
 pub fn describe(id: NodeId, input: &Event) -> (Kind, String) {
     match input {
         Event::Deliver { from, message } => (
@@ -56,14 +57,14 @@ pub fn describe(id: NodeId, input: &Event) -> (Kind, String) {
             format!("{id} receives {} from {from}", message.body.name()),
         ),
         Event::Tick(tick) => describe_tick(id, *tick),
-        Event::Fault(fault) => (
-            if fault.is_restart() {
+        Event::Fault(fault) => {
+            let kind = if fault.is_restart() {
                 Kind::Crash
             } else {
                 Kind::Fault
-            },
-            fault_words(id, *fault).0,
-        ),
+            };
+            (kind, describe_fault(id, *fault))
+        }
     }
 }
 
@@ -137,6 +138,7 @@ impl Reason {
     }
 }
 
+/// Explains what a server does with a message. `was` is its state before the step.
 fn of_delivery(
     was: &Raft,
     from: NodeId,
@@ -144,7 +146,10 @@ fn of_delivery(
     after: &Server,
     output: &StepOutput,
 ) -> Vec<Reason> {
-    let (id, is, term) = (was.id(), after.raft(), after.raft().term());
+    let id = was.id();
+    let is = after.raft();
+    let term = is.term();
+    let is_append = matches!(message.body, Body::AppendEntries { .. });
     let newer_term = (term > was.term()).then(|| {
         cite!(
             "§5.1",
@@ -152,31 +157,30 @@ fn of_delivery(
             was.term()
         )
     });
-    let mut replies = output
+    let refusal = output
         .sent
         .iter()
         .filter(|(to, _)| *to == from)
-        .map(|(_, reply)| &reply.body);
-    let refusal = replies.find_map(|reply| of_refusal(was, from, message, is, reply));
+        .find_map(|(_, reply)| of_refusal(was, from, message, is, &reply.body));
+
+    // A server adopts a candidate's term even if it refuses the vote.
     let mut reasons = Vec::new();
     if refusal.is_some() && matches!(message.body, Body::RequestVote { .. }) {
         reasons.extend(newer_term.clone());
     }
+
     // Entries are explained by what happens to the log, even if they bring a newer term.
-    let is_append = matches!(message.body, Body::AppendEntries { .. });
     let decision = refusal
         .or_else(|| of_election(was, from, message, is))
         .or(newer_term.filter(|_| !is_append));
-    reasons.extend(
-        decision
-            .into_iter()
-            .chain(of_no_commit(was, message, is))
-            .map(Reason::decided),
-    );
+    reasons.extend(decision.map(Reason::decided));
+    reasons.extend(of_no_commit(was, message, is).map(Reason::decided));
     reasons.extend(of_vote(was, from, message, is));
     if reasons.is_empty() {
         reasons.push(of_message(was, from, message, after));
     }
+
+    // A candidate gives up when it hears from the winner of its term.
     let campaigned = matches!(
         was.role(),
         Role::Candidate { .. } | Role::PreCandidate { .. }
@@ -196,7 +200,10 @@ fn of_refusal(
     is: &Raft,
     reply: &Body,
 ) -> Option<Reason> {
-    let (id, term, end) = (was.id(), is.term(), was.log().last());
+    let id = was.id();
+    let term = is.term();
+    let end = was.log().last();
+
     Some(match (&request.body, reply) {
         (_, Body::NewerTerm) => {
             cite!(
@@ -255,7 +262,9 @@ fn of_refusal(
 
 /// Explains why a message makes a server start, win or ignore an election.
 fn of_election(was: &Raft, from: NodeId, message: &Message, is: &Raft) -> Option<Reason> {
-    let (id, term) = (was.id(), is.term());
+    let id = was.id();
+    let term = is.term();
+
     Some(match message.body {
         Body::RequestVote { .. } if message.term > was.term() && term == was.term() => {
             let whom = was
@@ -298,9 +307,12 @@ fn of_no_commit(was: &Raft, message: &Message, is: &Raft) -> Option<Reason> {
     else {
         return None;
     };
-    let (id, term, current) = (is.id(), is.log().term_at(matched)?, is.term());
-    let waits =
-        is.is_leader() && is.commit() < matched && was.commit() == is.commit() && term < current;
+    let id = is.id();
+    let term = is.log().term_at(matched)?;
+    let current = is.term();
+
+    let stays_uncommitted = is.commit() < matched && was.commit() == is.commit();
+    let waits = is.is_leader() && stays_uncommitted && term < current;
     waits.then(|| {
         cite!(
             "§5.4.2",
@@ -315,12 +327,16 @@ fn of_vote(was: &Raft, from: NodeId, message: &Message, is: &Raft) -> Option<Rea
     let Body::RequestVote { last, .. } = &message.body else {
         return None;
     };
-    let (id, term, end) = (was.id(), is.term(), was.log().last());
-    let earlier = was.voted_for().filter(|_| was.term() == term);
-    if is.voted_for() != Some(from) || earlier == Some(from) {
+    let id = was.id();
+    let term = is.term();
+    let end = was.log().last();
+
+    let earlier_vote = was.voted_for().filter(|_| was.term() == term);
+    if is.voted_for() != Some(from) || earlier_vote == Some(from) {
         return None;
     }
-    Some(match earlier {
+
+    Some(match earlier_vote {
         Some(vote) => against!(
             "§5.2",
             "{id} ignores that it has voted for {vote} in term {term}"
@@ -338,7 +354,9 @@ fn of_vote(was: &Raft, from: NodeId, message: &Message, is: &Raft) -> Option<Rea
 
 /// Explains a message about which the server has nothing to decide.
 fn of_message(was: &Raft, from: NodeId, message: &Message, after: &Server) -> Reason {
-    let (id, is, term) = (was.id(), after.raft(), was.term());
+    let id = was.id();
+    let term = was.term();
+    let is = after.raft();
     if message.term < term && was == is {
         return cite!(
             "§5.1",
@@ -346,59 +364,23 @@ fn of_message(was: &Raft, from: NodeId, message: &Message, after: &Server) -> Re
             message.term
         );
     }
+
     match &message.body {
         Body::AppendEntries { prev, entries, .. } => {
-            let conflicting = was
-                .log()
-                .entries()
-                .iter()
-                .find(|entry| is.log().get(entry.id.index) != Some(entry));
-            match conflicting {
-                Some(entry) if entry.id.index > is.log().base().index => {
-                    let LogId { index, term } = entry.id;
-                    cite!(
-                        "§5.3",
-                        "entry {index} of term {term} conflicts with the log of the leader {from}"
-                    )
-                }
-                _ if is.commit() > was.commit() && entries.is_empty() => {
-                    cite!(
-                        "§5.3",
-                        "the leader {from} has committed index {}",
-                        is.commit()
-                    )
-                }
-                _ if entries.is_empty() => cite!("§5.2", "{from} leads term {}", message.term),
-                _ if prev.index == Index(0) => cite!("§5.3", "{from} sends its log from the start"),
-                _ => cite!(
-                    "§5.3",
-                    "the logs of {from} and {id} match up to index {}",
-                    prev.index
-                ),
-            }
+            of_append(was, from, message, *prev, entries, is)
         }
-        Body::AppendReply {
-            answer: AppendResult::Accepted { .. },
-            ..
-        } if is.commit() > was.commit() => of_commit(after),
-        Body::AppendReply {
-            answer: AppendResult::Accepted { matched },
-            ..
-        } => {
-            cite!(
+        Body::AppendReply { answer, .. } => match answer {
+            AppendResult::Accepted { .. } if is.commit() > was.commit() => of_commit(after),
+            AppendResult::Accepted { matched } => cite!(
                 "§5.3",
                 "{from} has the log up to index {matched} on its disk"
-            )
-        }
-        Body::AppendReply {
-            answer: AppendResult::Rejected { .. },
-            ..
-        } => {
-            cite!(
+            ),
+            AppendResult::Rejected { .. } => cite!(
                 "§5.3",
                 "{from} lacks the entry before the new ones, and needs earlier ones"
-            )
-        }
+            ),
+        },
+
         Body::VoteReply { granted: true } | Body::PreVoteReply { granted: true, .. } => {
             cite!(
                 "§5.2",
@@ -415,6 +397,7 @@ fn of_message(was: &Raft, from: NodeId, message: &Message, after: &Server) -> Re
                 "{id} hears from no leader, and the log of {from} is not older"
             )
         }
+
         Body::InstallSnapshot(Chunk { last, .. })
             if was.log().contains(*last)
                 && was.log().last() > *last
@@ -436,6 +419,8 @@ fn of_message(was: &Raft, from: NodeId, message: &Message, after: &Server) -> Re
                 "{from} has missed a chunk, and needs the snapshot from byte {held} on"
             )
         }
+
+        Body::SnapshotReply { .. } => cite!("§7", "{from} waits for the rest of the snapshot"),
         Body::Removed { at } if is.is_removed() => {
             cite!(
                 "D 4.2.3",
@@ -448,37 +433,85 @@ fn of_message(was: &Raft, from: NodeId, message: &Message, after: &Server) -> Re
                 "{id} leads, or has a configuration from after entry {at}"
             )
         }
-        Body::SnapshotReply { .. } => cite!("§7", "{from} waits for the rest of the snapshot"),
         Body::RequestVote { .. } | Body::TimeoutNow | Body::NewerTerm => {
             cite!("§5.1", "{id} is in term {term}")
         }
     }
 }
 
+/// Explains an AppendEntries that the server does not refuse. `prev` and `entries` are those of `message`.
+fn of_append(
+    was: &Raft,
+    from: NodeId,
+    message: &Message,
+    prev: LogId,
+    entries: &[Entry],
+    is: &Raft,
+) -> Reason {
+    // An entry that has left the log was either truncated or compacted. Only a truncation means a conflict.
+    let first_gone = was
+        .log()
+        .entries()
+        .iter()
+        .find(|entry| is.log().get(entry.id.index) != Some(entry));
+    if let Some(entry) = first_gone
+        && entry.id.index > is.log().base().index
+    {
+        let LogId { index, term } = entry.id;
+        return cite!(
+            "§5.3",
+            "entry {index} of term {term} conflicts with the log of the leader {from}"
+        );
+    }
+
+    if entries.is_empty() && is.commit() > was.commit() {
+        cite!(
+            "§5.3",
+            "the leader {from} has committed index {}",
+            is.commit()
+        )
+    } else if entries.is_empty() {
+        cite!("§5.2", "{from} leads term {}", message.term)
+    } else if prev.index == Index(0) {
+        cite!("§5.3", "{from} sends its log from the start")
+    } else {
+        cite!(
+            "§5.3",
+            "the logs of {from} and {} match up to index {}",
+            was.id(),
+            prev.index
+        )
+    }
+}
+
 /// Explains why a leader advances commitIndex.
 fn of_commit(leader: &Server) -> Reason {
     let raft = leader.raft();
-    let (id, commit, voters) = (raft.id(), raft.commit(), raft.membership().voters());
-    let has = |voter: &NodeId| match raft.role() {
+    let id = raft.id();
+    let commit = raft.commit();
+    let voters = raft.membership().voters();
+
+    let is_counted = |voter: &NodeId| match raft.role() {
         Role::Leader { own_match, .. } if *voter == id => *own_match >= commit,
         _ => raft
             .progress(*voter)
             .is_some_and(|progress| progress.match_index >= commit),
     };
-    let counted = voters.iter().filter(|voter| has(voter)).count();
+    let counted = voters.iter().filter(is_counted).count();
     let disks = format!(
         "{id} counts {counted} of {} disks with index {commit}",
         voters.len()
     );
-    let entry = raft.log().get(commit);
-    match entry {
+
+    // The first three cases happen only if a rule is disabled.
+    match raft.log().get(commit) {
         Some(entry) if entry.id.term < raft.term() => against!(
             "§5.4.2",
             "{disks}, and ignores that the entry is from term {} and not from its own term {}",
             entry.id.term,
             raft.term()
         ),
-        Some(entry) if has(&id) && !leader.observed().has_durable(entry) => {
+        Some(entry) if is_counted(&id) && !leader.observed().has_durable(entry) => {
             against!(
                 "D 10.2.1",
                 "{disks}, and ignores that its own disk does not have it yet"
@@ -547,10 +580,12 @@ fn of_quorum(was: &Raft, is: &Raft) -> Reason {
     else {
         return Reason::plain("");
     };
-    let (id, voters) = (was.id(), was.membership().voters());
-    if let Some(awaited) = quorum
-        .awaited
-        .filter(|awaited| awaited > own_match && !is.is_leader())
+    let id = was.id();
+    let voters = was.membership().voters();
+
+    if let Some(awaited) = quorum.awaited
+        && awaited > *own_match
+        && !is.is_leader()
     {
         let reason = cite!(
             "D 6.2, 10.2.1",
@@ -561,14 +596,19 @@ fn of_quorum(was: &Raft, is: &Raft) -> Reason {
             ..reason
         };
     }
-    let heard = voters
+
+    let names: Vec<_> = voters
         .iter()
         .filter(|voter| quorum.heard.contains(voter))
-        .map(|voter| voter.to_string());
-    let heard = heard
-        .reduce(|all, voter| all + " and " + &voter)
-        .unwrap_or("no other server".to_string());
-    let (all, needs) = (voters.len(), voters.majority());
+        .map(|voter| voter.to_string())
+        .collect();
+    let heard = if names.is_empty() {
+        "no other server".to_string()
+    } else {
+        names.join(" and ")
+    };
+    let all = voters.len();
+    let needs = voters.majority();
     let stays = if is.is_leader() {
         "stays leader"
     } else {
@@ -636,38 +676,30 @@ fn describe_tick(id: NodeId, tick: Tick) -> (Kind, String) {
     }
 }
 
-/// Returns the description of a fault, and its reason.
-fn fault_words(id: NodeId, fault: Fault) -> (String, &'static str) {
-    const ANY_TIME: &str = "servers can crash at any time";
+fn describe_fault(id: NodeId, fault: Fault) -> String {
     match fault {
-        Fault::Crash { keep, of } if keep < of => (
-            format!(
-                "{id} crashes, loses {} of {of} unsynced writes, and restarts",
-                of - keep
-            ),
-            ANY_TIME,
+        Fault::Crash { keep, of } if keep < of => format!(
+            "{id} crashes, loses {} of {of} unsynced writes, and restarts",
+            of - keep
         ),
-        Fault::Crash { .. } => (format!("{id} crashes and restarts"), ANY_TIME),
-        Fault::Wipe => (
-            format!("{id} crashes and restarts with an empty disk"),
-            ANY_TIME,
-        ),
-        Fault::Tear => (
-            format!("{id} crashes in the middle of a disk operation, and restarts"),
-            "a crash can interrupt a disk operation",
-        ),
-        Fault::Corrupt => (
-            format!("{id} crashes, its last entry on disk is damaged, and it restarts"),
-            "disks can fail",
-        ),
-        Fault::FailWrite => (format!("a write of {id} fails"), "disks can fail"),
-        Fault::FailApply => (
-            format!("the state machine of {id} fails"),
-            "a state machine can fail",
-        ),
-        Fault::Pause => (
-            format!("{id} is paused, and its clock stops"),
-            "processes can be paused at any time",
-        ),
+        Fault::Crash { .. } => format!("{id} crashes and restarts"),
+        Fault::Wipe => format!("{id} crashes and restarts with an empty disk"),
+        Fault::Tear => format!("{id} crashes in the middle of a disk operation, and restarts"),
+        Fault::Corrupt => {
+            format!("{id} crashes, its last entry on disk is damaged, and it restarts")
+        }
+        Fault::FailWrite => format!("a write of {id} fails"),
+        Fault::FailApply => format!("the state machine of {id} fails"),
+        Fault::Pause => format!("{id} is paused, and its clock stops"),
     }
+}
+
+fn of_fault(fault: Fault) -> Reason {
+    Reason::plain(match fault {
+        Fault::Crash { .. } | Fault::Wipe => "servers can crash at any time",
+        Fault::Tear => "a crash can interrupt a disk operation",
+        Fault::Corrupt | Fault::FailWrite => "disks can fail",
+        Fault::FailApply => "a state machine can fail",
+        Fault::Pause => "processes can be paused at any time",
+    })
 }

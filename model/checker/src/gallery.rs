@@ -132,13 +132,19 @@ pub fn named(name: &str) -> Option<&'static Counterexample> {
 ///
 /// Fails with suggestions if there is none, or with the reason if the model cannot show this bug.
 pub fn find(name: &str) -> Result<&'static Counterexample, Failure> {
-    named(name).ok_or_else(|| {
-        let names: Vec<_> = all().flat_map(|entry| [entry.name, entry.bug]).collect();
-        Failure::usage(match UNREACHABLE.iter().find(|(bug, _)| *bug == name) {
-            Some((_, reason)) => format!("there is no counterexample for `{name}`. {reason}"),
-            None => unknown("rule", name, names),
-        })
-    })
+    if let Some(entry) = named(name) {
+        return Ok(entry);
+    }
+
+    let message = match UNREACHABLE.iter().find(|(bug, _)| *bug == name) {
+        Some((_, reason)) => format!("there is no counterexample for `{name}`. {reason}"),
+        None => unknown(
+            "rule",
+            name,
+            all().flat_map(|entry| [entry.name, entry.bug]),
+        ),
+    };
+    Err(Failure::usage(message))
 }
 
 impl Trace {
@@ -148,20 +154,18 @@ impl Trace {
             Some(entry) => entry.stream(execution),
             None => execution.stream(&self.title, self.property().ok()),
         };
-        (stream.title, stream.summary[0]) = (self.title.clone(), self.title.clone());
-        if let Some(Searched {
-            end: End::Exhausted,
-            states,
-            full_states,
-            ..
-        }) = Searched::parse(self, "rule on")
+        stream.title.clone_from(&self.title);
+        stream.summary[0].clone_from(&self.title);
+
+        // The header may also say what the search with the rule enabled has found.
+        if let Some(with_rule) = Searched::parse(self, "rule on")
+            && with_rule.end == End::Exhausted
             && let Some(last) = stream.summary.last_mut()
         {
-            *last = format!(
-                "{last} With it, it holds in all {}.",
-                counted(states, full_states)
-            );
+            let states = counted(with_rule.states, with_rule.full_states);
+            *last = format!("{last} With it, it holds in all {states}.");
         }
+
         let lines = self
             .facts
             .iter()
@@ -185,6 +189,7 @@ impl Counterexample {
             ..
         } = self;
         let mut stream = execution.stream(title, Some(self.violated));
+
         let mut result = format!("“{property}” still holds.");
         if let Some(badge) = &mut stream.verdict {
             badge.name = Verdict::ViolatedAsExpected;
@@ -193,17 +198,19 @@ impl Counterexample {
                 execution.steps.len()
             );
         }
-        let marked = stream
-            .events
-            .last_mut()
-            .and_then(|last| Some(&mut last.violation.as_mut()?.text));
-        for text in marked
-            .into_iter()
-            .chain(&mut stream.ending)
-            .filter(|_| !next.is_empty())
-        {
-            *text = format!("{text}. {next}");
+
+        // The consequence follows the violation wherever that is shown: at the last event, and at the end.
+        if !next.is_empty() {
+            if let Some(last) = stream.events.last_mut()
+                && let Some(violation) = &mut last.violation
+            {
+                violation.text = format!("{}. {next}", violation.text);
+            }
+            if let Some(ending) = &mut stream.ending {
+                *ending = format!("{ending}. {next}");
+            }
         }
+
         stream.summary = vec![
             title.to_string(),
             format!("Disabled rule ({section}): {statement}"),
@@ -224,16 +231,15 @@ impl Counterexample {
 
     /// Returns this entry's world with all rules enabled, and without the faults that only the bug needs.
     pub fn with_rule(&self) -> Setup {
-        let liveness = Some(self.property())
-            .filter(|property| property.is_liveness())
-            .into_iter()
-            .collect();
-        Setup {
-            liveness,
-            ..Setup::new(Bounds {
-                max_faults: 0,
-                ..self.bounds.clone()
-            })
-        }
+        let mut setup = Setup::new(Bounds {
+            max_faults: 0,
+            ..self.bounds.clone()
+        });
+        setup.liveness = if self.violated.is_liveness() {
+            vec![self.violated]
+        } else {
+            Vec::new()
+        };
+        setup
     }
 }

@@ -133,6 +133,8 @@ pub fn search(
 ) -> Result<SearchResult, Failure> {
     let _check =
         info_span!("check", name, bounds = %setup.bounds, without = ?setup.weakening).entered();
+
+    // Log each level once, even if several threads report it or a report skips it.
     let logged = AtomicU32::new(0);
     let watch = |progress: &Progress| {
         watch(progress);
@@ -142,10 +144,12 @@ pub fn search(
             frontier,
             ..
         } = progress;
-        for depth in logged.fetch_max(progress.depth, Ordering::Relaxed) + 1..=progress.depth {
+        let last_logged = logged.fetch_max(progress.depth, Ordering::Relaxed);
+        for depth in last_logged + 1..=progress.depth {
             info_span!("level", depth).in_scope(|| info!(states, generated, frontier, "entered"));
         }
     };
+
     match plan.engine {
         Engine::Explorer => explorer::search(setup, plan, &watch),
         _ => stateright::search(setup, plan, &watch),
@@ -168,10 +172,9 @@ impl Violation {
         actions: Vec<Action>,
         shortest: bool,
     ) -> Result<Violation, Failure> {
-        let confirmed = Execution::of(model, actions)
-            .and_then(|execution| Some((execution.violation(property)?, execution)));
-        let (why, execution) = confirmed
-            .ok_or_else(|| failed(format!("a replay does not violate `{}`", property.name)))?;
+        let unconfirmed = || failed(format!("a replay does not violate `{}`", property.name));
+        let execution = Execution::of(model, actions).ok_or_else(unconfirmed)?;
+        let why = execution.violation(property).ok_or_else(unconfirmed)?;
         Ok(Violation {
             property,
             execution,
@@ -184,21 +187,19 @@ impl Violation {
 impl SearchResult {
     /// Returns the verdict.
     pub fn verdict(&self) -> Verdict {
-        if let Some(violation) = &self.violation {
-            if violation.property.name == NO_GROWTH {
-                Verdict::Incomplete
-            } else {
-                Verdict::Violated
-            }
-        } else if !self.is_complete() {
-            Verdict::Incomplete
-        } else if self.witnesses.iter().any(|(_, depth)| depth.is_none())
-            || self.actions().any(|kind| kind.taken == 0)
-        {
-            Verdict::Vacuous
-        } else {
-            Verdict::Verified
+        match &self.violation {
+            Some(violation) if violation.property.name == NO_GROWTH => Verdict::Incomplete,
+            Some(_) => Verdict::Violated,
+            None if !self.is_complete() => Verdict::Incomplete,
+            None if self.is_vacuous() => Verdict::Vacuous,
+            None => Verdict::Verified,
         }
+    }
+
+    /// Returns whether the search has missed a witness, or has never taken a kind of action that the bounds allow.
+    fn is_vacuous(&self) -> bool {
+        self.witnesses.iter().any(|(_, depth)| depth.is_none())
+            || self.actions().any(|kind| kind.taken == 0)
     }
 
     /// Returns whether all states were visited, without a violation.
@@ -252,12 +253,12 @@ impl SearchResult {
 
     /// Describes how the search ended.
     pub fn ending(&self) -> &'static str {
-        match self
-            .violation
-            .as_ref()
-            .map(|_| Limit::Violation)
-            .or(self.report.limit)
-        {
+        let limit = if self.violation.is_some() {
+            Some(Limit::Violation)
+        } else {
+            self.report.limit
+        };
+        match limit {
             None => "complete",
             Some(Limit::Violation) => "stopped at the first violation",
             Some(Limit::States | Limit::Walks) => "stopped at --max-states",

@@ -31,10 +31,12 @@ impl Execution {
             initial: self.states(&self.initial),
             ..Stream::default()
         };
+
         // A message that arrives or is lost is the last equal one that was sent.
-        let (mut ids, mut count) = (BTreeMap::new(), 0);
-        for (at, step) in self.steps.iter().enumerate() {
-            let mut event = self.event(at);
+        let mut ids = BTreeMap::new();
+        let mut next_id = 0;
+        for (index, step) in self.steps.iter().enumerate() {
+            let mut event = self.event(index);
             let id = |src, dst, message| ids.get(&(node(src), node(dst), message)).copied();
             match &step.action {
                 Action::Deliver { src, dst, msg } => event.delivered = id(*src, *dst, msg),
@@ -43,41 +45,49 @@ impl Execution {
             }
             if let Some((from, _)) = step.at {
                 for (to, sent) in &step.done.sent {
-                    ids.insert((from, *to, sent), count);
-                    event.sent.push(message(count, from, *to, sent));
-                    count += 1;
+                    ids.insert((from, *to, sent), next_id);
+                    event.sent.push(message(next_id, from, *to, sent));
+                    next_id += 1;
                 }
             }
             stream.events.push(event);
         }
+
         if let Some(property) = property {
             self.add_violation(&mut stream, property);
         }
         stream
     }
 
-    /// Returns the event of step `at`, without its messages.
-    fn event(&self, at: usize) -> Event {
-        let (step, before) = (&self.steps[at], self.before(at));
-        let (old, mut after) = (self.states(before), self.states(&step.after));
+    /// Returns the event of step `index`, without its messages.
+    fn event(&self, index: usize) -> Event {
+        let step = &self.steps[index];
+        let before = self.before(index);
+
+        // An event lists only the servers that have changed.
+        let old = self.states(before);
+        let mut after = self.states(&step.after);
         after.retain(|name, state| old[name] != *state);
-        let output = self.record(at).into_iter().map(|line| format!("  {line}"));
+
+        let mut output = vec![format!("> {}", step.label)];
+        output.extend(self.record(index).iter().map(|line| format!("  {line}")));
+
+        // A step in which no server takes part is the loss of a message.
         let mut event = Event {
-            at: at as u64 + 1,
+            at: index as u64 + 1,
             kind: Kind::Drop,
             label: step.label.clone(),
             decisions: step.decisions().map(String::from).collect(),
-            output: [format!("> {}", step.label)]
-                .into_iter()
-                .chain(output)
-                .collect(),
+            output,
             after,
             ..explained(&step.reasons)
         };
         let Some((id, input)) = &step.at else {
             return event;
         };
-        let (was, is) = (server(before, *id), server(&step.after, *id));
+
+        let was = server(before, *id);
+        let is = server(&step.after, *id);
         (event.kind, event.label) = explain::describe(*id, input);
         event.server = Some(id.to_string());
         event.notation = Some(match input {
@@ -89,18 +99,22 @@ impl Execution {
             .to_string(),
             _ => step.label.clone(),
         });
-        if let Some(broken) = is.violation.as_ref().filter(|_| was.violation.is_none()) {
+        if was.violation.is_none()
+            && let Some(broken) = &is.violation
+        {
             let text = format!("{id} violates `{}`: {}", broken.property, broken.why);
             event.decisions.push(text.clone());
             event.because.push(text);
         }
+
+        let is_first_to_commit = old
+            .values()
+            .all(|other| other.commit < is.raft().commit().0);
         event.mark = match input {
             model::Event::Fault(_) => Some(Mark::Fault),
             _ if is.raft().is_leader() && !was.raft().is_leader() => Some(Mark::Election),
-            _ => old
-                .values()
-                .all(|other| other.commit < is.raft().commit().0)
-                .then_some(Mark::Commit),
+            _ if is_first_to_commit => Some(Mark::Commit),
+            _ => None,
         };
         event
     }
@@ -110,6 +124,8 @@ impl Execution {
         let Some(why) = self.violation(property) else {
             return;
         };
+
+        // If the violation is not between two servers, blame the one that took the last step.
         let last = self
             .steps
             .last()
@@ -125,16 +141,21 @@ impl Execution {
             text: why.clone(),
             servers,
         };
+
+        // A liveness property is violated by what follows the last state, and by no server in particular.
         if let Check::Liveness(schedule) = property.check
             && let Err((end, timeline)) = schedule.run(&self.last().servers())
         {
-            (violation.text, violation.servers) = (format!("from here on, {end}"), Vec::new());
+            violation.text = format!("from here on, {end}");
+            violation.servers.clear();
             stream
                 .details
                 .push(Detail::new("After the last step", timeline));
         }
+
         if let Some(last) = stream.events.last_mut() {
-            (last.mark, last.violation) = (Some(Mark::Violation), Some(violation));
+            last.mark = Some(Mark::Violation);
+            last.violation = Some(violation);
         }
         stream.verdict = Some(Badge {
             name: Verdict::Violated,
@@ -192,20 +213,7 @@ pub fn recent_state(
             Progress::new(progress.match_index.0, progress.next_index.0),
         ))
     });
-    let entries = raft.log().entries();
-    let shown = &entries[entries.len().saturating_sub(entries_max)..];
-    let is_older = |entry: &&Entry| {
-        shown
-            .first()
-            .is_some_and(|first| entry.id.index < first.id.index)
-    };
-    // After a restart, a server does not know which entries are committed.
-    let knows_commit = raft.commit() > raft.log().base().index;
-    let uncommitted = raft
-        .log()
-        .after(raft.commit(), usize::from(knows_commit))
-        .iter()
-        .filter(is_older);
+
     let log_entry = |entry: &Entry| {
         let durable = server.observed().has_durable(entry);
         let (kind, value) = match &entry.payload {
@@ -221,6 +229,7 @@ pub fn recent_state(
             durable,
         }
     };
+
     let executed = server.machine.iter().flat_map(|machine| &machine.executed);
     ServerState {
         role: role(raft.role()),
@@ -229,11 +238,11 @@ pub fn recent_state(
         leader: raft.leader().map(name),
         votes,
         progress: progress.collect(),
-        log: uncommitted.chain(shown).map(log_entry).collect(),
+        log: recent_entries(raft, entries_max).map(log_entry).collect(),
         commit: raft.commit().0,
         applied: server.applied.0,
         executed: executed
-            .map(|(command, at)| format!("{command} at {at}"))
+            .map(|(command, index)| format!("{command} at {index}"))
             .collect(),
         disk: Disk {
             term: server.disk.term.0,
@@ -257,6 +266,22 @@ pub fn recent_state(
         voters: raft.membership().voters().iter().map(name).collect(),
         ..ServerState::default()
     }
+}
+
+/// Returns the newest `entries_max` entries of the log, after the first uncommitted entry if that one is older.
+fn recent_entries(raft: &core::Raft, entries_max: usize) -> impl Iterator<Item = &Entry> {
+    let entries = raft.log().entries();
+    let newest = &entries[entries.len().saturating_sub(entries_max)..];
+    let is_older = move |entry: &&Entry| {
+        newest
+            .first()
+            .is_some_and(|first| entry.id.index < first.id.index)
+    };
+
+    // After a restart, a server does not know which entries are committed.
+    let knows_commit = raft.commit() > raft.log().base().index;
+    let first_uncommitted = raft.log().after(raft.commit(), usize::from(knows_commit));
+    first_uncommitted.iter().filter(is_older).chain(newest)
 }
 
 /// Returns a role without its state.

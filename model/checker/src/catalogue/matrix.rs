@@ -149,7 +149,8 @@ pub const FEATURES: &[Feature] = &[
             bounds.max_compactions = 1;
             // With a command, a snapshot has two chunks. Only a third server can lag behind one.
             if bounds.servers > 2 {
-                (bounds.max_proposals, bounds.max_retries) = (bounds.max_proposals.max(1), 1);
+                bounds.max_proposals = bounds.max_proposals.max(1);
+                bounds.max_retries = 1;
             }
         },
         is_at_work: |server| match server.raft().config().initial_membership().voters().len() {
@@ -171,7 +172,10 @@ pub const FEATURES: &[Feature] = &[
     },
     Feature {
         name: "log reads",
-        add: |bounds| (bounds.max_reads, bounds.features.reads) = (1, ReadMode::Log),
+        add: |bounds| {
+            bounds.max_reads = 1;
+            bounds.features.reads = ReadMode::Log;
+        },
         is_at_work: |server| is_reading(server, ReadMode::Log),
         liveness: &[READS_ANSWERED],
         kind: Kind::Read,
@@ -179,12 +183,15 @@ pub const FEATURES: &[Feature] = &[
     Feature {
         name: "lease reads",
         add: |bounds| {
-            (bounds.max_reads, bounds.features.reads) = (1, ReadMode::Lease(LEASE));
+            bounds.max_reads = 1;
+            bounds.features.reads = ReadMode::Lease(LEASE);
+
             // With more servers, clocks would multiply the states. They do not advance here, only in the check `lease`.
             // The lease ends after one tick. After three, a follower may ask for pre-votes, or write a vote.
             if bounds.servers <= 2 {
                 let needs_election = bounds.features.pre_vote || bounds.disk == Disk::Buffered;
-                (bounds.max_ticks, bounds.max_skew) = (if needs_election { 3 } else { 1 }, 1);
+                bounds.max_ticks = if needs_election { 3 } else { 1 };
+                bounds.max_skew = 1;
                 // While the follower asks for pre-votes, only the leader can write.
                 if bounds.features.pre_vote && bounds.disk == Disk::Buffered {
                     bounds.max_proposals = 1;
@@ -203,7 +210,10 @@ pub const FEATURES: &[Feature] = &[
     },
     Feature {
         name: "retries",
-        add: |bounds| (bounds.max_proposals, bounds.max_resends) = (bounds.max_proposals.max(1), 1),
+        add: |bounds| {
+            bounds.max_proposals = bounds.max_proposals.max(1);
+            bounds.max_resends = 1;
+        },
         is_at_work: |server| {
             commands(server)
                 .windows(2)
@@ -217,7 +227,8 @@ pub const FEATURES: &[Feature] = &[
         add: |bounds| {
             // A retry or a change is the second entry.
             let others = bounds.max_resends + bounds.max_config_changes;
-            (bounds.max_proposals, bounds.max_window) = (if others > 0 { 1 } else { 2 }, 2);
+            bounds.max_proposals = if others > 0 { 1 } else { 2 };
+            bounds.max_window = 2;
         },
         is_at_work: |server| has_two_in_flight(server.raft()),
         liveness: &[NO_WINDOW_STAYS_CLOSED],
@@ -255,11 +266,17 @@ fn pairs() -> Vec<Meeting> {
         .into_iter()
         .filter(|meeting| !meeting.has("transfers"))
         .collect();
-    let (of_two, alone) = (with_liveness(meetings(2, 2)), with_liveness(meetings(3, 1)));
-    [of_sole_server(1), of_two, of_three, alone, meetings(4, 1)].concat()
+    [
+        of_sole_server(1),
+        with_liveness(meetings(2, 2)),
+        of_three,
+        with_liveness(meetings(3, 1)),
+        meetings(4, 1),
+    ]
+    .concat()
 }
 
-/// Returns each three features, and each two with each size that [`pairs`] lacks.
+/// Returns a world for every three features, and for every two at the sizes that [`pairs`] lacks.
 fn triples() -> Vec<Meeting> {
     let of_three = meetings(3, 2)
         .into_iter()
@@ -286,14 +303,11 @@ fn everything() -> Meeting {
 }
 
 /// Makes the worlds test liveness too.
-fn with_liveness(meetings: Vec<Meeting>) -> Vec<Meeting> {
+fn with_liveness(mut meetings: Vec<Meeting>) -> Vec<Meeting> {
+    for meeting in &mut meetings {
+        meeting.has_liveness = true;
+    }
     meetings
-        .into_iter()
-        .map(|meeting| Meeting {
-            has_liveness: true,
-            ..meeting
-        })
-        .collect()
 }
 
 /// Returns worlds of one server, with the features [`OF_SOLE_SERVER`] and `count` others.
@@ -316,82 +330,98 @@ pub struct Cell {
 
 /// Returns a row for each feature. It has a cell for each of the [`SIZES`], and then one for each earlier feature.
 pub fn cells() -> Vec<Vec<Cell>> {
-    let all = pairs();
-    let row = |(at, feature): (usize, &Feature)| {
-        let worlds = |with: &dyn Fn(&Meeting) -> bool| {
-            let fitting = (1..)
-                .zip(&all)
-                .filter(|(_, meeting)| meeting.has(feature.name) && with(meeting));
-            fitting.map(|(number, _)| number).collect()
-        };
-        let sizes = SIZES.map(|size| Cell {
-            with: format!("{size} servers"),
-            worlds: worlds(&|meeting| meeting.servers == size),
-            why_empty: feature.why_not_at(size),
-        });
-        // Only these worlds have a witness for both at once.
-        let others = FEATURES[..at].iter().map(|other| Cell {
-            with: other.name.to_string(),
-            worlds: worlds(&|meeting| meeting.servers > 1 && meeting.has(other.name)),
-            why_empty: feature.why_not_with(other),
-        });
-        sizes.into_iter().chain(others).collect()
-    };
-    FEATURES.iter().enumerate().map(row).collect()
+    let quick = pairs();
+    let mut rows = Vec::new();
+    for (index, feature) in FEATURES.iter().enumerate() {
+        let mut row = Vec::new();
+        for size in SIZES {
+            row.push(Cell {
+                with: format!("{size} servers"),
+                worlds: numbers(&quick, |meeting| {
+                    meeting.has(feature.name) && meeting.servers == size
+                }),
+                why_empty: feature.why_not_at(size),
+            });
+        }
+
+        for other in &FEATURES[..index] {
+            // Only a world of several servers has a witness for both features at once.
+            let has_both = |meeting: &Meeting| {
+                meeting.servers > 1 && meeting.has(feature.name) && meeting.has(other.name)
+            };
+            row.push(Cell {
+                with: other.name.to_string(),
+                worlds: numbers(&quick, has_both),
+                why_empty: feature.why_not_with(other),
+            });
+        }
+        rows.push(row);
+    }
+    rows
+}
+
+/// Returns the numbers of the worlds that satisfy `predicate`, counted from 1.
+fn numbers(meetings: &[Meeting], predicate: impl Fn(&Meeting) -> bool) -> Vec<usize> {
+    (1..)
+        .zip(meetings)
+        .filter(|(_, meeting)| predicate(meeting))
+        .map(|(number, _)| number)
+        .collect()
 }
 
 /// Returns the check with all generated worlds.
 pub(super) fn check() -> Check {
-    let scopes = |meetings: Vec<Meeting>| {
-        &*meetings
-            .iter()
-            .map(Meeting::scope)
-            .collect::<Vec<_>>()
-            .leak()
-    };
-    let (long, deep) = triples().into_iter().partition(Meeting::is_long);
+    let (too_large, deep): (Vec<_>, Vec<_>) = triples().into_iter().partition(Meeting::is_long);
+    let long = [
+        with_liveness(meetings(3, 2)),
+        with_liveness(meetings(4, 2)),
+        too_large,
+        vec![everything()],
+    ]
+    .concat();
+
     Check {
         name: "features",
         explores: "every two features meet, with one to four servers",
         why: "two features work alone, but not together",
-        quick: scopes(pairs()),
-        deep: scopes(deep),
-        long: scopes(
-            [
-                with_liveness(meetings(3, 2)),
-                with_liveness(meetings(4, 2)),
-                long,
-                vec![everything()],
-            ]
-            .concat(),
-        ),
+        quick: scopes(&pairs()),
+        deep: scopes(&deep),
+        long: scopes(&long),
     }
+}
+
+/// Returns the worlds as the catalogue lists them.
+fn scopes(meetings: &[Meeting]) -> &'static [Scope] {
+    meetings
+        .iter()
+        .map(Meeting::scope)
+        .collect::<Vec<_>>()
+        .leak()
 }
 
 /// Returns a world of this size for every possible choice of `count` features.
 fn meetings(servers: usize, count: usize) -> Vec<Meeting> {
+    // A choice is a list of ascending indexes into `FEATURES`. Each round extends all choices by one feature.
     let mut choices = vec![Vec::<usize>::new()];
     for _ in 0..count {
-        let extend = |chosen: Vec<usize>| {
-            let later = chosen.last().map_or(0, |last| last + 1)..FEATURES.len();
-            let fits = |next: &usize| {
-                let next = &FEATURES[*next];
-                next.why_not_at(servers).is_none()
-                    && chosen
-                        .iter()
-                        .all(|at| FEATURES[*at].why_not_with(next).is_none())
-            };
-            later
-                .filter(fits)
-                .map(|next| [&chosen[..], &[next]].concat())
-                .collect::<Vec<_>>()
-        };
-        choices = choices.into_iter().flat_map(extend).collect();
+        let mut extended = Vec::new();
+        for chosen in &choices {
+            let first_free = chosen.last().map_or(0, |last| last + 1);
+            for (index, feature) in FEATURES.iter().enumerate().skip(first_free) {
+                let conflicts = chosen
+                    .iter()
+                    .any(|earlier| FEATURES[*earlier].why_not_with(feature).is_some());
+                if !conflicts && feature.why_not_at(servers).is_none() {
+                    extended.push([&chosen[..], &[index]].concat());
+                }
+            }
+        }
+        choices = extended;
     }
-    let features = |chosen: Vec<usize>| chosen.iter().map(|at| &FEATURES[*at]).collect();
-    let meeting = |chosen| Meeting {
+
+    let meeting = |chosen: Vec<usize>| Meeting {
         servers,
-        features: features(chosen),
+        features: chosen.iter().map(|index| &FEATURES[*index]).collect(),
         has_liveness: false,
     };
     choices.into_iter().map(meeting).collect()
@@ -416,64 +446,78 @@ impl Meeting {
         } else {
             1
         };
-        let (max_term, max_timeouts) = (terms.into(), Some(terms));
+
         let mut bounds = Bounds {
             servers: self.servers,
-            max_term,
-            max_timeouts,
+            max_term: terms.into(),
+            max_timeouts: Some(terms),
             ..Bounds::default()
         };
-        self.features
-            .iter()
-            .for_each(|feature| (feature.add)(&mut bounds));
+        for feature in &self.features {
+            (feature.add)(&mut bounds);
+        }
         bounds
     }
 
     /// Returns the world as the catalogue lists it. Like the catalogue, it lasts as long as the program.
     fn scope(&self) -> Scope {
-        let at_once = |features: &[&Feature]| {
-            let names: Vec<_> = features.iter().map(|feature| feature.name).collect();
-            let conditions = features
-                .iter()
-                .map(|feature| feature.is_at_work)
-                .collect::<Vec<_>>()
-                .leak();
-            let when = if names.len() > 1 { " at once" } else { "" };
-            let name = format!("at work{when}: {}", names.join(", ")).leak();
-            &*Box::leak(Box::new(Witness {
-                name,
-                seen: Seen::AtOnce(conditions),
-            }))
-        };
+        Scope {
+            bounds: self.bounds().to_string().leak(),
+            witnesses: self.witnesses().leak(),
+            liveness: self.liveness().leak(),
+        }
+    }
+
+    /// Returns the situations that show the features at work.
+    fn witnesses(&self) -> Vec<&'static Witness> {
         // A feature has its own witness if every sole server has it, or if the world has more than a triple.
         let is_alone = |feature: &&Feature| match self.servers {
             1 => OF_SOLE_SERVER.contains(&feature.name),
             _ => self.features.len() > 3,
         };
         let (alone, together): (Vec<_>, Vec<_>) = self.features.iter().copied().partition(is_alone);
-        let groups = alone
-            .chunks(1)
-            .chain(Some(&together[..]).filter(|group| !group.is_empty()));
-        let mut liveness = vec![
+
+        let mut witnesses: Vec<_> = alone.chunks(1).map(at_work_at_once).collect();
+        if !together.is_empty() {
+            witnesses.push(at_work_at_once(&together));
+        }
+        witnesses
+    }
+
+    /// Returns the names of the liveness properties to test.
+    fn liveness(&self) -> Vec<&'static str> {
+        if !self.has_liveness {
+            return Vec::new();
+        }
+        if self.servers == 1 {
+            // The other schedules need a second server.
+            return vec![LEADER_EMERGES];
+        }
+
+        let mut names = vec![
             LEADER_EMERGES,
             CUT_OFF_SERVER_CATCHES_UP,
             HASTY_SERVER_DOES_NOT_BLOCK,
         ];
         for name in self.features.iter().flat_map(|feature| feature.liveness) {
-            liveness.extend((!liveness.contains(name)).then_some(name));
+            if !names.contains(name) {
+                names.push(name);
+            }
         }
-        if !self.has_liveness {
-            liveness.clear();
-        } else if self.servers == 1 {
-            // The other schedules need a second server.
-            liveness = vec![LEADER_EMERGES];
-        }
-        Scope {
-            bounds: self.bounds().to_string().leak(),
-            witnesses: groups.map(at_once).collect::<Vec<_>>().leak(),
-            liveness: liveness.leak(),
-        }
+        names
     }
+}
+
+/// Returns the witness of a state in which all these features are at work.
+fn at_work_at_once(features: &[&Feature]) -> &'static Witness {
+    let names: Vec<_> = features.iter().map(|feature| feature.name).collect();
+    let when = if names.len() > 1 { " at once" } else { "" };
+    let conditions: Vec<_> = features.iter().map(|feature| feature.is_at_work).collect();
+
+    Box::leak(Box::new(Witness {
+        name: format!("at work{when}: {}", names.join(", ")).leak(),
+        seen: Seen::AtOnce(conditions.leak()),
+    }))
 }
 
 /// Returns the commands in a server's log, including those that its snapshot has replaced.
@@ -485,26 +529,25 @@ fn commands(server: &Server) -> Vec<Entry> {
         .collect()
 }
 
-/// Returns whether a server has forgotten something, as only a restart makes it: what it had applied, or the leader
-/// whose entry it has.
+/// Returns whether a server has forgotten something that only a restart makes it forget: what it had applied, or the
+/// leader whose entry it has.
 fn has_restarted(server: &Server) -> bool {
     let raft = server.raft();
     let has_followed = raft.log().last().term == raft.term() && raft.log().last().index.0 > 0;
     // A leader that steps down knows no leader either, and neither does a pre-candidate that gives up.
     let only_follows = server.ghosts.led_terms.is_empty() && !raft.config().features().pre_vote;
-    server.applied.0 < server.ghosts.applied.len() as u64
-        || has_followed && only_follows && raft.leader().is_none()
+    let forgot_applied = server.applied.0 < server.ghosts.applied.len() as u64;
+    forgot_applied || (has_followed && only_follows && raft.leader().is_none())
 }
 
 /// Returns whether a leader with this read mode has a read that it has not answered yet.
 fn is_reading(server: &Server, mode: ReadMode) -> bool {
-    let reads = server
-        .raft()
-        .reads()
-        .filter(|_| server.raft().config().features().reads == mode);
-    reads.is_some_and(|reads| {
-        reads.open.is_some() || !reads.waiting.is_empty() || !reads.logged.is_empty()
-    })
+    let raft = server.raft();
+    let Some(reads) = raft.reads() else {
+        return false;
+    };
+    raft.config().features().reads == mode
+        && (reads.open.is_some() || !reads.waiting.is_empty() || !reads.logged.is_empty())
 }
 
 fn has_two_in_flight(raft: &Raft) -> bool {

@@ -46,25 +46,25 @@ pub fn code(rule: Rule) -> Option<Code> {
     let name: String = words
         .map(|word| word[..1].to_uppercase() + &word[1..])
         .collect();
-    let names = [",", "(", ")"].map(|end| format!(", {name}{end}"));
-    SOURCES.into_iter().find_map(|(file, source)| {
+    let spellings = [",", "(", ")"].map(|end| format!(", {name}{end}"));
+
+    for (file, source) in SOURCES {
         let lines: Vec<_> = source.lines().map(str::trim).collect();
-        let has_macro = |at: &usize| {
-            ["guard!(", "rule!("]
-                .iter()
-                .any(|start| lines[*at].contains(start))
-        };
-        let mut places = (0..lines.len()).filter(has_macro);
-        places.find_map(|at| {
-            let text = expression(&lines[at..]);
-            let is_upheld = names.iter().any(|name| text.contains(name));
-            is_upheld.then_some(Code {
-                file,
-                line: at + 1,
-                text,
-            })
-        })
-    })
+        for (index, line) in lines.iter().enumerate() {
+            if !line.contains("guard!(") && !line.contains("rule!(") {
+                continue;
+            }
+            let text = expression(&lines[index..]);
+            if spellings.iter().any(|spelling| text.contains(spelling)) {
+                return Some(Code {
+                    file,
+                    line: index + 1,
+                    text,
+                });
+            }
+        }
+    }
+    None
 }
 
 /// Joins lines until all parentheses are closed.

@@ -56,6 +56,7 @@ impl Counterexample {
         // Entries live as long as the program.
         let header: &'static Trace = Box::leak(Box::new(Trace::parse_header(trace)?));
         check_facts(header)?;
+
         let (rule, meaning) = columns(header.required("rule")?);
         if rule != name {
             return Err(header.error(
@@ -63,6 +64,7 @@ impl Counterexample {
                 format!("`{rule}` differs from the name of the file"),
             ));
         }
+
         let weakening =
             weakening(name, header.required("way")?).map_err(|why| header.error("way", why))?;
         let (section, statement) = match weakening {
@@ -71,6 +73,7 @@ impl Counterexample {
                 .split_once(": ")
                 .ok_or_else(|| header.error("rule", "expected `NAME  SECTION: STATEMENT`"))?,
         };
+
         let violated = header.property()?;
         Ok(Counterexample {
             name,
@@ -92,17 +95,23 @@ impl Counterexample {
 
 /// Checks that all keys are known, and that only `seen in` is repeated. Every entry links to at least one report.
 fn check_facts(header: &Trace) -> Result<(), TraceError> {
-    for (at, (key, value)) in header.facts.iter().enumerate() {
-        let reason = match key.as_str() {
-            "seen in" if !columns(value).1.is_empty() => continue,
-            "seen in" => "expected a name, two spaces and a link".to_string(),
-            _ if !KEYS.contains(&key.as_str()) => unknown("key", key, KEYS),
-            _ if header.facts[..at].iter().any(|(earlier, _)| earlier == key) => {
-                format!("the fact `{key}` is repeated")
+    for (index, (key, value)) in header.facts.iter().enumerate() {
+        // The title is line 1, and the facts follow it.
+        let error = |reason: String| Err(TraceError::new(index + 2, reason));
+
+        if key == "seen in" {
+            let (_, link) = columns(value);
+            if link.is_empty() {
+                return error("expected a name, two spaces and a link".to_string());
             }
-            _ => continue,
-        };
-        return Err(TraceError::new(at + 2, reason));
+        } else if !KEYS.contains(&key.as_str()) {
+            return error(unknown("key", key, KEYS));
+        } else if header.facts[..index]
+            .iter()
+            .any(|(earlier, _)| earlier == key)
+        {
+            return error(format!("the fact `{key}` is repeated"));
+        }
     }
     header.required("seen in").map(drop)
 }
@@ -119,10 +128,10 @@ fn weakening(name: &str, way: &str) -> Result<Weakening, String> {
         }
         ("host", bug) => {
             let names = HostBug::ALL.map(|bug| format!("{bug:?}"));
-            let at = names.iter().position(|name| name == bug);
-            let at =
-                at.ok_or_else(|| unknown("host bug", bug, names.iter().map(String::as_str)))?;
-            Ok(Weakening::HostBug(HostBug::ALL[at]))
+            match names.iter().position(|name| name == bug) {
+                Some(index) => Ok(Weakening::HostBug(HostBug::ALL[index])),
+                None => Err(unknown("host bug", bug, names.iter().map(String::as_str))),
+            }
         }
         _ => Err(format!(
             "`{way}` is not a way: expected `rule`, `rule  NAME` or `host  NAME`"
@@ -133,14 +142,12 @@ fn weakening(name: &str, way: &str) -> Result<Weakening, String> {
 /// Parses the value of `order` into the position of the topic, and the position within the topic.
 fn order(text: &str) -> Result<(usize, u32), String> {
     let (topic, number) = text.split_once(' ').unwrap_or((text, ""));
-    let at = TOPICS
+    let position = TOPICS
         .iter()
         .position(|known| *known == topic)
         .ok_or_else(|| unknown("topic", topic, TOPICS))?;
-    Ok((
-        at,
-        number
-            .parse()
-            .map_err(|_| format!("expected a number after `{topic}`"))?,
-    ))
+    let number = number
+        .parse()
+        .map_err(|_| format!("expected a number after `{topic}`"))?;
+    Ok((position, number))
 }

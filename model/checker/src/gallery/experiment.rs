@@ -46,19 +46,24 @@ impl Experiment<'_> {
             header,
             ..
         } = self.entry;
-        let first = first_violated(self.entry, &violation.execution)
-            .map_or(String::new(), |(name, step)| {
-                format!("  (violated first: {name}, step {step})")
-            });
-        let updated = |(key, value): &(String, String)| match key.as_str() {
-            "rule" => Some((key.clone(), format!("{name}  {section}: {statement}"))),
-            "violates" => Some((key.clone(), format!("{property}{first}"))),
-            "found" | "rule on" => None,
-            _ => Some((key.clone(), value.clone())),
+        let first = match first_violated(self.entry, &violation.execution) {
+            Some((name, step)) => format!("  (violated first: {name}, step {step})"),
+            None => String::new(),
         };
-        let mut facts: Vec<_> = header.facts.iter().filter_map(updated).collect();
+
+        let mut facts = Vec::new();
+        for (key, value) in &header.facts {
+            let value = match key.as_str() {
+                "rule" => format!("{name}  {section}: {statement}"),
+                "violates" => format!("{property}{first}"),
+                "found" | "rule on" => continue,
+                _ => value.clone(),
+            };
+            facts.push((key.clone(), value));
+        }
         facts.push(("found".into(), Searched::of(&self.without_rule).to_string()));
         facts.push(("rule on".into(), Searched::of(self.with_rule).to_string()));
+
         let steps = record(&violation.execution);
         Some(Trace {
             title: header.title.clone(),
@@ -82,7 +87,8 @@ pub fn first_violated(
         ..counterexample.setup()
     });
     let mut watched = Execution::at(&model, model.initial());
-    for (at, step) in execution.steps.iter().enumerate() {
+
+    for (index, step) in execution.steps.iter().enumerate() {
         watched.push(&model, step.action.clone())?;
         // Skip liveness properties: only counterexamples about liveness test them.
         let mut judged = model
@@ -91,7 +97,8 @@ pub fn first_violated(
             .filter(|property| !property.is_liveness());
         let broken = judged.find(|property| watched.violation(property).is_some());
         if let Some(property) = broken {
-            return (property.name != counterexample.property).then_some((property.name, at + 1));
+            return (property.name != counterexample.property)
+                .then_some((property.name, index + 1));
         }
     }
     None

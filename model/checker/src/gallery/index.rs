@@ -29,37 +29,31 @@ exceed *rule on*: if a disabled rule can give old messages an effect again, the 
 
 /// Returns the index as Markdown. The traces in `updated` replace the embedded ones of the same rules.
 pub fn index(updated: &[Trace]) -> String {
-    let newest = |entry: &'static Counterexample| {
-        (
-            entry,
-            updated
-                .iter()
-                .find(|trace| trace.name("rule") == entry.name)
-                .unwrap_or(entry.header),
-        )
-    };
     let mut text = HEAD.to_string();
     text += "| rule | violates | steps | states | time | rule on | way | bug | seen in | a published checker needed |\n";
     text += "|---|---|---:|---:|---:|---:|---|---|---|---|\n";
-    text.extend(
-        super::all()
-            .map(newest)
-            .map(|(entry, header)| row(entry, header)),
-    );
+    for entry in super::all() {
+        let newer = updated
+            .iter()
+            .find(|trace| trace.name("rule") == entry.name);
+        text += &row(entry, newer.unwrap_or(entry.header));
+    }
+
     let _ = writeln!(text, "\n## What happens\n");
-    for Counterexample {
-        name,
-        title,
-        section,
-        statement,
-        ..
-    } in super::all()
-    {
+    for entry in super::all() {
+        let Counterexample {
+            name,
+            title,
+            section,
+            statement,
+            ..
+        } = entry;
         let _ = writeln!(
             text,
             "- **[{name}]({name}.trace)** {title} *{section}: {statement}*"
         );
     }
+
     let _ = writeln!(text, "\n## Known bugs without a trace\n");
     for (bug, reason) in UNREACHABLE {
         let _ = writeln!(text, "- `{bug}`: {reason}");
@@ -68,13 +62,12 @@ pub fn index(updated: &[Trace]) -> String {
 }
 
 /// Formats the number of states as `391 (2,311)`.
-fn size(
-    Searched {
+fn size(searched: Searched) -> String {
+    let Searched {
         states,
         full_states,
         ..
-    }: Searched,
-) -> String {
+    } = searched;
     if states == full_states {
         grouped(states)
     } else {
@@ -82,23 +75,27 @@ fn size(
     }
 }
 
+/// Returns the line of the table for one entry.
 fn row(entry: &Counterexample, header: &Trace) -> String {
-    let fact = |key| header.fact(key).unwrap_or_default();
     let Counterexample {
         name,
         property: violates,
         bug,
         ..
     } = entry;
-    let seen = header
-        .facts
-        .iter()
-        .filter(|(key, _)| *key == "seen in")
-        .map(|(_, value)| columns(value));
-    let seen: Vec<_> = seen
-        .map(|(name, address)| format!("[{name}]({address})"))
-        .collect();
-    let [found, with_rule] = ["found", "rule on"].map(|key| Searched::parse(header, key));
+    let way = header.name("way");
+    let published = header.fact("published").unwrap_or_default();
+
+    let mut links = Vec::new();
+    for (key, value) in &header.facts {
+        if key == "seen in" {
+            let (report, address) = columns(value);
+            links.push(format!("[{report}]({address})"));
+        }
+    }
+    let seen = links.join(", ");
+
+    let found = Searched::parse(header, "found");
     let (steps, time) = match found {
         Some(Searched {
             end: End::Violated { steps, .. },
@@ -107,8 +104,11 @@ fn row(entry: &Counterexample, header: &Trace) -> String {
         }) => (steps.to_string(), format!("{seconds:.2} s")),
         _ => Default::default(),
     };
-    let [states, whole] = [found, with_rule].map(|searched| searched.map(size).unwrap_or_default());
-    let (way, seen, published) = (header.name("way"), seen.join(", "), fact("published"));
+    let states = found.map(size).unwrap_or_default();
+    let whole = Searched::parse(header, "rule on")
+        .map(size)
+        .unwrap_or_default();
+
     format!(
         "| [{name}]({name}.trace) | {violates} | {steps} | {states} | {time} | {whole} | {way} | {bug} | {seen} | {published} |\n"
     )

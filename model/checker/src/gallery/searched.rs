@@ -51,12 +51,11 @@ impl Searched {
             None => End::Stopped,
         };
         let progress = &result.report.progress;
-        let (states, seconds) = (progress.states, progress.elapsed.as_secs_f64());
         Searched {
             end,
-            states,
+            states: progress.states,
             full_states: result.report.full_states,
-            seconds,
+            seconds: progress.elapsed.as_secs_f64(),
         }
     }
 
@@ -73,11 +72,11 @@ impl Searched {
             None if end == EXHAUSTED => End::Exhausted,
             None => End::Stopped,
         };
-        let (states, full_states) = (numbers(states).next()?, numbers(states).last()?);
+
         Some(Searched {
             end,
-            states,
-            full_states,
+            states: numbers(states).next()?,
+            full_states: numbers(states).last()?,
             seconds: numbers(seconds).next()?,
         })
     }

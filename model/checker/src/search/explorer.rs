@@ -35,39 +35,32 @@ pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchRe
     let explorer = planned(&model, plan).on_progress(watch);
     let result = catch_unwind(AssertUnwindSafe(|| explorer.run()))
         .map_err(|panic| failed(panic_message(&*panic)))?;
-    // A bug in the Raft core can break the symmetry of servers. Search on without it, to find any violation.
-    if let (Err(Error::NotSymmetric(why)), false) = (&result, plan.without_symmetry) {
+
+    // A bug in the Raft core can break the symmetry of servers. Search again without it, to find any violation.
+    if let Err(Error::NotSymmetric(why)) = &result
+        && !plan.without_symmetry
+    {
         warn!(
             why,
             "the servers are not interchangeable: searching again without symmetry reduction"
         );
-        return search(
-            setup,
-            &Plan {
-                without_symmetry: true,
-                ..plan.clone()
-            },
-            watch,
-        );
+        let plan = Plan {
+            without_symmetry: true,
+            ..plan.clone()
+        };
+        return search(setup, &plan, watch);
     }
+
     // It can also break a premise of term order. And term order adds executions, so a violation may not be real.
-    if let (Err(why @ (Error::NotOrdered(_) | Error::Unconfirmed(_))), true) =
-        (&result, plan.reductions.term_order)
+    if let Err(why @ (Error::NotOrdered(_) | Error::Unconfirmed(_))) = &result
+        && plan.reductions.term_order
     {
         warn!(%why, "searching again without term order");
-        let reductions = Reductions {
-            term_order: false,
-            ..plan.reductions
-        };
-        return search(
-            setup,
-            &Plan {
-                reductions,
-                ..fallback(plan)
-            },
-            watch,
-        );
+        let mut plan = fallback(plan);
+        plan.reductions.term_order = false;
+        return search(setup, &plan, watch);
     }
+
     // The core may also react to a message that was dropped as dead. Only a search that keeps it shows whether that does
     // any harm. Other processes may not have seen the message, and would not search again.
     let kept = model.must_keep();
@@ -87,12 +80,9 @@ pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchRe
             return Ok(again);
         }
     }
-    conclude(
-        &model,
-        result.map_err(|error| failure(&error, plan))?,
-        plan,
-        watch,
-    )
+
+    let report = result.map_err(|error| failure(&error, plan))?;
+    conclude(&model, report, plan, watch)
 }
 
 /// Returns the plan for searching again, after a reduction has turned out to be wrong for this core.
@@ -112,11 +102,14 @@ fn conclude(
     watch: Watch,
 ) -> Result<SearchResult, Failure> {
     let setup = model.setup().clone();
+
     // If several violations are equally short, the order of the properties decides.
     let broken = report
         .violations()
         .filter_map(|found| Some((&found.path, violated(model, found)?)));
     let first = broken.min_by_key(|(path, property)| (path.len(), property.index()));
+
+    // A panic, or a violation that no replay confirms, is a bug in the model or in the explorer.
     if let (None, Some(panic)) = (first, report.discovery(PANIC)) {
         let message = panic.message.as_deref().unwrap_or_default();
         let last = panic
@@ -131,16 +124,28 @@ fn conclude(
     if first.is_none() && report.violations().next().is_some() {
         return Err(failed("a replay does not confirm the violation"));
     }
-    if let Some((path, _)) = first.filter(|_| report.reductions.any()) {
+
+    // Reductions distort the depths, so a search without them may find a shorter execution.
+    if let Some((path, _)) = first
+        && report.reductions.any()
+    {
         let full = search(setup.clone(), &shortening(plan, path.len()), watch)?;
         if full.violation.is_some() {
             return Ok(full);
         }
     }
+
     let is_shortest = report.violations().all(|found| found.is_shortest);
-    let violation = first.map(|(path, property)| {
-        Violation::confirm(model, property, named(model, path), is_shortest)
-    });
+    let violation = match first {
+        Some((path, property)) => Some(Violation::confirm(
+            model,
+            property,
+            named(model, path),
+            is_shortest,
+        )?),
+        None => None,
+    };
+
     let depth = |name| report.discovery(name).map(|found| found.path.len());
     let witnesses = setup
         .witnesses
@@ -149,7 +154,7 @@ fn conclude(
         .collect();
     Ok(SearchResult {
         setup,
-        violation: violation.transpose()?,
+        violation,
         witnesses,
         report,
     })
@@ -157,25 +162,15 @@ fn conclude(
 
 /// Returns the plan of a short search without reductions, for a violation that takes at most `steps`.
 fn shortening(plan: &Plan, steps: usize) -> Plan {
-    let Plan {
-        threads,
-        without_symmetry,
-        mode,
-        timeout,
-        max_memory,
-        interrupt,
-        ..
-    } = plan.clone();
-    let (max_depth, max_states) = (steps.try_into().ok(), Some(SHORTENING_STATES_MAX));
     Plan {
-        threads,
-        without_symmetry,
-        mode,
-        max_depth,
-        max_states,
-        timeout,
-        max_memory,
-        interrupt,
+        threads: plan.threads,
+        without_symmetry: plan.without_symmetry,
+        mode: plan.mode,
+        max_depth: steps.try_into().ok(),
+        max_states: Some(SHORTENING_STATES_MAX),
+        timeout: plan.timeout,
+        max_memory: plan.max_memory,
+        interrupt: plan.interrupt.clone(),
         ..Plan::default()
     }
 }
@@ -196,15 +191,13 @@ fn violated(model: &RaftModel, found: &Discovery<RaftModel>) -> Option<&'static 
 
 /// Tells bugs from causes outside the search: a checkpoint that cannot be read or written, a lost process, a full disk.
 fn failure(error: &Error, plan: &Plan) -> Failure {
+    let is_resumed = |dir: &Path| {
+        plan.resume
+            .as_ref()
+            .is_some_and(|resume| dir.starts_with(resume))
+    };
     match error {
-        Error::Checkpoint(dir, _)
-            if plan
-                .resume
-                .iter()
-                .any(|resume| Path::new(dir).starts_with(resume)) =>
-        {
-            Failure::data(error.to_string())
-        }
+        Error::Checkpoint(dir, _) if is_resumed(Path::new(dir)) => Failure::data(error.to_string()),
         Error::Checkpoint(..) | Error::Cluster(_) | Error::Spill(..) => {
             Failure::io(error.to_string())
         }
@@ -215,6 +208,7 @@ fn failure(error: &Error, plan: &Plan) -> Failure {
     }
 }
 
+/// Returns an explorer with the settings of `plan`.
 fn planned<'a>(model: &'a RaftModel, plan: &'a Plan) -> Explorer<'a, RaftModel> {
     let is_unreduced = model.setup().bounds.unreduced;
     let symmetry = !plan.without_symmetry && !is_unreduced && is_symmetric(model);
@@ -223,40 +217,41 @@ fn planned<'a>(model: &'a RaftModel, plan: &'a Plan) -> Explorer<'a, RaftModel> 
     } else {
         plan.reductions
     };
-    let asked = explore(model)
+    let mut explorer = explore(model)
         .threads(plan.threads.max(1))
         .mode(plan.mode)
-        .reductions(reductions);
-    let asked = asked
+        .reductions(reductions)
         .symmetry(symmetry)
-        .interrupt(plan.interrupt.as_deref().unwrap_or(&INTERRUPTED));
-    let asked = plan
-        .max_states
-        .into_iter()
-        .fold(asked, Explorer::max_states);
-    let asked = plan.max_depth.into_iter().fold(asked, Explorer::max_depth);
-    let asked = plan.timeout.into_iter().fold(asked, Explorer::timeout);
-    let bytes = plan
-        .max_memory
-        .map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
-    let asked = bytes.into_iter().fold(asked, Explorer::max_memory);
-    let asked = asked.model_id(model_id(model.setup()));
-    let asked = plan
-        .checkpoint
-        .iter()
-        .fold(asked, |asked, dir| asked.checkpoint(dir, CHECKPOINT_EVERY));
-    let asked = plan.resume.iter().fold(asked, Explorer::resume);
-    let asked = plan
-        .spill
-        .iter()
-        .fold(asked, |asked, dir| asked.spill(Spill::new(dir)));
+        .interrupt(plan.interrupt.as_deref().unwrap_or(&INTERRUPTED))
+        .model_id(model_id(model.setup()));
+
+    if let Some(states) = plan.max_states {
+        explorer = explorer.max_states(states);
+    }
+    if let Some(depth) = plan.max_depth {
+        explorer = explorer.max_depth(depth);
+    }
+    if let Some(timeout) = plan.timeout {
+        explorer = explorer.timeout(timeout);
+    }
+    if let Some(bytes) = plan.max_memory {
+        explorer = explorer.max_memory(usize::try_from(bytes).unwrap_or(usize::MAX));
+    }
+
+    if let Some(dir) = &plan.checkpoint {
+        explorer = explorer.checkpoint(dir, CHECKPOINT_EVERY);
+    }
+    if let Some(dir) = &plan.resume {
+        explorer = explorer.resume(dir);
+    }
+    if let Some(dir) = &plan.spill {
+        explorer = explorer.spill(Spill::new(dir));
+    }
     #[cfg(feature = "distributed")]
-    let asked = plan
-        .cluster
-        .iter()
-        .cloned()
-        .fold(asked, Explorer::distributed);
-    asked
+    if let Some(cluster) = &plan.cluster {
+        explorer = explorer.distributed(cluster.clone());
+    }
+    explorer
 }
 
 /// Returns a text that differs between any two setups, and is the same in every run.
@@ -306,11 +301,16 @@ fn renamed(model: &RaftModel, action: &Action, by: &Permutation) -> Action {
     let mut action = action.clone();
     match &mut action {
         Action::Deliver { src, dst, msg } | Action::Drop(Envelope { src, dst, msg }) => {
-            (*src, *dst, *msg) = (by.of(*src), by.of(*dst), model.permute_message(msg, by));
+            *src = by.of(*src);
+            *dst = by.of(*dst);
+            *msg = model.permute_message(msg, by);
         }
-        Action::Timeout(id, timer) => (*id, *timer) = (by.of(*id), model.permute_timer(timer, by)),
+        Action::Timeout(id, timer) => {
+            *id = by.of(*id);
+            *timer = model.permute_timer(timer, by);
+        }
         Action::Crash(id) | Action::Recover(id) | Action::SelectRandom { actor: id, .. } => {
-            *id = by.of(*id)
+            *id = by.of(*id);
         }
     }
     action

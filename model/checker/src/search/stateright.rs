@@ -17,22 +17,20 @@ use super::{Engine, INTERRUPTED, Plan, SearchResult, Violation, Watch, explorer,
 use crate::memory;
 
 /// Maximum time between two checks of the progress and the limits.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Searches the world of `setup`.
 pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
-    let (setup, dropped_pairs) = if plan.engine == Engine::StaterightSimulation {
-        (
-            Setup {
-                only_changes: true,
-                remove_dead: false,
-                ..setup
-            },
-            0,
-        )
-    } else {
-        with_tested_drops(setup, plan)?
-    };
+    if plan.engine == Engine::StaterightSimulation {
+        let setup = Setup {
+            only_changes: true,
+            remove_dead: false,
+            ..setup
+        };
+        return spawn(RaftModel::new(setup), plan, watch);
+    }
+
+    let (setup, dropped_pairs) = with_tested_drops(setup, plan)?;
     let mut result = spawn(RaftModel::new(setup), plan, watch)?;
     result.report.dropped_pairs = dropped_pairs;
     Ok(result)
@@ -56,13 +54,12 @@ fn with_tested_drops(setup: Setup, plan: &Plan) -> Result<(Setup, u64), Failure>
     } else if tested.violation.is_some() {
         Ok((tested.setup, 0))
     } else {
-        Ok((
-            Setup {
-                remove_dead: false,
-                ..setup
-            },
-            0,
-        ))
+        // A limit has stopped the test, so it is not known which messages can be dropped.
+        let setup = Setup {
+            remove_dead: false,
+            ..setup
+        };
+        Ok((setup, 0))
     }
 }
 
@@ -88,14 +85,22 @@ fn drive(
     plan: &Plan,
     watch: Watch,
 ) -> Result<SearchResult, Failure> {
-    let (start, handles, mut limit) = (Instant::now(), checker.handles(), None);
-    let (setup, meters) = (checker.model().setup().clone(), checker.model().counters());
+    let start = Instant::now();
+    let handles = checker.handles();
+    let setup = checker.model().setup().clone();
+    let meters = checker.model().counters();
+
+    let mut limit = None;
     while !handles.iter().all(JoinHandle::is_finished) {
-        std::thread::sleep(LOOK.min(start.elapsed() / 4 + Duration::from_millis(1)));
+        // Poll more often at first, so that a short search does not have to wait.
+        std::thread::sleep(POLL_INTERVAL.min(start.elapsed() / 4 + Duration::from_millis(1)));
         let progress = progress(&checker, start, plan.engine);
         watch(&progress);
         if !meters.is_stopped() {
-            limit = reached(&progress, plan).inspect(|_| meters.stop());
+            limit = reached(&progress, plan);
+            if limit.is_some() {
+                meters.stop();
+            }
         }
     }
     for handle in handles {
@@ -103,6 +108,7 @@ fn drive(
             .join()
             .map_err(|panic| failed(panic_message(&*panic)))?;
     }
+
     let progress = progress(&checker, start, plan.engine);
     let coverage = Kind::ALL.map(|kind| {
         let (enabled, taken) = meters.coverage(kind);
@@ -127,13 +133,16 @@ fn drive(
         progress,
         ..Report::default()
     };
-    let depth = |at| meters.seen_at(at).map(|depth| depth as usize);
+
+    let depth = |index| meters.seen_at(index).map(|depth| depth as usize);
     let witnesses = setup
         .witnesses
         .iter()
         .enumerate()
-        .map(|(at, witness)| (witness.name, depth(at)))
+        .map(|(index, witness)| (witness.name, depth(index)))
         .collect();
+
+    // The violation is confirmed by a replay, and a stopped model takes no steps.
     meters.resume();
     Ok(SearchResult {
         setup,
@@ -154,12 +163,14 @@ fn progress(checker: &impl Checker<RaftModel>, start: Instant, engine: Engine) -
         checker.unique_state_count() as u64
     };
     let frontier = states.saturating_sub(meters.expanded());
+
     // stateright counts the states of a path, which is one more than its steps. Our counters include steps that led to
     // no new state, so they can be one too deep.
     let steps = u32::try_from(checker.max_depth())
         .unwrap_or(u32::MAX)
         .saturating_sub(1);
     let depth = if is_sampling { meters.depth() } else { steps };
+
     let bytes = usize::try_from(memory::current()).unwrap_or(usize::MAX);
     Progress {
         states,
@@ -172,26 +183,22 @@ fn progress(checker: &impl Checker<RaftModel>, start: Instant, engine: Engine) -
     }
 }
 
+/// Returns the limit at which the search has to stop now, if there is one.
 fn reached(progress: &Progress, plan: &Plan) -> Option<Limit> {
-    let limits = [
-        (Limit::Interrupt, INTERRUPTED.load(Ordering::Relaxed)),
-        (
-            Limit::States,
-            plan.max_states.is_some_and(|max| progress.states >= max),
-        ),
-        (
-            Limit::Time,
-            plan.timeout.is_some_and(|max| progress.elapsed >= max),
-        ),
-        (
-            Limit::Memory,
-            plan.max_memory
-                .is_some_and(|max| progress.bytes as u64 >= max),
-        ),
-    ];
-    limits
-        .into_iter()
-        .find_map(|(limit, is_reached)| is_reached.then_some(limit))
+    if INTERRUPTED.load(Ordering::Relaxed) {
+        Some(Limit::Interrupt)
+    } else if plan.max_states.is_some_and(|max| progress.states >= max) {
+        Some(Limit::States)
+    } else if plan.timeout.is_some_and(|max| progress.elapsed >= max) {
+        Some(Limit::Time)
+    } else if plan
+        .max_memory
+        .is_some_and(|max| progress.bytes as u64 >= max)
+    {
+        Some(Limit::Memory)
+    } else {
+        None
+    }
 }
 
 /// Returns the violation with the fewest steps, if there is one.

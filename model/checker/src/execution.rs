@@ -15,7 +15,7 @@ pub struct Execution {
     /// State before the first step.
     pub initial: State,
     /// Steps in order.
-    pub steps: Vec<Step>,
+    pub steps: Vec<Transition>,
     /// Returns the kind and the text of a command, for the viewer. The model's own commands are text already.
     pub describe: fn(&Command) -> (EntryKind, String),
     /// True if the bounds allow membership changes. Each step then shows the configuration of its server.
@@ -24,7 +24,7 @@ pub struct Execution {
 
 /// One step of an execution.
 #[derive(Clone, Debug)]
-pub struct Step {
+pub struct Transition {
     /// Action of the model.
     pub action: Action,
     /// Server and event of this step, or `None` if only the network changes.
@@ -39,7 +39,7 @@ pub struct Step {
     pub reasons: Vec<Reason>,
 }
 
-impl Step {
+impl Transition {
     /// Returns the reasons for the server's decisions. Many steps have none.
     pub fn decisions(&self) -> impl Iterator<Item = &str> {
         self.reasons
@@ -99,7 +99,7 @@ impl Execution {
             .steps
             .iter()
             .filter(|step| !step.is_request())
-            .map(Step::kind)
+            .map(Transition::kind)
             .collect();
         let count = |kind: &String| kinds.iter().filter(|other| *other == kind).count();
 
@@ -108,7 +108,7 @@ impl Execution {
     }
 
     /// Takes one more step. Returns `None` if it is not possible.
-    pub fn push(&mut self, model: &RaftModel, action: Action) -> Option<&Step> {
+    pub fn push(&mut self, model: &RaftModel, action: Action) -> Option<&Transition> {
         let before = self.last();
         let after = model.next(before, action.clone())?;
         let done = model.explain(before, &action);
@@ -118,7 +118,7 @@ impl Execution {
             None => vec![Reason::plain("networks can lose messages")],
         };
 
-        self.steps.push(Step {
+        self.steps.push(Transition {
             label: label(&action),
             action,
             at,

@@ -106,7 +106,7 @@ pub struct Counterexample {
 /// # Panics
 ///
 /// Panics with file and line if a header is malformed. The tests therefore fail on such a build.
-pub fn all() -> impl Iterator<Item = &'static Counterexample> {
+pub fn all() -> impl Iterator<Item = &'static Counterexample> + Clone {
     static ENTRIES: LazyLock<Vec<Counterexample>> = LazyLock::new(|| {
         let parse = |&(name, trace)| {
             Counterexample::parse(name, trace)

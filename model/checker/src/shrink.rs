@@ -32,6 +32,7 @@ pub fn shrink_with<T>(
                 None => start = end,
             }
         }
+
         // Removing one item can make another one unnecessary, so single items are tried until nothing changes.
         let is_minimal = size == 1 && items.len() == length;
         size = if is_minimal { 0 } else { (size / 2).max(1) };

@@ -10,7 +10,7 @@ use std::fmt;
 use raftlab_model::{Bounds, Property, RaftModel, Setup};
 use raftlab_units::{Failure, suggest};
 
-use crate::execution::{Execution, Step};
+use crate::execution::{Execution, Transition};
 use crate::gallery;
 use crate::search::Violation;
 
@@ -67,28 +67,19 @@ impl Trace {
         let title = lines.next().and_then(|line| line.strip_prefix("# "));
         let title =
             title.ok_or_else(|| TraceError::new(1, "a trace starts with `# ` and a title"))?;
+
         let facts = (2..)
             .zip(lines)
             .map(|(line, text)| parse_fact(line, text))
             .collect::<Result<Vec<_>, _>>()?;
-        let reason = match facts.first().filter(|(key, _)| key == "format") {
-            Some((_, format)) if format == FORMAT => {
-                return Ok(Trace {
-                    title: title.to_string(),
-                    facts,
-                    steps: Vec::new(),
-                    why: String::new(),
-                });
-            }
-            Some((_, format)) => format!(
-                "format {format} belongs to another version of this program; this one reads format {FORMAT}"
-            ),
-            None => format!("the second line must be `format    {FORMAT}`"),
-        };
-        Err(TraceError::new(
-            if facts.is_empty() { 1 } else { 2 },
-            reason,
-        ))
+        check_format(&facts)?;
+
+        Ok(Trace {
+            title: title.to_string(),
+            facts,
+            steps: Vec::new(),
+            why: String::new(),
+        })
     }
 
     /// Returns the value of the first fact with this key.
@@ -112,8 +103,10 @@ impl Trace {
 
     /// Returns an error at the line of the fact `key`.
     pub(crate) fn error(&self, key: &str, reason: impl Into<String>) -> TraceError {
-        let at = self.facts.iter().position(|(known, _)| *known == key);
-        TraceError::new(at.map_or(1, |at| at + 2), reason)
+        // The facts start in line 2, below the title.
+        let position = self.facts.iter().position(|(known, _)| *known == key);
+        let line = position.map_or(1, |position| position + 2);
+        TraceError::new(line, reason)
     }
 
     /// Looks up the violated property.
@@ -139,43 +132,53 @@ impl Trace {
     /// Fails at the first invalid line.
     pub fn parse(text: &str) -> Result<Trace, TraceError> {
         let mut trace = Trace::parse_header(text)?;
+
+        // Skip the title, the facts and the blank line.
         let mut lines = (1..).zip(text.lines()).skip(trace.facts.len() + 2);
-        while let Some((line, text)) = lines.next() {
-            let wrong = |reason: String| Err(TraceError::new(line, reason));
-            if let Some(label) = text.strip_prefix("> ") {
-                trace.steps.push(Recorded {
-                    label: label.to_string(),
-                    output: Vec::new(),
-                    line,
-                });
-            } else if let (Some(output), Some(step)) =
-                (text.strip_prefix("  "), trace.steps.last_mut())
-            {
-                step.output.push(output.to_string());
-            } else if let Some(why) = text.strip_prefix("why ") {
-                trace.why = why.trim().to_string();
-            } else if let Some(end) = text.strip_prefix("end ").map(str::trim) {
-                let actual = format!("{} steps", trace.steps.len());
-                return match lines.find(|(_, text)| !text.is_empty()) {
-                    Some((line, text)) => Err(TraceError::new(
-                        line,
-                        format!("`{text}` is after the `end` line"),
-                    )),
-                    None if end != actual => {
-                        wrong(format!("`end {end}` is wrong: there are {actual}"))
-                    }
-                    None => Ok(trace),
-                };
-            } else {
-                return wrong(format!(
-                    "`{text}` is not part of a trace: expected a `>` step, its indented output, `why` or `end`"
-                ));
+        let (end_line, end) = loop {
+            let Some((line, content)) = lines.next() else {
+                let reason = "the trace is incomplete: it has no `end` line";
+                return Err(TraceError::new(text.lines().count(), reason));
+            };
+            match content.strip_prefix("end ") {
+                Some(end) => break (line, end.trim()),
+                None => trace.parse_line(line, content)?,
             }
+        };
+
+        if let Some((line, content)) = lines.find(|(_, content)| !content.is_empty()) {
+            let reason = format!("`{content}` is after the `end` line");
+            return Err(TraceError::new(line, reason));
         }
-        Err(TraceError::new(
-            text.lines().count(),
-            "the trace is incomplete: it has no `end` line",
-        ))
+        let actual = format!("{} steps", trace.steps.len());
+        if end != actual {
+            let reason = format!("`end {end}` is wrong: there are {actual}");
+            return Err(TraceError::new(end_line, reason));
+        }
+        Ok(trace)
+    }
+
+    /// Adds a line between the header and the `end` line to the trace.
+    fn parse_line(&mut self, line: usize, text: &str) -> Result<(), TraceError> {
+        if let Some(label) = text.strip_prefix("> ") {
+            self.steps.push(Recorded {
+                label: label.to_string(),
+                output: Vec::new(),
+                line,
+            });
+        } else if let Some(output) = text.strip_prefix("  ")
+            && let Some(step) = self.steps.last_mut()
+        {
+            step.output.push(output.to_string());
+        } else if let Some(why) = text.strip_prefix("why ") {
+            self.why = why.trim().to_string();
+        } else {
+            let reason = format!(
+                "`{text}` is not part of a trace: expected a `>` step, its indented output, `why` or `end`"
+            );
+            return Err(TraceError::new(line, reason));
+        }
+        Ok(())
     }
 
     /// Returns the setup of the replay: the world, the disabled rule if there is one, and the property that is
@@ -185,11 +188,10 @@ impl Trace {
     ///
     /// Fails if a fact is missing or invalid.
     pub fn setup(&self) -> Result<Setup, TraceError> {
-        let (name, property, bounds) = (
-            columns(self.required("rule")?).0,
-            self.property()?,
-            self.bounds()?,
-        );
+        let (name, _) = columns(self.required("rule")?);
+        let property = self.property()?;
+        let bounds = self.bounds()?;
+
         // The trace may deliver a message that a correct core would ignore.
         let setup = Setup {
             remove_dead: false,
@@ -201,6 +203,7 @@ impl Trace {
                 ..setup
             });
         }
+
         let counterexample =
             gallery::find(name).map_err(|failure| self.error("rule", failure.message))?;
         Ok(setup.weakened(counterexample.weakening, property))
@@ -212,8 +215,11 @@ impl Trace {
     ///
     /// Fails at the first difference.
     pub fn replay(&self) -> Result<Execution, TraceError> {
-        let (model, property) = (RaftModel::new(self.setup()?), self.property()?);
-        let (mut execution, name) = (Execution::at(&model, model.initial()), property.name);
+        let model = RaftModel::new(self.setup()?);
+        let property = self.property()?;
+        let name = property.name;
+
+        let mut execution = Execution::at(&model, model.initial());
         for step in &self.steps {
             if let Some(why) = execution.violation(property) {
                 let reason = format!(
@@ -223,21 +229,17 @@ impl Trace {
             }
             take(&model, &mut execution, step)?;
         }
-        let end = self
-            .steps
-            .last()
-            .map_or(1, |step| step.line + step.output.len() + 1);
-        match execution.violation(property) {
-            None => Err(TraceError::new(
-                end,
-                format!("`{name}` is not violated at the end"),
-            )),
-            Some(why) if why != self.why => Err(TraceError::new(
-                end,
-                format!("the violation at the end is now: {why}"),
-            )),
-            Some(_) => Ok(execution),
-        }
+
+        let reason = match execution.violation(property) {
+            Some(why) if why == self.why => return Ok(execution),
+            Some(why) => format!("the violation at the end is now: {why}"),
+            None => format!("`{name}` is not violated at the end"),
+        };
+        let why_line = match self.steps.last() {
+            Some(step) => step.line + step.output.len() + 1,
+            None => 1,
+        };
+        Err(TraceError::new(why_line, reason))
     }
 
     /// Creates the trace for a violation that is not in the gallery. `rule` is the disabled rule, or [`NO_RULE`].
@@ -275,23 +277,21 @@ impl Trace {
             steps: Vec::new(),
             why: violation.why.clone(),
         };
+
+        // Record the steps in the model that a replay will use, which is not quite that of the search.
         let bug = |error| {
             Failure::internal(format!(
                 "the replay of a new counterexample failed: {error}"
             ))
         };
         let model = RaftModel::new(trace.setup().map_err(bug)?);
-        let actions = violation
-            .execution
-            .steps
-            .iter()
-            .map(|step| step.action.clone());
+        let steps = &violation.execution.steps;
+        let actions = steps.iter().map(|step| step.action.clone());
         if let Some(execution) = Execution::of(&model, actions) {
-            (trace.steps, trace.why) = (
-                record(&execution),
-                execution.violation(property).unwrap_or_default(),
-            );
+            trace.steps = record(&execution);
+            trace.why = execution.violation(property).unwrap_or_default();
         }
+
         trace.replay().map_err(bug)?;
         Ok(trace)
     }
@@ -299,9 +299,9 @@ impl Trace {
 
 /// Converts the steps of an execution to steps of a trace.
 pub(crate) fn record(execution: &Execution) -> Vec<Recorded> {
-    let recorded = |(at, step): (usize, &Step)| Recorded {
+    let recorded = |(index, step): (usize, &Transition)| Recorded {
         label: step.label.clone(),
-        output: execution.record(at),
+        output: execution.record(index),
         line: 0,
     };
     execution.steps.iter().enumerate().map(recorded).collect()
@@ -314,33 +314,43 @@ fn take(model: &RaftModel, execution: &mut Execution, step: &Recorded) -> Result
         .iter()
         .map(|(action, _)| raftlab_model::label(action))
         .collect();
-    let Some(at) = labels.iter().position(|label| *label == step.label) else {
+    let Some(chosen) = labels.iter().position(|label| *label == step.label) else {
         let similar = suggest::similar(&step.label, labels.iter().map(String::as_str));
-        let hint = similar
-            .first()
-            .map_or("no step is possible".into(), |label| {
-                format!("a possible step is `{label}`")
-            });
-        return Err(TraceError::new(
-            step.line,
-            format!("`{}` is not possible here; {hint}", step.label),
-        ));
+        let hint = match similar.first() {
+            Some(label) => format!("a possible step is `{label}`"),
+            None => "no step is possible".to_string(),
+        };
+        let reason = format!("`{}` is not possible here; {hint}", step.label);
+        return Err(TraceError::new(step.line, reason));
     };
-    execution.push(model, possible[at].0.clone());
+    let (action, _) = &possible[chosen];
+    execution.push(model, action.clone());
+
     let output = execution.record(execution.steps.len() - 1);
-    let mut lines = 0..output.len().max(step.output.len());
-    let Some(at) = lines.find(|at| output.get(*at) != step.output.get(*at)) else {
-        return Ok(());
+    for index in 0..output.len().max(step.output.len()) {
+        if output.get(index) == step.output.get(index) {
+            continue;
+        }
+        let reason = match output.get(index) {
+            Some(now) => format!("the output is now `{now}`"),
+            None => "the replay does not produce this recorded line".to_string(),
+        };
+        return Err(TraceError::new(step.line + 1 + index, reason));
+    }
+    Ok(())
+}
+
+/// Checks that the first fact names the version of the format that this program reads.
+fn check_format(facts: &[(String, String)]) -> Result<(), TraceError> {
+    let reason = match facts.first().filter(|(key, _)| key == "format") {
+        Some((_, format)) if format == FORMAT => return Ok(()),
+        Some((_, format)) => format!(
+            "format {format} belongs to another version of this program; this one reads format {FORMAT}"
+        ),
+        None => format!("the second line must be `format    {FORMAT}`"),
     };
-    let reason = output
-        .get(at)
-        .map(|now| format!("the output is now `{now}`"));
-    Err(TraceError::new(
-        step.line + 1 + at,
-        reason
-            .as_deref()
-            .unwrap_or("the replay does not produce this recorded line"),
-    ))
+    let line = if facts.is_empty() { 1 } else { 2 };
+    Err(TraceError::new(line, reason))
 }
 
 /// Splits the value of a fact at its first double space. The second part is empty if there is none.
@@ -352,13 +362,13 @@ pub(crate) fn columns(value: &str) -> (&str, &str) {
 fn parse_fact(line: usize, text: &str) -> Result<(String, String), TraceError> {
     // Columns are counted in bytes here, but in characters when printed. For ASCII keys, both are equal.
     let is_key = |key: &str| key.is_ascii() && !key.trim().is_empty() && key.ends_with(' ');
-    let fact = text
-        .split_at_checked(KEY_WIDTH)
-        .filter(|(key, _)| is_key(key));
-    let reason =
-        || format!("`{text}` is not a fact: expected a key, and its value from column 11 on");
-    fact.map(|(key, value)| (key.trim().to_string(), value.to_string()))
-        .ok_or_else(|| TraceError::new(line, reason()))
+    match text.split_at_checked(KEY_WIDTH) {
+        Some((key, value)) if is_key(key) => Ok((key.trim().to_string(), value.to_string())),
+        _ => Err(TraceError::new(
+            line,
+            format!("`{text}` is not a fact: expected a key, and its value from column 11 on"),
+        )),
+    }
 }
 
 /// Name that stands for "no rule is disabled".
@@ -374,12 +384,14 @@ impl fmt::Display for Trace {
             writeln!(f, "{key:KEY_WIDTH$}{value}")?;
         }
         writeln!(f)?;
+
         for step in &self.steps {
             writeln!(f, "> {}", step.label)?;
             for line in &step.output {
                 writeln!(f, "  {line}")?;
             }
         }
+
         writeln!(f, "{:KEY_WIDTH$}{}", "why", self.why)?;
         writeln!(f, "{:KEY_WIDTH$}{} steps", "end", self.steps.len())
     }

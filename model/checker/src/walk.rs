@@ -1,19 +1,18 @@
-//! Random walks through worlds that are too large to explore completely.
+//! Random walks through clusters that are too large to explore completely.
 //!
-//! A walk depends only on its seed and its number, not on the machine or the number of threads.
+//! The explorer takes the walks and shrinks them. This module adds what is particular to Raft: the weights of its
+//! actions, and its properties. A walk depends only on its seed and its number, not on the machine or the number of
+//! threads.
 
-use raftlab_model::{Action, Kind, Property, RaftModel, Reconfiguration, State, Tick, label};
-use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use std::array;
+use std::panic::resume_unwind;
+
+use raftlab_explorer::walk::{self as walker, Outcome, Rng, Walkable};
+use raftlab_model::{Action, Kind, Property, RaftModel, Reconfiguration, State, Tick};
 use stateright::Model;
 
 use crate::execution::Execution;
 use crate::search::Violation;
-use crate::shrink;
-
-/// A random number generator that gives the same numbers on every machine.
-#[derive(Debug)]
-pub struct Rng(ChaCha8Rng);
 
 /// A random walk.
 #[derive(Debug)]
@@ -26,33 +25,120 @@ pub struct Walk {
     pub violated: Option<&'static Property>,
 }
 
-impl Rng {
-    /// Creates the generator for walk `number` of `seed`.
-    pub fn new(seed: u64, number: u64) -> Rng {
-        let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        rng.set_stream(number);
-        Rng(rng)
+/// Takes walk `number` of `seed`, with up to `max_steps` steps. It ends early if a property is violated or no action is
+/// left.
+pub fn walk(model: &RaftModel, seed: u64, number: u64, max_steps: usize) -> Walk {
+    let checked = CheckedModel {
+        model,
+        properties: model.setup().judged().collect(),
+    };
+    let mut rng = Rng::for_walk(seed, number);
+    let weights = Weights::random(&mut rng);
+
+    let walk = walker::walk(&checked, &model.initial(), 0, |actions, steps| {
+        if steps >= max_steps {
+            return None;
+        }
+        weights.pick(actions, &mut rng)
+    });
+
+    Walk {
+        number,
+        violated: checked.violated(walk.outcome),
+        actions: walk.actions,
+    }
+}
+
+/// Continues an execution with up to `steps` random steps. Returns false if it ends earlier, because no step is possible.
+pub fn extend(model: &RaftModel, execution: &mut Execution, seed: u64, steps: usize) -> bool {
+    let mut rng = Rng::for_walk(seed, 0);
+    for _ in 0..steps {
+        let mut possible = model.successors(execution.last());
+        if possible.is_empty() {
+            return false;
+        }
+
+        let (action, _) = possible.swap_remove(rng.below(possible.len()));
+        if execution.push(model, action).is_none() {
+            return false;
+        }
+    }
+    true
+}
+
+/// Removes all steps that are not needed to violate `property`. Returns `None` if `actions` do not violate it.
+///
+/// There may be a shorter execution, but every step of this one is necessary.
+pub fn shrink(
+    model: &RaftModel,
+    actions: &[Action],
+    property: &'static Property,
+) -> Option<Violation> {
+    let checked = CheckedModel {
+        model,
+        properties: vec![property],
+    };
+    let start = model.initial();
+
+    let whole = walker::replay(&checked, &start, 0, actions);
+    checked.violated(whole.outcome.clone())?;
+    let shrunk = walker::shrink(&checked, &start, 0, whole, || true);
+
+    let execution = Execution::of(model, shrunk.actions)?;
+    let why = execution.violation(property)?;
+    Some(Violation {
+        property,
+        execution,
+        why,
+        shortest: false,
+    })
+}
+
+/// The model, with the properties that a walk checks in every state.
+struct CheckedModel<'a> {
+    model: &'a RaftModel,
+    properties: Vec<&'static Property>,
+}
+
+impl CheckedModel<'_> {
+    /// Returns the property whose violation ended a walk.
+    fn violated(&self, outcome: Outcome) -> Option<&'static Property> {
+        match outcome {
+            Outcome::Nothing => None,
+            Outcome::Findings(found) => Some(self.properties[found.trailing_zeros() as usize]),
+            // The model turns a panic of the core into a violation, so this one is a bug of the model itself.
+            Outcome::Panic(message) => resume_unwind(Box::new(message)),
+        }
+    }
+}
+
+impl Walkable for CheckedModel<'_> {
+    type State = State;
+    type Action = Action;
+
+    fn starts(&self) -> Vec<(usize, State)> {
+        vec![(0, self.model.initial())]
     }
 
-    /// Returns a random number below `limit`, or 0 if `limit` is 0.
-    pub fn below(&mut self, limit: usize) -> usize {
-        let wide = u128::from(self.0.next_u64()) * limit as u128;
-        usize::try_from(wide >> 64).unwrap_or(0)
+    fn choices(&self, state: &State) -> Vec<Action> {
+        let mut actions = Vec::new();
+        self.model.actions(state, &mut actions);
+        actions
     }
 
-    /// Returns a random weight from 0 to 16.
-    fn weight(&mut self) -> usize {
-        [0, 1, 2, 4, 16][self.below(5)]
+    fn take(&self, state: &State, action: &Action) -> Option<State> {
+        let next = self.model.next_state(state, action.clone())?;
+        (next != *state).then_some(next)
     }
 
-    /// Returns a random index, chosen by weight, or `None` if all weights are 0.
-    fn pick(&mut self, weights: &[usize]) -> Option<usize> {
-        let mut drawn = self.below(weights.iter().sum());
-        weights.iter().position(|weight| {
-            let within = drawn < *weight;
-            drawn = drawn.saturating_sub(*weight);
-            within
-        })
+    /// Finds only the first violated property. The walks of this module skip none.
+    fn judge(&self, _before: &State, after: &State, _skipped: u64) -> u64 {
+        let servers = after.servers();
+        let mut properties = self.properties.iter();
+        match properties.position(|property| property.holds(&servers).is_err()) {
+            Some(index) => 1 << index,
+            None => 0,
+        }
     }
 }
 
@@ -69,14 +155,16 @@ struct Weights {
 
 impl Weights {
     fn random(rng: &mut Rng) -> Weights {
-        let mut kinds = [(); Kind::ALL.len()].map(|()| rng.weight());
-        kinds[Kind::Deliver as usize] = [8, 32, 128][rng.below(3)];
+        const WEIGHTS: [usize; 5] = [0, 1, 2, 4, 16];
+        let mut kinds = array::from_fn(|_| rng.one_of(&WEIGHTS));
+
+        // Without deliveries, syncs and timeouts, a cluster gets nowhere.
+        kinds[Kind::Deliver as usize] = rng.one_of(&[8, 32, 128]);
         kinds[Kind::Sync as usize] += 4;
         kinds[Kind::Timeout as usize] += 1;
-        Weights {
-            kinds,
-            changes: [(); 5].map(|()| rng.weight().max(1)),
-        }
+
+        let changes = array::from_fn(|_| rng.one_of(&WEIGHTS).max(1));
+        Weights { kinds, changes }
     }
 
     /// Removes a random action from `actions` and returns it.
@@ -84,144 +172,35 @@ impl Weights {
     /// The kind is chosen first, then an action of that kind, so that a hundred messages in flight do not crowd out a
     /// crash.
     fn pick(&self, actions: &mut Vec<Action>, rng: &mut Rng) -> Option<Action> {
-        let mut present = [false; Kind::ALL.len()];
+        let mut possible_kinds = [0; Kind::ALL.len()];
         for action in actions.iter() {
-            present[Kind::of(action) as usize] = true;
+            let kind = Kind::of(action) as usize;
+            possible_kinds[kind] = self.kinds[kind];
         }
-        let weight = |kind: &Kind| {
-            if present[*kind as usize] {
-                self.kinds[*kind as usize]
+        let kind = rng.weighted_index(possible_kinds.into_iter())?;
+
+        let weights = actions.iter().map(|action| {
+            if Kind::of(action) as usize == kind {
+                self.within_kind(action)
             } else {
                 0
             }
-        };
-        let kind = Kind::ALL[rng.pick(&Kind::ALL.each_ref().map(weight))?];
-        let of_kind: Vec<usize> = (0..actions.len())
-            .filter(|at| Kind::of(&actions[*at]) == kind)
-            .collect();
-        let weights: Vec<usize> = of_kind
-            .iter()
-            .map(|at| self.within_kind(&actions[*at]))
-            .collect();
-        Some(actions.remove(of_kind[rng.pick(&weights)?]))
+        });
+        let chosen = rng.weighted_index(weights)?;
+        Some(actions.swap_remove(chosen))
     }
 
+    /// Returns the weight of an action among the actions of its kind.
     fn within_kind(&self, action: &Action) -> usize {
         let Action::Timeout(_, Tick::Change(change)) = action else {
             return 1;
         };
-        self.changes[match change {
-            Reconfiguration::AddLearner(_) => 0,
-            Reconfiguration::Promote(_) => 1,
-            Reconfiguration::Demote(_) => 2,
-            Reconfiguration::Remove(_) => 3,
-            Reconfiguration::KeepOnly(_) => 4,
-        }]
-    }
-}
-
-/// Takes walk `number` of `seed`, with up to `max_steps` steps. It ends early if a property is violated or no action is
-/// left.
-pub fn walk(model: &RaftModel, seed: u64, number: u64, max_steps: usize) -> Walk {
-    let mut rng = Rng::new(seed, number);
-    let weights = Weights::random(&mut rng);
-    let mut state = model.initial();
-    let mut walk = Walk {
-        number,
-        actions: Vec::new(),
-        violated: None,
-    };
-    while walk.actions.len() < max_steps && walk.violated.is_none() {
-        let Some((action, next)) = step(model, &state, &weights, &mut rng) else {
-            break;
-        };
-        walk.actions.push(action);
-        walk.violated = violated(model, &next);
-        state = next;
-    }
-    walk
-}
-
-/// Returns a random action that changes the state, and the state after it. `None` if there is no such action.
-fn step(
-    model: &RaftModel,
-    state: &State,
-    weights: &Weights,
-    rng: &mut Rng,
-) -> Option<(Action, State)> {
-    let mut actions = Vec::new();
-    model.actions(state, &mut actions);
-    while let Some(action) = weights.pick(&mut actions, rng) {
-        if let Some(next) = model
-            .next_state(state, action.clone())
-            .filter(|next| next != state)
-        {
-            return Some((action, next));
+        match change {
+            Reconfiguration::AddLearner(_) => self.changes[0],
+            Reconfiguration::Promote(_) => self.changes[1],
+            Reconfiguration::Demote(_) => self.changes[2],
+            Reconfiguration::Remove(_) => self.changes[3],
+            Reconfiguration::KeepOnly(_) => self.changes[4],
         }
     }
-    None
-}
-
-/// Returns a property that `world` violates, if there is one.
-fn violated(model: &RaftModel, state: &State) -> Option<&'static Property> {
-    let servers = state.servers();
-    model
-        .setup()
-        .judged()
-        .find(|property| property.holds(&servers).is_err())
-}
-
-/// Continues an execution with up to `steps` random steps. Returns false if it ends earlier, because no step is possible.
-pub fn extend(model: &RaftModel, execution: &mut Execution, seed: u64, steps: usize) -> bool {
-    let mut rng = Rng::new(seed, 0);
-    (0..steps).all(|_| {
-        let possible = model.successors(execution.last());
-        let chosen = possible.get(rng.below(possible.len()));
-        chosen.is_some_and(|(action, _)| execution.push(model, action.clone()).is_some())
-    })
-}
-
-/// Removes all steps that are not needed to violate `property`. Returns `None` if `actions` do not violate it.
-///
-/// There may be a shorter execution, but every step of this one is necessary.
-pub fn shrink(
-    model: &RaftModel,
-    actions: &[Action],
-    property: &'static Property,
-) -> Option<Violation> {
-    let labels: Vec<String> = actions.iter().map(label).collect();
-    replay(model, &labels, property)?;
-    let needed = shrink::shrink(labels, |fewer| replay(model, fewer, property).is_some());
-    let execution = replay(model, &needed, property)?;
-    let why = execution.violation(property)?;
-    Some(Violation {
-        property,
-        execution,
-        why,
-        shortest: false,
-    })
-}
-
-/// Takes the steps with these labels until `property` is violated, and skips those that are no longer possible. Returns
-/// `None` if the property is not violated.
-fn replay(model: &RaftModel, labels: &[String], property: &Property) -> Option<Execution> {
-    let mut execution = Execution::at(model, model.initial());
-    for wanted in labels {
-        let mut possible = Vec::new();
-        model.actions(execution.last(), &mut possible);
-        let Some(action) = possible.into_iter().find(|action| label(action) == *wanted) else {
-            continue;
-        };
-        if model
-            .next(execution.last(), action.clone())
-            .is_none_or(|next| next == *execution.last())
-        {
-            continue;
-        }
-        execution.push(model, action);
-        if execution.violation(property).is_some() {
-            return Some(execution);
-        }
-    }
-    None
 }

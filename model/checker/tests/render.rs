@@ -18,7 +18,7 @@ use stories::{execute, long, short};
 const NASTY: &str = "a <b> & \"c\" </script> 'd'; #e";
 
 fn deliveries(execution: &Execution) -> Vec<(usize, NodeId, NodeId, raftlab_core::Message)> {
-    let delivered = |(at, step): (usize, &raftlab_checker::execution::Step)| match &step.at {
+    let delivered = |(at, step): (usize, &raftlab_checker::execution::Transition)| match &step.at {
         Some((to, Event::Deliver { from, message })) => Some((at, *from, *to, message.clone())),
         _ => None,
     };
@@ -38,7 +38,7 @@ fn sending(
     to: NodeId,
     message: &raftlab_core::Message,
 ) -> usize {
-    let sent = |step: &raftlab_checker::execution::Step| {
+    let sent = |step: &raftlab_checker::execution::Transition| {
         step.at.as_ref().is_some_and(|(id, _)| *id == from)
             && step
                 .done

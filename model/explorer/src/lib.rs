@@ -112,7 +112,7 @@ mod platform;
 mod search;
 mod sort;
 mod store;
-mod walk;
+pub mod walk;
 mod watchdog;
 
 #[doc = include_str!("../TUTORIAL.md")]

@@ -45,8 +45,8 @@ impl History {
     /// Returns the first invalid operation by its position, counted from 1, or an error if no operation is done: such a
     /// history shows nothing.
     pub fn new(operations: Vec<Operation>) -> Result<History, HistoryError> {
-        for (at, operation) in operations.iter().enumerate() {
-            check(operation).map_err(|reason| HistoryError::Invalid(at + 1, reason))?;
+        for (position, operation) in (1..).zip(&operations) {
+            check(operation).map_err(|reason| HistoryError::Invalid(position, reason))?;
         }
         if operations.is_empty() {
             return Err(HistoryError::Empty);
@@ -78,6 +78,7 @@ fn check(operation: &Operation) -> Result<(), String> {
             operation.outcome
         ));
     }
+
     match operation.end_us {
         None if operation.is_done() => {
             Err("a completed operation needs an `end_us`, the time of its response".into())

@@ -147,29 +147,30 @@ pub fn judge(history: &History, limits: Limits) -> Linearizability {
         .time_max
         .filter(|_| cfg!(not(target_family = "wasm")));
     let deadline = time_max.and_then(|time| Instant::now().checked_add(time));
-    let mut open: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
+
+    let mut open_keys: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
     for operation in history.operations() {
-        open.entry(&operation.key).or_default().push(operation);
+        open_keys.entry(&operation.key).or_default().push(operation);
     }
+
+    // A quick pass over all keys, then a full one over those that are still open.
     let mut undecided = None;
-    for states_max in [FIRST_STATES_MAX, limits.states_max] {
+    for pass_states_max in [FIRST_STATES_MAX, limits.states_max] {
         undecided = None;
-        for (key, operations) in std::mem::take(&mut open) {
+        for (key, operations) in std::mem::take(&mut open_keys) {
             let ops = register::ops(&operations);
-            let states_max = limits.states_max.min(states_max.saturating_add(ops.len()));
-            let why = match decide(
-                &ops,
-                Budget {
-                    deadline,
-                    states_max,
-                },
-            ) {
+            let states_max = pass_states_max.saturating_add(ops.len());
+            let budget = Budget {
+                deadline,
+                states_max: states_max.min(limits.states_max),
+            };
+
+            let why = match decide(&ops, budget) {
                 Decision::Order(_) => continue,
-                Decision::None => {
-                    let evidence = Evidence::find(&operations, &ops);
+                Decision::NoOrder => {
                     return Linearizability::NotLinearizable {
                         key: key.into(),
-                        evidence,
+                        evidence: Evidence::find(&operations, &ops),
                     };
                 }
                 Decision::OutOfTime => "the time limit was reached",
@@ -179,7 +180,7 @@ pub fn judge(history: &History, limits: Limits) -> Linearizability {
                 key: key.into(),
                 why,
             });
-            open.insert(key, operations);
+            open_keys.insert(key, operations);
         }
     }
     undecided.unwrap_or(Linearizability::Linearizable)

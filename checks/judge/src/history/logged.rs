@@ -24,12 +24,31 @@ pub struct LoggedWrite {
     pub between_us: (u64, u64),
 }
 
-/// Key, new value, and whether the write is conditional. A log cannot distinguish writes with equal signatures.
-type Signature<'a> = (&'a str, Option<&'a str>, bool);
+/// All that a log shows of a write. It cannot distinguish writes with equal signatures.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Signature<'a> {
+    key: &'a str,
+    value: Option<&'a str>,
+    is_conditional: bool,
+}
 
 impl LoggedWrite {
     fn signature(&self) -> Signature<'_> {
-        (&self.key, self.value.as_deref(), self.is_conditional)
+        Signature {
+            key: &self.key,
+            value: self.value.as_deref(),
+            is_conditional: self.is_conditional,
+        }
+    }
+
+    /// Returns the write as an operation of `client`.
+    fn operation(&self, client: u64) -> Operation {
+        let action = self.value.clone().map_or(Action::Delete, Action::Put);
+        let outcome = match self.has_effect {
+            Some(_) => Outcome::Done,
+            None => Outcome::Unknown,
+        };
+        Operation::new(client, self.key.clone(), action, self.between_us, outcome)
     }
 }
 
@@ -44,41 +63,30 @@ impl History {
         log: &[LoggedWrite],
         is_unique: impl Fn(&Operation) -> bool,
     ) -> Vec<Operation> {
+        // Find the writes that the log has more often than the history accounts for.
         let mut surplus: BTreeMap<Signature<'_>, i64> = BTreeMap::new();
         for write in log {
             *surplus.entry(write.signature()).or_default() += 1;
         }
-        let is_counted = |operation: &&Operation| {
-            operation.is_done() || (operation.outcome == Outcome::Failed && is_unique(operation))
-        };
-        for counted in self
-            .operations
-            .iter()
-            .filter(is_counted)
-            .filter_map(signature)
-        {
-            *surplus.entry(counted).or_default() -= 1;
+        for operation in &self.operations {
+            let is_counted = operation.is_done()
+                || (operation.outcome == Outcome::Failed && is_unique(operation));
+            if is_counted && let Some(written) = signature(operation) {
+                *surplus.entry(written).or_default() -= 1;
+            }
         }
         surplus.retain(|_, count| *count > 0);
-        let client = self
-            .operations
+
+        // Attribute them to a new client.
+        let clients = self.operations.iter().map(|operation| operation.client);
+        let new_client = clients.max().map_or(0, |last| last.saturating_add(1));
+        let added: Vec<_> = log
             .iter()
-            .map(|operation| operation.client.saturating_add(1))
-            .max()
-            .unwrap_or(0);
-        let added = log.iter().filter(|write| {
-            write.has_effect != Some(false) && surplus.contains_key(&write.signature())
-        });
-        let added = added.map(|write| {
-            let action = write.value.clone().map_or(Action::Delete, Action::Put);
-            let outcome = if write.has_effect.is_some() {
-                Outcome::Done
-            } else {
-                Outcome::Unknown
-            };
-            Operation::new(client, write.key.clone(), action, write.between_us, outcome)
-        });
-        let added: Vec<_> = added.collect();
+            .filter(|write| write.has_effect != Some(false))
+            .filter(|write| surplus.contains_key(&write.signature()))
+            .map(|write| write.operation(new_client))
+            .collect();
+
         // A write with an unknown outcome is among the added ones if it took effect. It must not take effect twice.
         let is_replaced = |operation: &Operation| {
             operation.outcome == Outcome::Unknown
@@ -95,10 +103,15 @@ impl History {
 
 /// Returns the signature of a write, or `None` for a read.
 fn signature(operation: &Operation) -> Option<Signature<'_>> {
-    match &operation.action {
-        Action::Get => None,
-        Action::Put(value) => Some((&operation.key, Some(value), false)),
-        Action::Delete => Some((&operation.key, None, false)),
-        Action::Cas { value, .. } => Some((&operation.key, value.as_deref(), true)),
-    }
+    let value = match &operation.action {
+        Action::Get => return None,
+        Action::Put(value) => Some(value.as_str()),
+        Action::Delete => None,
+        Action::Cas { value, .. } => value.as_deref(),
+    };
+    Some(Signature {
+        key: &operation.key,
+        value,
+        is_conditional: matches!(operation.action, Action::Cas { .. }),
+    })
 }

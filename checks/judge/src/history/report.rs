@@ -47,33 +47,30 @@ pub struct HistoryReport {
 /// Completes `operations` with the writes of other clients, and checks that the result is linearizable.
 pub fn judge(operations: Vec<Operation>, others: &OtherClients, limits: Limits) -> HistoryReport {
     let is_write = |operation: &&Operation| operation.is_done() && operation.action != Action::Get;
-    let (count, writes) = (
-        operations.len() as u64,
-        operations.iter().filter(is_write).count() as u64,
-    );
-    let report = |verdict, summary, evidence, added| HistoryReport {
-        verdict,
-        summary,
-        operations: count,
-        writes,
-        evidence,
-        added,
+    let mut report = HistoryReport {
+        verdict: Verdict::Error,
+        summary: String::new(),
+        operations: operations.len() as u64,
+        writes: operations.iter().filter(is_write).count() as u64,
+        evidence: None,
+        added: Vec::new(),
     };
+
     let mut history = match History::new(operations) {
         Ok(history) => history,
         Err(error) => {
-            let is_vacuous = matches!(error, HistoryError::Empty | HistoryError::NothingDone(_));
-            let verdict = if is_vacuous {
-                Verdict::Vacuous
-            } else {
-                Verdict::Error
+            report.verdict = match error {
+                HistoryError::Empty | HistoryError::NothingDone(_) => Verdict::Vacuous,
+                HistoryError::Invalid(..) => Verdict::Error,
             };
-            return report(verdict, error.to_string(), None, Vec::new());
+            report.summary = error.to_string();
+            return report;
         }
     };
-    let added = others
-        .log
-        .map_or(Vec::new(), |log| history.complete(log, others.is_unique));
+    if let Some(log) = others.log {
+        report.added = history.complete(log, others.is_unique);
+    }
+
     let result = match linearizable::judge(&history, limits) {
         Linearizability::NotLinearizable { key, .. }
             if others.log.is_none() && others.keys.contains(&key) =>
@@ -83,17 +80,15 @@ pub fn judge(operations: Vec<Operation>, others: &OtherClients, limits: Limits) 
         }
         result => result,
     };
-    let (verdict, summary) = (result.verdict(), result.to_string());
+
+    report.verdict = result.verdict();
+    report.summary = result.to_string();
     match result {
-        Linearizability::NotLinearizable { evidence, .. } => {
-            report(verdict, summary, Some(evidence), added)
+        Linearizability::NotLinearizable { evidence, .. } => report.evidence = Some(evidence),
+        Linearizability::Linearizable if !report.added.is_empty() => {
+            report.summary += ", with further writes from the servers' logs";
         }
-        Linearizability::Linearizable if !added.is_empty() => report(
-            verdict,
-            summary + ", with further writes from the servers' logs",
-            None,
-            added,
-        ),
-        _ => report(verdict, summary, None, added),
+        _ => {}
     }
+    report
 }

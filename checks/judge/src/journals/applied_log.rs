@@ -22,9 +22,11 @@ pub struct AppliedLog {
     memberships: BTreeMap<Index, Arc<Membership>>,
 }
 
+/// All that is kept of every entry, however old it is.
 #[derive(Clone, Copy, Debug)]
 struct Summary {
     term: Term,
+    /// Fingerprint of the payload.
     payload: u64,
     committed_in: Term,
     server: NodeId,
@@ -41,15 +43,14 @@ impl AppliedLog {
     /// Appends the next entry. `server` applied it first, in term `committed_in`.
     pub fn push(&mut self, entry: &Entry, committed_in: Term, server: NodeId) {
         debug_assert_eq!(entry.id.index, self.end().next());
-        let (term, payload) = (entry.id.term, fingerprint(&entry.payload));
-        let digest = self.digest_at(self.end()).with(entry);
         self.summaries.push(Summary {
-            term,
-            payload,
+            term: entry.id.term,
+            payload: fingerprint(&entry.payload),
             committed_in,
             server,
-            digest,
+            digest: self.digest_at(self.end()).with(entry),
         });
+
         self.recent.push_back(entry.clone());
         if self.recent.len() > RECENT_MAX {
             self.recent.pop_front();
@@ -118,8 +119,8 @@ impl AppliedLog {
     }
 
     fn summary(&self, index: Index) -> Option<&Summary> {
-        self.summaries
-            .get(usize::try_from(index.0.checked_sub(1)?).ok()?)
+        let position = usize::try_from(index.0.checked_sub(1)?).ok()?;
+        self.summaries.get(position)
     }
 }
 

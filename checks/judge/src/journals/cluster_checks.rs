@@ -9,7 +9,7 @@ use raftlab_model::{Check, CheckResult, Ghosts, Observed};
 
 use super::properties::When;
 use super::run::Run;
-use super::server::StepResult;
+use super::server::{ReplayedServer, StepResult};
 
 /// Number of entries before the end of a log that are compared when something changes. Whole logs are compared at
 /// regular intervals and at the end.
@@ -18,12 +18,13 @@ const COMPARED_MAX: u64 = 1000;
 impl Run {
     /// Adds the output of a server's driver to `result`, records its messages, and passes the rest to the state machine.
     pub(super) fn take_output(&mut self, id: NodeId, result: &mut StepResult) {
-        self.servers
-            .entry(id)
-            .and_modify(|server| server.take_output(result, &mut self.checks));
+        if let Some(server) = self.servers.get_mut(&id) {
+            server.take_output(result, &mut self.checks);
+        }
         for (to, message) in &result.sent {
             self.sent.record(id, *to, message);
         }
+
         let mut entries = Vec::new();
         for apply in &result.apply {
             match apply {
@@ -41,17 +42,23 @@ impl Run {
     /// Applies entries to a server's state machine. The first server to apply an index sets what all others must apply
     /// there.
     pub fn apply(&mut self, id: NodeId, entries: &[Entry]) {
-        let Some(server) = self.servers.get_mut(&id).filter(|_| !entries.is_empty()) else {
+        if entries.is_empty() {
+            return;
+        }
+        let Some(server) = self.servers.get_mut(&id) else {
             return;
         };
-        let (mut ghosts, end_before) = (Ghosts::default(), self.applied_log.end());
+        let end_before = self.applied_log.end();
         let term = server.raft().term();
+
+        let mut misapplied = None;
         for entry in entries {
             let index = entry.id.index;
-            if index != server.applied.next() || index > self.applied_log.end().next() {
-                ghosts.misapplied.get_or_insert_with(|| entry.clone());
+            let next_of_cluster = self.applied_log.end().next();
+            if index != server.applied.next() || index > next_of_cluster {
+                misapplied.get_or_insert_with(|| entry.clone());
             }
-            if index == self.applied_log.end().next() {
+            if index == next_of_cluster {
                 self.applied_log.push(entry, term, id);
                 self.writes.apply(entry, self.now_us);
             }
@@ -59,27 +66,9 @@ impl Run {
             server.state_machine.enqueue(entry);
         }
         server.highest_applied = server.highest_applied.max(server.applied);
-        let (first, last) = (entries[0].id.index, server.applied);
-        ghosts.applied = entries
-            .iter()
-            .map(|entry| self.applied_log.comparable(entry))
-            .collect();
-        let expected = (first.0..=last.0)
-            .filter_map(|index| self.applied_log.entry(Index(index)))
-            .collect();
-        let expected = Ghosts {
-            applied: expected,
-            ..Ghosts::default()
-        };
-        let differs = ghosts
-            .applied
-            .iter()
-            .zip(&expected.applied)
-            .find(|(own, first)| own != first);
-        let other = differs
-            .and_then(|(own, _)| self.applied_log.first_applied_by(own.id.index))
-            .unwrap_or(id);
-        self.check_applied([(id, &ghosts), (other, &expected)], first.prev());
+        self.compare_applied(id, entries, misapplied);
+
+        // Leaders of later terms were elected before these entries were known to be committed, and must have them.
         if self.applied_log.end() > end_before {
             for leader in self.leaders(|leader| leader.term() > term) {
                 self.check_leader(leader, end_before);
@@ -87,40 +76,60 @@ impl Run {
         }
     }
 
+    /// Compares the `entries` that a server has just applied with those that were first applied at their indexes.
+    /// `misapplied` is the first one that was out of order.
+    fn compare_applied(&mut self, id: NodeId, entries: &[Entry], misapplied: Option<Entry>) {
+        let log = &self.applied_log;
+        let first = entries[0].id.index;
+        let last = self.servers[&id].applied;
+
+        let actual = Ghosts {
+            applied: entries.iter().map(|entry| log.comparable(entry)).collect(),
+            misapplied,
+            ..Ghosts::default()
+        };
+        let expected = Ghosts {
+            applied: (first.0..=last.0)
+                .filter_map(|index| log.entry(Index(index)))
+                .collect(),
+            ..Ghosts::default()
+        };
+
+        // A violation names the server that first applied another entry.
+        let mut pairs = actual.applied.iter().zip(&expected.applied);
+        let other = pairs
+            .find(|(actual, expected)| actual != expected)
+            .and_then(|(actual, _)| log.first_applied_by(actual.id.index))
+            .unwrap_or(id);
+        self.check_applied([(id, &actual), (other, &expected)], first.prev());
+    }
+
     /// Restores a server's state machine from a snapshot. Some server must have applied the entries that it covers.
     pub fn restore(&mut self, id: NodeId, snapshot: &Snapshot) {
-        let (Some(server), last) = (self.servers.get_mut(&id), snapshot.last) else {
+        let Some(server) = self.servers.get_mut(&id) else {
             return;
         };
+        let last = snapshot.last;
+        let digest = self.applied_log.digest_at(last.index);
         server.applied = last.index;
         server.highest_applied = server.highest_applied.max(server.applied);
-        server.state_machine.restore(
-            snapshot,
-            &self.snapshots_taken,
-            self.applied_log.digest_at(last.index),
-        );
+        server
+            .state_machine
+            .restore(snapshot, &self.snapshots_taken, digest);
+
         if self.applied_log.id_at(last.index) != Some(last) {
-            let misapplied = Some(Entry {
-                id: last,
-                payload: Payload::Noop,
-            });
-            self.check_applied(
-                [(
-                    id,
-                    &Ghosts {
-                        misapplied,
-                        ..Ghosts::default()
-                    },
-                ); 2],
-                last.index,
-            );
+            // No server has applied the snapshot's last entry. The properties see that as an entry out of order.
+            let ghosts = Ghosts {
+                misapplied: Some(Entry {
+                    id: last,
+                    payload: Payload::Noop,
+                }),
+                ..Ghosts::default()
+            };
+            self.check_applied([(id, &ghosts); 2], last.index);
         } else if !self.snapshots_taken.contains(snapshot) {
-            self.checks.record(
-                When::Snapshot,
-                &Err(format!(
-                    "{id} restored a snapshot {snapshot} that no server took"
-                )),
-            );
+            let why = format!("{id} restored a snapshot {snapshot} that no server took");
+            self.checks.record(When::Snapshot, &Err(why));
         }
     }
 
@@ -130,31 +139,33 @@ impl Run {
             return;
         };
         server.note_commit(self.initial.voters());
-        let (was, is, before) = (&server.before, server.raft(), server.before.commit());
+
+        // Find out what the step has changed.
+        let was = &server.before;
+        let is = server.raft();
         let is_new_leader = is.is_leader() && (!was.is_leader() || was.term() != is.term());
-        let latest = |raft: &Raft| raft.log().changes().next_back().map(|(at, _)| at);
+        let may_change_match_index = is.is_leader() && matches!(input, Input::Receive { .. });
         let has_changed = discriminant(was.role()) != discriminant(is.role())
             || was.term() != is.term()
-            || latest(was) != latest(is);
+            || latest_configuration(was) != latest_configuration(is);
+
         // A leader that commits its own removal steps down in the same step, without a new term. It still
         // committed as leader.
-        let commits_as_leader = is.is_leader() || was.is_leader() && was.term() == is.term();
+        let acts_as_leader = is.is_leader() || (was.is_leader() && was.term() == is.term());
         let commits =
-            is.commit() > before && (commits_as_leader || is.commit() > self.highest_commit);
-        let matches = is.is_leader() && matches!(input, Input::Receive { .. });
+            is.commit() > was.commit() && (acts_as_leader || is.commit() > self.highest_commit);
+        let committed_after = commits.then_some(was.commit());
         self.highest_commit = self.highest_commit.max(is.commit());
+
+        // Check the properties that depend on it.
         self.checks.record(When::Replay, &Ok(()));
         self.checks
             .check_step(server, result.unchanged_to, false, &self.applied_log);
-        if let Some(after) = commits
-            .then_some(before)
-            .into_iter()
-            .chain(result.truncated_after)
-            .min()
-        {
+        let affected = [committed_after, result.truncated_after];
+        if let Some(after) = affected.into_iter().flatten().min() {
             self.check_committed(after);
         }
-        if matches {
+        if may_change_match_index {
             self.check_match_index(id, true);
         }
         if is_new_leader {
@@ -163,6 +174,7 @@ impl Run {
         if has_changed {
             self.check_cluster(Some(id));
         }
+
         for snapshot in &result.snapshots {
             self.totals.snapshots += 1;
             let checked = self.check_snapshot(id, snapshot, matches!(input, Input::Compact { .. }));
@@ -178,13 +190,14 @@ impl Run {
     /// Explains the difference.
     pub fn check_snapshot(&mut self, id: NodeId, snapshot: &Snapshot, is_own: bool) -> CheckResult {
         if !is_own {
-            let why = || format!("{id} received a snapshot {snapshot} that no server took");
-            return if self.snapshots_taken.contains(snapshot) {
-                Ok(())
-            } else {
-                Err(why())
-            };
+            if self.snapshots_taken.contains(snapshot) {
+                return Ok(());
+            }
+            return Err(format!(
+                "{id} received a snapshot {snapshot} that no server took"
+            ));
         }
+
         let on_disks: Vec<_> = self
             .servers
             .values()
@@ -194,6 +207,7 @@ impl Run {
             .applied_log
             .membership_at(snapshot.last.index)
             .unwrap_or(&self.initial);
+
         let Some(server) = self.servers.get_mut(&id) else {
             return Ok(());
         };
@@ -214,7 +228,7 @@ impl Run {
 
     /// Returns the leaders for which `is_wanted` holds.
     fn leaders(&self, is_wanted: impl Fn(&Raft) -> bool) -> Vec<NodeId> {
-        let rafts = self.servers.values().map(super::server::Server::raft);
+        let rafts = self.servers.values().map(ReplayedServer::raft);
         rafts
             .filter(|raft| raft.is_leader() && is_wanted(raft))
             .map(Raft::id)
@@ -224,10 +238,12 @@ impl Run {
     /// Checks a leader, from index `after` on: it has just been elected, or an entry committed in an earlier term was
     /// applied during its leadership.
     fn check_leader(&mut self, id: NodeId, after: Index) {
-        let (leader, log) = (&self.servers[&id], &self.applied_log);
+        let leader = &self.servers[&id];
+        let log = &self.applied_log;
         let after = after
             .max(leader.raft().log().base().index)
             .max(log.summarized_to());
+
         // The server that applied most represents all of them, and may be the leader before a restart. Another property
         // checks that all of them applied the same entries.
         let most = self
@@ -241,6 +257,7 @@ impl Run {
             committed_in,
             ..most.ghosts.clone()
         };
+
         let all = self.servers.values().map(|server| {
             let ghosts = if server.raft().id() == most.raft().id() {
                 &ghosts
@@ -281,17 +298,15 @@ impl Run {
         let leader = &self.servers[&id];
         for peer in leader.raft().peers() {
             let matched = |raft: &Raft| raft.progress(peer).map(|progress| progress.match_index);
-            let (was, is) = (
-                matched(&leader.before).filter(|_| only_changed),
-                matched(leader.raft()),
-            );
-            let Some(follower) = self
-                .servers
-                .get(&peer)
-                .filter(|_| is.is_some() && is != was)
-            else {
+            let was = matched(&leader.before).filter(|_| only_changed);
+            let is = matched(leader.raft());
+            if is.is_none() || is == was {
+                continue;
+            }
+            let Some(follower) = self.servers.get(&peer) else {
                 continue;
             };
+
             let after = was
                 .unwrap_or_default()
                 .max(leader.raft().log().base().index);
@@ -303,32 +318,46 @@ impl Run {
     /// Checks configurations, elections and logs after a change at server `id`. Without an `id`, compares the whole
     /// logs of all servers.
     pub(super) fn check_cluster(&mut self, id: Option<NodeId>) {
-        let all = self.servers.values();
-        let all: Vec<_> = all
+        let all: Vec<_> = self
+            .servers
+            .values()
             .map(|server| server.observed(server.raft().log().base().index, &self.applied_log))
             .collect();
-        let changed = || {
-            all.iter()
-                .copied()
-                .filter(|server| id.is_none_or(|id| id == server.id()))
-        };
-        let pairs = changed().flat_map(|a| {
-            all.iter().filter(move |b| b.id() != a.id()).map(move |b| {
-                let end = a.raft.log().last().index.min(b.raft.log().last().index);
-                let from = Index(if id.is_some() {
-                    end.0.saturating_sub(COMPARED_MAX)
-                } else {
-                    0
-                });
-                let after = a.after.max(b.after).max(from);
-                (Observed { after, ..a }, Observed { after, ..*b })
-            })
+        let changed = all
+            .iter()
+            .copied()
+            .filter(|server| id.is_none_or(|id| id == server.id()));
+
+        // Pair each changed server with every other one.
+        let compared_max = if id.is_some() { COMPARED_MAX } else { u64::MAX };
+        let pairs = changed.clone().flat_map(|server| {
+            let others = all.iter().filter(move |other| other.id() != server.id());
+            others.map(move |other| common_part(server, *other, compared_max))
         });
+
         self.checks
             .check_with_pairs(When::Change, &pairs, |property| match property.check {
-                Check::One(judge) => changed().try_for_each(judge),
+                Check::One(judge) => changed.clone().try_for_each(judge),
                 Check::All(judge) => judge(&all),
                 _ => Ok(()),
             });
     }
+}
+
+/// Restricts two servers to the last `entries_max` indexes that both of their logs have.
+fn common_part<'a>(
+    a: Observed<'a>,
+    b: Observed<'a>,
+    entries_max: u64,
+) -> (Observed<'a>, Observed<'a>) {
+    let end = a.raft.log().last().index.min(b.raft.log().last().index);
+    let earliest = Index(end.0.saturating_sub(entries_max));
+    let after = a.after.max(b.after).max(earliest);
+    (Observed { after, ..a }, Observed { after, ..b })
+}
+
+/// Returns the index of the last membership change in a server's log.
+fn latest_configuration(raft: &Raft) -> Option<Index> {
+    let (index, _) = raft.log().changes().next_back()?;
+    Some(index)
 }

@@ -22,7 +22,7 @@ use raftlab_viewer::stream::{
 
 use super::properties::Violated;
 use super::sent_messages::fingerprint_of;
-use super::server::{Server, StepResult};
+use super::server::{ReplayedServer, StepResult};
 
 /// Maximum number of log entries that a state shows.
 const ENTRIES_MAX: usize = 20;
@@ -42,8 +42,22 @@ const NAMED_MAX: usize = 100;
 /// Prefixes of the keys that load generators write. These writes are too many to show one by one.
 const GENERATED: [&[u8]; 2] = [b"load/", b"measure/"];
 
-/// A message's id, its fingerprint, and the time at which it was sent.
-type Sent = (u64, u64, u64);
+/// A message on its way.
+#[derive(Clone, Debug, PartialEq)]
+struct InFlight {
+    /// Number by which events refer to the message.
+    id: u64,
+    fingerprint: u64,
+    sent_at: u64,
+}
+
+/// A leader's commit that no event shows.
+#[derive(Clone, Debug, PartialEq)]
+struct UnseenCommit {
+    at: u64,
+    leader: NodeId,
+    index: Index,
+}
 
 /// The events of a run, ordered by real time.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -59,11 +73,12 @@ pub struct Events {
     /// True if only heartbeats and their replies are left out while `is_brief`.
     pub keeps_changes: bool,
     /// Messages on their way, by sender and receiver.
-    in_flight: BTreeMap<(NodeId, NodeId), VecDeque<Sent>>,
+    in_flight: BTreeMap<(NodeId, NodeId), VecDeque<InFlight>>,
     /// Time of the last step.
     now: u64,
     /// Periods in which a link loses all messages.
     pub outages: Outages,
+    /// Number of messages that the events show.
     messages: u64,
     /// Last state shown for each server, in two forms: the model's, for fast comparison, and the viewer's.
     states: BTreeMap<NodeId, (model::Server, ServerState)>,
@@ -77,8 +92,8 @@ pub struct Events {
     named: usize,
     /// Highest commitIndex of any server so far.
     commit: Index,
-    /// Time, server and index of the last commit, if it was left out of `list`.
-    last_commit: Option<(u64, NodeId, Index)>,
+    /// Last commit, if it was left out of `list`.
+    last_commit: Option<UnseenCommit>,
     /// True if the next commit is kept although it is no key step: it is the first one after a key step or a fault.
     is_commit_due: bool,
     /// Times of the faults that the replay has not reached yet, in microseconds.
@@ -92,10 +107,11 @@ pub struct Outages(pub BTreeMap<(NodeId, NodeId), Vec<Range<u64>>>);
 impl Outages {
     /// Returns whether a message that is on its way during `flight` meets an outage.
     pub fn has_lost(&self, from: NodeId, to: NodeId, flight: Range<u64>) -> bool {
-        self.0
-            .get(&(from, to))
-            .into_iter()
-            .flatten()
+        let Some(outages) = self.0.get(&(from, to)) else {
+            return false;
+        };
+        outages
+            .iter()
             .any(|outage| outage.start < flight.end && flight.start < outage.end)
     }
 }
@@ -125,65 +141,58 @@ impl Events {
         at: u64,
         id: NodeId,
         cause: Cause<'_>,
-        servers: &BTreeMap<NodeId, Server>,
+        servers: &BTreeMap<NodeId, ReplayedServer>,
         done: &StepResult,
     ) {
         let Some(server) = servers.get(&id) else {
             return;
         };
         self.now = at;
-        let started = done
-            .restarts_timer
-            .then(|| self.timers.insert(id, at))
-            .flatten();
-        let fires = matches!(cause, Cause::Input(Input::Timeout(Timer::Election)));
-        let timeout = started
-            .filter(|_| fires)
-            .map(|started| at.saturating_sub(started));
+        let timeout = self.note_timer(id, cause, done);
         let is_commit = server.raft().commit() > self.commit;
         self.commit = self.commit.max(server.raft().commit());
+
+        // Before anything of interest, show what the steps that were left out have changed.
         let is_key = is_key(cause, server, done)
             || self.is_named_step(cause)
             || (self.keeps_changes && self.is_brief && changes_log(cause, server));
-        let is_after_fault = self.faults.first().is_some_and(|fault| *fault < at);
-        if is_after_fault {
-            self.faults = self.faults.split_off(&at);
-            self.is_commit_due = true;
-        }
-        let is_first_of_all = self.is_brief && self.all_from.is_some_and(|from| from <= at);
-        self.is_brief &= !is_first_of_all;
+        let is_after_fault = self.pass_faults();
+        let is_first_of_all = self.end_brief_period();
         if is_key || is_after_fault || is_first_of_all {
             let before = self.changed_states(servers, Some(id));
             self.catch_up(id, before);
         }
+
         let delivered = match cause {
             Cause::Input(Input::Receive { from, message }) => self.arrive(*from, id, message),
             _ => None,
         };
-        let is_idle = matches!(
-            cause,
-            Cause::Input(Input::Timeout(Timer::Retry(_) | Timer::Quorum))
-        ) && done.sent.is_empty()
-            && !is_key;
-        if is_idle || (self.is_brief && !is_key && !(is_commit && self.is_commit_due)) {
-            self.changed.insert(id);
+        self.changed.insert(id);
+
+        let is_wanted = !self.is_brief || (is_commit && self.is_commit_due);
+        let is_kept = is_key || (is_wanted && !is_idle(cause, done));
+        if !is_kept {
             self.left_out_at = at;
             if is_commit {
-                self.last_commit = Some((at, id, server.raft().commit()));
+                self.last_commit = Some(UnseenCommit {
+                    at,
+                    leader: id,
+                    index: server.raft().commit(),
+                });
             }
             return;
         }
         self.is_commit_due = is_key;
+
         let sent = self.send(id, &done.sent);
-        self.changed.insert(id);
         let after = self.changed_states(servers, None);
         let mark = if server.raft().is_leader() && !server.before.is_leader() {
             Some(Mark::Election)
         } else {
             is_commit.then_some(Mark::Commit)
         };
-        let (now, _) = &self.states[&id];
-        let mut event = describe(at, id, cause, (server, now), done);
+        let (in_model, _) = &self.states[&id];
+        let mut event = describe(at, id, cause, server, in_model, done);
         if has_new_role(server) && !matches!(event.kind, Kind::Truncate | Kind::Restart) {
             event.kind = Kind::Role;
         }
@@ -197,8 +206,37 @@ impl Events {
         });
     }
 
+    /// Notes when a step restarts the election timer. If it was that timer that fired, returns how long it had run.
+    fn note_timer(&mut self, id: NodeId, cause: Cause<'_>, done: &StepResult) -> Option<u64> {
+        if !done.restarts_timer {
+            return None;
+        }
+        let started = self.timers.insert(id, self.now)?;
+        let has_fired = matches!(cause, Cause::Input(Input::Timeout(Timer::Election)));
+        has_fired.then_some(self.now.saturating_sub(started))
+    }
+
+    /// Removes the faults that are now in the past, and returns whether there were any.
+    fn pass_faults(&mut self) -> bool {
+        let has_passed = self.faults.first().is_some_and(|fault| *fault < self.now);
+        if has_passed {
+            self.faults = self.faults.split_off(&self.now);
+            self.is_commit_due = true;
+        }
+        has_passed
+    }
+
+    /// Starts to keep all steps if the time for that has come. Returns true only at that moment.
+    fn end_brief_period(&mut self) -> bool {
+        let is_over = self.is_brief && self.all_from.is_some_and(|from| from <= self.now);
+        if is_over {
+            self.is_brief = false;
+        }
+        is_over
+    }
+
     /// Stores in `end` the final server states that no event shows yet. `servers` are all servers after the last step.
-    pub fn finish(&mut self, servers: &BTreeMap<NodeId, Server>) {
+    pub fn finish(&mut self, servers: &BTreeMap<NodeId, ReplayedServer>) {
         let after = self.changed_states(servers, None);
         let label = "the run ends".to_string();
         let end = Event {
@@ -213,13 +251,15 @@ impl Events {
     /// Returns whether a step of a long run proposes or replicates a write that is not from a load generator. Counts
     /// these steps, and returns false after `NAMED_MAX` of them.
     fn is_named_step(&mut self, cause: Cause<'_>) -> bool {
-        let is_named = self.is_brief
-            && self.named < NAMED_MAX
-            && match cause {
-                Cause::Input(Input::Propose(command)) => is_named(command),
-                Cause::Input(Input::Receive { message, .. }) => has_named(message),
-                _ => false,
-            };
+        if !self.is_brief || self.named >= NAMED_MAX {
+            return false;
+        }
+
+        let is_named = match cause {
+            Cause::Input(Input::Propose(command)) => is_named(command),
+            Cause::Input(Input::Receive { message, .. }) => has_named(message),
+            _ => false,
+        };
         self.named += usize::from(is_named);
         is_named
     }
@@ -228,28 +268,19 @@ impl Events {
     /// changed them. Server `id` took the last step.
     fn catch_up(&mut self, id: NodeId, after: BTreeMap<String, ServerState>) {
         let event = match self.last_commit.take() {
-            Some((at, leader, index)) => {
+            Some(UnseenCommit { at, leader, index }) => {
+                let label = format!("{leader} commits index {index}");
                 let because = [Reason::of_unseen_commit()];
-                let event = event(
-                    at,
-                    leader,
-                    Kind::Commit,
-                    format!("{leader} commits index {index}"),
-                    &because,
-                );
                 Event {
                     mark: Some(Mark::Commit),
-                    ..event
+                    ..event(at, leader, Kind::Commit, label, &because)
                 }
             }
             None if after.is_empty() => return,
-            None => event(
-                self.left_out_at,
-                id,
-                Kind::Other,
-                "steps that are left out".to_string(),
-                &[],
-            ),
+            None => {
+                let label = "steps that are left out".to_string();
+                event(self.left_out_at, id, Kind::Other, label, &[])
+            }
         };
         self.list.push(Event { after, ..event });
     }
@@ -268,7 +299,12 @@ impl Events {
     }
 
     /// Records that the last step violates a property. Server `id` took it, and `servers` are all servers after it.
-    pub fn violate(&mut self, id: NodeId, violated: &Violated, servers: &BTreeMap<NodeId, Server>) {
+    pub fn violate(
+        &mut self,
+        id: NodeId,
+        violated: &Violated,
+        servers: &BTreeMap<NodeId, ReplayedServer>,
+    ) {
         if self.changed.contains(&id) {
             // The violating step is not in `list`: add an event that shows its result.
             let after = self.changed_states(servers, None);
@@ -289,53 +325,62 @@ impl Events {
     /// state that this server had before its last step.
     fn changed_states(
         &mut self,
-        servers: &BTreeMap<NodeId, Server>,
+        servers: &BTreeMap<NodeId, ReplayedServer>,
         before: Option<NodeId>,
     ) -> BTreeMap<String, ServerState> {
-        let changed = mem::take(&mut self.changed).into_iter().filter_map(|id| {
-            let server = servers.get(&id)?;
+        let mut states = BTreeMap::new();
+        for id in mem::take(&mut self.changed) {
+            let Some(server) = servers.get(&id) else {
+                continue;
+            };
             let raft = if before == Some(id) {
                 &server.before
             } else {
                 server.raft()
             };
-            Some((
-                id.to_string(),
-                self.changed_state(id, server.in_model(raft))?,
-            ))
-        });
-        changed.collect()
+            if let Some(state) = self.changed_state(id, server.in_model(raft)) {
+                states.insert(id.to_string(), state);
+            }
+        }
+        states
     }
 
     /// Returns the state of a server for the viewer, or `None` if it has not changed since it was last shown.
     fn changed_state(&mut self, id: NodeId, server: model::Server) -> Option<ServerState> {
         // Most steps change nothing, and comparing servers is much faster than describing them.
-        if self
-            .states
-            .get(&id)
-            .is_some_and(|(shown, _)| *shown == server)
+        if let Some((shown, _)) = self.states.get(&id)
+            && *shown == server
         {
             return None;
         }
+
         let state = state_of(&server);
-        let shown = self.states.insert(id, (server, state.clone()));
-        shown
-            .is_none_or(|(_, shown)| shown != state)
-            .then_some(state)
+        match self.states.insert(id, (server, state.clone())) {
+            Some((_, shown)) if shown == state => None,
+            _ => Some(state),
+        }
     }
 
+    /// Returns the messages that an event shows, and remembers that they are on their way.
     fn send(&mut self, from: NodeId, sent: &[(NodeId, raftlab_core::Message)]) -> Vec<Message> {
-        let is_shown = |(_, message): &&(NodeId, raftlab_core::Message)| {
-            !self.is_brief || self.keeps_changes || is_key_message(message) || has_named(message)
-        };
+        let shows_all = !self.is_brief || self.keeps_changes;
         let mut shown = Vec::new();
-        for (to, message) in sent.iter().filter(is_shown) {
+        for (to, message) in sent {
+            if !(shows_all || is_key_message(message) || has_named(message)) {
+                continue;
+            }
             self.messages += 1;
+
             let link = self.in_flight.entry((from, *to)).or_default();
-            link.push_back((self.messages, fingerprint_of(from, *to, message), self.now));
+            link.push_back(InFlight {
+                id: self.messages,
+                fingerprint: fingerprint_of(from, *to, message),
+                sent_at: self.now,
+            });
             if link.len() > IN_FLIGHT_MAX {
                 link.pop_front();
             }
+
             let message = stream::message(self.messages, from, *to, message);
             let text = readable(message.text).chars().take(TEXT_MAX).collect();
             shown.push(Message { text, ..message });
@@ -345,19 +390,20 @@ impl Events {
 
     /// Removes an arriving message from those on their way, and returns its id. `None` if it is not one of them.
     fn arrive(&mut self, from: NodeId, to: NodeId, message: &raftlab_core::Message) -> Option<u64> {
-        let link = self
-            .in_flight
-            .get_mut(&(from, to))
-            .filter(|link| !link.is_empty())?;
+        let link = self.in_flight.get_mut(&(from, to))?;
+        if link.is_empty() {
+            return None;
+        }
+
+        // A retry equals the message that was lost before it, so prefer the oldest one that has met no outage.
         let fingerprint = fingerprint_of(from, to, message);
-        // A retry equals the message that was lost before it.
-        let equal = link
+        let is_lost = |sent: &InFlight| self.outages.has_lost(from, to, sent.sent_at..self.now);
+        let (position, _) = link
             .iter()
             .enumerate()
-            .filter(|(_, (_, sent, _))| *sent == fingerprint);
-        let (place, _) =
-            equal.min_by_key(|(_, (.., at))| self.outages.has_lost(from, to, *at..self.now))?;
-        link.remove(place).map(|(id, ..)| id)
+            .filter(|(_, sent)| sent.fingerprint == fingerprint)
+            .min_by_key(|(_, sent)| is_lost(sent))?;
+        link.remove(position).map(|sent| sent.id)
     }
 }
 
@@ -372,46 +418,54 @@ fn event(at: u64, id: NodeId, kind: Kind, label: String, because: &[Reason]) -> 
 }
 
 /// Returns whether a step has changed the role or the term.
-fn has_new_role(server: &Server) -> bool {
+fn has_new_role(server: &ReplayedServer) -> bool {
     let standing = |raft: &Raft| (raft.term(), mem::discriminant(raft.role()));
     standing(&server.before) != standing(server.raft())
 }
 
 /// Returns whether a step is a key step: the events of a long run show only those.
-fn is_key(cause: Cause<'_>, server: &Server, done: &StepResult) -> bool {
-    let (was, is) = (&server.before, server.raft());
-    let standing = |raft: &Raft| {
-        (
-            raft.term(),
-            raft.voted_for(),
-            mem::discriminant(raft.role()),
-        )
+fn is_key(cause: Cause<'_>, server: &ReplayedServer, done: &StepResult) -> bool {
+    let is_key_cause = match cause {
+        Cause::Start | Cause::Input(Input::Transfer(_) | Input::Reconfigure(_)) => true,
+        Cause::Input(Input::Receive { message, .. }) => is_key_message(message),
+        Cause::Input(_) => false,
     };
-    let truncated = done
+    let is_about_votes =
+        |body: &Body| matches!(body, Body::RequestVote { .. } | Body::VoteReply { .. });
+
+    let was = &server.before;
+    let is = server.raft();
+    let is_truncated = done
         .unchanged_to
         .is_some_and(|index| index < was.log().last().index);
-    let is_received =
-        matches!(cause, Cause::Input(Input::Receive { message, .. }) if is_key_message(message));
-    matches!(
-        cause,
-        Cause::Start | Cause::Input(Input::Transfer(_) | Input::Reconfigure(_))
-    ) || is_received
-        || done
-            .sent
-            .iter()
-            .any(|(_, sent)| matches!(sent.body, Body::RequestVote { .. } | Body::VoteReply { .. }))
-        || truncated
+
+    is_key_cause
+        || done.sent.iter().any(|(_, sent)| is_about_votes(&sent.body))
+        || is_truncated
         || !done.snapshots.is_empty()
-        || standing(was) != standing(is)
+        || has_new_role(server)
+        || was.voted_for() != is.voted_for()
         || was.membership() != is.membership()
 }
 
+/// Returns whether a step is a periodic check that had nothing to send.
+fn is_idle(cause: Cause<'_>, done: &StepResult) -> bool {
+    let is_periodic = matches!(
+        cause,
+        Cause::Input(Input::Timeout(Timer::Retry(_) | Timer::Quorum))
+    );
+    is_periodic && done.sent.is_empty()
+}
+
 /// Returns whether a step changes a log, what is durable or committed of it, or what a leader knows about it.
-fn changes_log(cause: Cause<'_>, server: &Server) -> bool {
-    let (was, is) = (&server.before, server.raft());
+fn changes_log(cause: Cause<'_>, server: &ReplayedServer) -> bool {
+    let was = &server.before;
+    let is = server.raft();
     let matched = |raft: &Raft, peer| raft.progress(peer).map(|progress| progress.match_index);
+
     matches!(cause, Cause::Input(Input::Persisted(_)))
-        || (was.log().last(), was.commit()) != (is.log().last(), is.commit())
+        || was.log().last() != is.log().last()
+        || was.commit() != is.commit()
         || is
             .peers()
             .any(|peer| matched(was, peer) != matched(is, peer))
@@ -455,9 +509,11 @@ fn describe(
     at: u64,
     id: NodeId,
     cause: Cause<'_>,
-    (server, is): (&Server, &model::Server),
+    server: &ReplayedServer,
+    is: &model::Server,
     done: &StepResult,
 ) -> Event {
+    // The model has no events for a start, nor for the answers to an operator.
     let told = |(kind, label, reason)| event(at, id, kind, label, &[reason]);
     let input = match cause {
         Cause::Start => return told((Kind::Restart, format!("{id} starts"), Reason::of_start())),
@@ -467,6 +523,7 @@ fn describe(
         Cause::Input(Input::Transfer(to)) => return told(explain::transfer(id, *to, done.answer)),
         Cause::Input(input) => model_event(input),
     };
+
     let was = server.in_model(&server.before);
     // Most replies are sent only after fsync. Include those that still wait, to explain the step.
     let Ok(waiting) = server.unsynced().persist(|_| Ok::<(), Infallible>(()));
@@ -477,9 +534,12 @@ fn describe(
     };
     let because = explain::explain(&was, &input, is, &output);
     let (kind, label) = explain::describe(id, &input);
-    let removed = done
-        .unchanged_to
-        .map_or(&[][..], |index| was.raft().log().after(index, usize::MAX));
+
+    // A truncation matters more than the input that caused it.
+    let removed = match done.unchanged_to {
+        Some(index) => was.raft().log().after(index, usize::MAX),
+        None => &[],
+    };
     let label = match removed {
         [only] => format!("{id} deletes an uncommitted entry{}", entry_text(only)),
         [first, rest @ ..] => {
@@ -545,15 +605,9 @@ fn state_of(server: &model::Server) -> ServerState {
             Ok(kv::Command::Execute { .. })
         ) && !is_named(command)
     };
-    let has_load = server
-        .raft()
-        .log()
-        .entries()
-        .iter()
-        .rev()
-        .take(ENTRIES_MAX)
-        .any(is_load);
-    let entries_max = if has_load {
+
+    let newest = server.raft().log().entries().iter().rev();
+    let entries_max = if newest.take(ENTRIES_MAX).any(is_load) {
         LOADED_ENTRIES_MAX
     } else {
         ENTRIES_MAX
@@ -564,11 +618,8 @@ fn state_of(server: &model::Server) -> ServerState {
 }
 
 fn make_readable(state: &mut ServerState) {
-    state
-        .unsynced
-        .iter_mut()
-        .chain([&mut state.disk.log])
-        .for_each(replace);
+    state.unsynced.iter_mut().for_each(replace);
+    replace(&mut state.disk.log);
 }
 
 /// Replaces encoded commands by text in events that the model produced from the servers of a real run.
@@ -576,12 +627,12 @@ pub fn decode_commands(stream: &mut Stream) {
     stream.initial.values_mut().for_each(make_readable);
     for event in &mut stream.events {
         event.after.values_mut().for_each(make_readable);
-        let messages = event.sent.iter_mut().map(|message| &mut message.text);
-        let texts = messages
-            .chain([&mut event.label])
-            .chain(&mut event.because)
-            .chain(&mut event.output);
-        texts.for_each(replace);
+        for message in &mut event.sent {
+            replace(&mut message.text);
+        }
+        replace(&mut event.label);
+        event.because.iter_mut().for_each(replace);
+        event.output.iter_mut().for_each(replace);
     }
 }
 
@@ -597,19 +648,21 @@ pub fn readable(text: String) -> String {
     if !text.contains("0x") {
         return text;
     }
+
     let mut parts = text.split("0x");
     let mut result = parts.next().unwrap_or_default().to_string();
     for part in parts {
-        let end = part
-            .find(|c: char| !c.is_ascii_hexdigit())
-            .unwrap_or(part.len());
-        let byte = |at: usize| u8::from_str_radix(part.get(at..at + 2)?, 16).ok();
-        let bytes: Vec<u8> = (0..end / 2).filter_map(|at| byte(2 * at)).collect();
+        let digits = part.bytes().take_while(u8::is_ascii_hexdigit).count();
+        let (hex, rest) = part.split_at(digits);
+        let bytes: Vec<u8> = (0..digits / 2)
+            .filter_map(|index| u8::from_str_radix(&hex[2 * index..][..2], 16).ok())
+            .collect();
+
         match kv::Command::decode(&Command(bytes.into())) {
             Ok(command) => result.push_str(&command_text(&command)),
-            Err(_) => result.extend(["0x", &part[..end]]),
+            Err(_) => result.extend(["0x", hex]),
         }
-        result.push_str(&part[end..]);
+        result.push_str(rest);
     }
     result
 }
@@ -630,6 +683,7 @@ fn command_text(command: &kv::Command) -> String {
         Some((shown, [_, ..])) => format!("{}…", String::from_utf8_lossy(shown)),
         _ => String::from_utf8_lossy(&bytes.0).into_owned(),
     };
+
     match command {
         kv::Command::Open => "session".to_string(),
         kv::Command::Probe(learner) => format!("probe-{learner}"),
@@ -643,11 +697,8 @@ fn command_text(command: &kv::Command) -> String {
             Operation::Put { key, value } => format!("{}={}", text(key), text(value)),
             Operation::Delete { key } => format!("delete-{}", text(key)),
             Operation::CompareAndSwap { key, value, .. } => {
-                format!(
-                    "{}={}",
-                    text(key),
-                    value.as_ref().map_or("nothing".to_string(), text)
-                )
+                let value = value.as_ref().map_or("nothing".to_string(), text);
+                format!("{}={value}", text(key))
             }
         },
     }

@@ -8,7 +8,7 @@ use raftlab_core::{Entry, Index, NodeId, Raft, Term};
 use serde::{Deserialize, Serialize};
 use siphasher::sip::SipHasher13;
 
-use super::server::Server;
+use super::server::ReplayedServer;
 
 /// Number of commitIndex advances at the start of a run that the report lists. Most later ones are only counted.
 const FIRST_ADVANCES: usize = 20;
@@ -115,28 +115,26 @@ impl Figures {
     }
 
     /// Updates the numbers after a step or a restart of `server`, at the time `real` in microseconds.
-    pub fn update(&mut self, real: u64, server: &Server) {
-        let (id, raft) = (server.raft().id(), server.raft());
-        let before = self.terms.insert(id, raft.term());
-        if before != Some(raft.term()) {
-            let figures = self.servers.entry(id.to_string()).or_default();
-            figures.falls += u64::from(before.is_some_and(|before| before > raft.term()));
+    pub fn update(&mut self, real: u64, server: &ReplayedServer) {
+        let raft = server.raft();
+        let previous_term = self.terms.insert(raft.id(), raft.term());
+        if previous_term != Some(raft.term()) {
+            let figures = self.servers.entry(raft.id().to_string()).or_default();
             figures.terms.push(raft.term().0);
+            if previous_term.is_some_and(|previous| previous > raft.term()) {
+                figures.falls += 1;
+            }
         }
-        let before = server.before.commit();
-        if raft.is_leader() && raft.commit() > before {
-            self.record_advance(real, id, (before, raft.commit()), server);
+
+        if raft.is_leader() && raft.commit() > server.before.commit() {
+            self.record_advance(real, server);
         }
     }
 
-    fn record_advance(
-        &mut self,
-        at_us: u64,
-        id: NodeId,
-        (from, to): (Index, Index),
-        server: &Server,
-    ) {
+    /// Records that the last step of a leader has advanced its commitIndex.
+    fn record_advance(&mut self, at_us: u64, server: &ReplayedServer) {
         let raft = server.raft();
+        let id = raft.id();
         let voters = raft.membership().voters();
         let held = |voter: NodeId| {
             if voter == id {
@@ -145,13 +143,14 @@ impl Figures {
                 matched(raft, voter)
             }
         };
+
         let commit = Commit {
             at_us,
             server: id.to_string(),
             term: raft.term().0,
-            from: from.0,
-            to: to.0,
-            entry_term: raft.log().term_at(to).unwrap_or(Term(0)).0,
+            from: server.before.commit().0,
+            to: raft.commit().0,
+            entry_term: raft.log().term_at(raft.commit()).unwrap_or(Term(0)).0,
             matched: voters
                 .iter()
                 .map(|voter| (voter.to_string(), held(voter).0))
@@ -165,6 +164,7 @@ impl Figures {
     pub fn add(&mut self, commit: Commit) {
         self.advances += 1;
         self.unfounded += u64::from(!commit.follows_commit_rule());
+
         let is_after_fault = self
             .faults
             .first()
@@ -188,7 +188,8 @@ impl Figures {
     /// Stores the last index that a server's state machine applied, and the digest of all entries up to it.
     pub fn set_applied(&mut self, server: NodeId, applied: Index, digest: Digest) {
         let figures = self.servers.entry(server.to_string()).or_default();
-        (figures.applied, figures.digest) = (applied.0, digest.to_string());
+        figures.applied = applied.0;
+        figures.digest = digest.to_string();
     }
 }
 

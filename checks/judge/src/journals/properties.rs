@@ -13,7 +13,7 @@ use raftlab_model::{
 };
 
 use super::applied_log::AppliedLog;
-use super::server::Server;
+use super::server::ReplayedServer;
 
 /// The kind of event in a replay that triggers the check of a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,11 +112,9 @@ impl CheckedProperty {
         match (self.holds(), self.when) {
             (Some(true), _) => format!("evaluated {} times", self.times),
             // This name alone does not say which rule is broken.
-            (Some(false), _) if self.property.name == STEP_RULES => self
-                .violation
-                .as_deref()
-                .map(super::brief)
-                .unwrap_or_default(),
+            (Some(false), _) if self.property.name == STEP_RULES => {
+                super::brief(self.violation.as_deref().unwrap_or_default())
+            }
             (Some(false), _) => "violated".into(),
             (None, When::Never(why)) => why.into(),
             (None, _) => "never evaluated".into(),
@@ -181,28 +179,28 @@ impl PropertyChecks {
         pairs: &(impl Iterator<Item = (Observed<'a>, Observed<'a>)> + Clone),
         mut check: impl FnMut(&'static Property) -> CheckResult,
     ) {
-        for checked in self
-            .all
-            .iter_mut()
-            .filter(|checked| checked.when == when && checked.violation.is_none())
-        {
-            checked.times += 1;
-            let result = match checked.property.check {
-                Check::Pair(judge) => pairs.clone().try_for_each(|(a, b)| judge(a, b)),
-                _ => check(checked.property),
-            };
-            if let Err(why) = result {
-                let pair = pairs
-                    .clone()
-                    .find(|(a, b)| checked.property.check.is_violated_by_pair(*a, *b));
-                let pair = pair.map(|(a, b)| [a.id(), b.id()]);
-                checked.violation = Some(why.clone());
-                self.new_violations.push(Violated {
-                    property: checked.property.name,
-                    why,
-                    pair,
-                });
+        for checked in &mut self.all {
+            if checked.when != when || checked.violation.is_some() {
+                continue;
             }
+
+            let property = checked.property;
+            checked.times += 1;
+            let result = match property.check {
+                Check::Pair(judge) => pairs.clone().try_for_each(|(a, b)| judge(a, b)),
+                _ => check(property),
+            };
+            let Err(why) = result else { continue };
+
+            let culprits = pairs
+                .clone()
+                .find(|(a, b)| property.check.is_violated_by_pair(*a, *b));
+            checked.violation = Some(why.clone());
+            self.new_violations.push(Violated {
+                property: property.name,
+                why,
+                pair: culprits.map(|(a, b)| [a.id(), b.id()]),
+            });
         }
     }
 
@@ -239,6 +237,7 @@ impl PropertyChecks {
         let Some(checked) = rules.filter(|checked| checked.violation.is_none()) else {
             return;
         };
+
         checked.times += 1;
         if let Err(why) = restart_obeys_rules(before, after) {
             checked.violation = Some(why.clone());
@@ -254,16 +253,19 @@ impl PropertyChecks {
     /// changed.
     pub fn check_step(
         &mut self,
-        server: &Server,
+        server: &ReplayedServer,
         unchanged_to: Option<Index>,
         restarted: bool,
         applied_log: &AppliedLog,
     ) {
-        let (was, is) = (server.before.log(), server.raft().log());
+        // Look only at the entries that the step has changed, and that the log has both before and after it.
+        let was = server.before.log();
+        let is = server.raft().log();
         let unchanged_to = unchanged_to
             .unwrap_or(Index(u64::MAX))
             .min(was.last().index);
         let from = unchanged_to.max(was.base().index).max(is.base().index);
+
         let after = server.observed(from, applied_log);
         let before = Observed {
             raft: &server.before,

@@ -83,23 +83,23 @@ pub fn open<'a>(
         Journals::Records(records) => in_memory(records)?,
         Journals::Directory(dir) => in_directory(dir, options)?,
     };
-    for (id, starts) in &options.starts {
-        if (sources.get(id).map_or(0, VecDeque::len) as u64) < *starts {
-            return Err(missing((*id, *starts), "the run started this incarnation"));
+
+    for (&id, &starts) in &options.starts {
+        let recorded = sources.get(&id).map_or(0, VecDeque::len) as u64;
+        if recorded < starts {
+            return Err(missing((id, starts), "the run started this incarnation"));
         }
     }
-    let start = |(id, sources)| {
-        let position = Position {
+
+    let start = |(id, sources)| ServerJournals {
+        sources,
+        next: None,
+        real: 0,
+        position: Position {
             id,
             incarnation: 1,
             step: 0,
-        };
-        ServerJournals {
-            sources,
-            next: None,
-            real: 0,
-            position,
-        }
+        },
     };
     Ok((sources.into_iter().map(start).collect(), steps))
 }
@@ -107,7 +107,8 @@ pub fn open<'a>(
 fn in_memory(
     servers: &BTreeMap<NodeId, Vec<Vec<Record>>>,
 ) -> Result<(Sources<'_>, u64), ReplayFinding> {
-    let (mut sources, mut steps) = (Sources::new(), 0);
+    let mut sources = Sources::new();
+    let mut steps = 0;
     for (server, incarnations) in servers {
         for (number, records) in (1..).zip(incarnations) {
             if !matches!(records.first(), Some(Record::CoreStart(_))) {
@@ -126,18 +127,16 @@ fn in_memory(
     Ok((sources, steps))
 }
 
-/// Finds the journals in a directory and checks each of them. Those of `killed` incarnations have no end record.
-fn in_directory(
-    dir: &Path,
-    Options {
-        killed, is_running, ..
-    }: &Options,
-) -> Result<(Sources<'static>, u64), ReplayFinding> {
+/// Finds the journals in a directory and checks each of them. Also returns the number of steps in all of them.
+fn in_directory(dir: &Path, options: &Options) -> Result<(Sources<'static>, u64), ReplayFinding> {
     let files = list(dir)?;
-    if let Some(id) = killed.iter().find(|id| !files.contains_key(id)) {
+    if let Some(id) = options.killed.iter().find(|id| !files.contains_key(id)) {
         return Err(missing(*id, "this incarnation is listed as killed"));
     }
-    let (mut sources, mut cluster, mut steps) = (Sources::new(), None, 0);
+
+    let mut sources = Sources::new();
+    let mut first_cluster = None;
+    let mut steps = 0;
     for ((server, number), path) in files {
         let earlier = sources.entry(server).or_default();
         let expected = earlier.len() as u64 + 1;
@@ -147,18 +146,20 @@ fn in_directory(
                 "there is a journal of a later incarnation",
             ));
         }
-        let (reader, is_killed) = (
-            Reader::open(&path)?,
-            *is_running || killed.contains(&(server, number)),
-        );
-        let (file, found) = (journal::name(server, number), reader.identity().cluster);
+
+        let reader = Reader::open(&path)?;
+        let cluster = reader.identity().cluster;
+        let is_killed = options.is_running || options.killed.contains(&(server, number));
         steps += check_file(reader, (server, number), is_killed)?;
-        let expected = *cluster.get_or_insert(found);
-        if found != expected {
+
+        let expected = *first_cluster.get_or_insert(cluster);
+        if cluster != expected {
+            let file = journal::name(server, number);
             return Err(refused(format!(
-                "{file} belongs to cluster {found:032x}, but other journals to {expected:032x}: check one cluster at a time"
+                "{file} belongs to cluster {cluster:032x}, but other journals to {expected:032x}: check one cluster at a time"
             )));
         }
+
         earlier.push_back(Source::File {
             path,
             reader: None,
@@ -183,6 +184,7 @@ fn list(dir: &Path) -> Result<BTreeMap<IncarnationId, PathBuf>, ReplayFinding> {
             )));
         }
     }
+
     if files.is_empty() {
         return Err(refused(format!(
             "{} is not the directory of a complete run: it contains no journals. Servers write them with --record DIR",
@@ -198,22 +200,30 @@ fn check_file(
     expected: IncarnationId,
     is_killed: bool,
 ) -> Result<u64, ReplayFinding> {
-    let (file, server, number) = (
-        reader.file().to_string(),
-        reader.identity().server,
-        reader.incarnation(),
-    );
+    let file = reader.file().to_string();
+    let server = reader.identity().server;
+    let number = reader.incarnation();
     if (server, number) != expected {
         return Err(refused(format!(
             "{file} contains the journal of {server}, incarnation {number}: give the file its original name"
         )));
     }
-    let (mut first, mut last, mut steps) = (None, None, 0);
+
+    let mut first = None;
+    let mut last = None;
+    let mut steps = 0;
     while let Some(kind) = up_to_cut(reader.skip_record(), is_killed)? {
-        (first, last) = (first.or(Some(kind)), Some(kind));
+        first.get_or_insert(kind);
+        last = Some(kind);
         steps += u64::from(kind == Kind::Step);
     }
-    if first.map_or(!is_killed, |first| first != Kind::Begin) {
+
+    // A process can be killed before its first record.
+    let starts_properly = match first {
+        Some(kind) => kind == Kind::Begin,
+        None => is_killed,
+    };
+    if !starts_properly {
         return Err(no_start(&file));
     }
     if is_killed || matches!(last, Some(Kind::End | Kind::Unfinished)) {
@@ -268,6 +278,7 @@ impl ServerJournals<'_> {
             }
             Some(Record::Output | Record::End { .. }) | None => self.real,
         };
+
         if real < self.real {
             return Err(self.position.contradiction("the time decreases"));
         }
@@ -278,16 +289,17 @@ impl ServerJournals<'_> {
     /// Reads the next record of this incarnation, or the first one of the next.
     fn read(&mut self) -> Result<Option<Record>, ReadError> {
         loop {
-            let record = self.sources.front_mut().map_or(Ok(None), Source::next)?;
+            let record = match self.sources.front_mut() {
+                Some(source) => source.next()?,
+                None => None,
+            };
             if record.is_some() || self.sources.len() <= 1 {
                 return Ok(record);
             }
+
             self.sources.pop_front();
-            self.position = Position {
-                incarnation: self.position.incarnation + 1,
-                step: 0,
-                ..self.position
-            };
+            self.position.incarnation += 1;
+            self.position.step = 0;
         }
     }
 }

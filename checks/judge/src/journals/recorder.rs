@@ -7,9 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::{io, mem};
 
 use parking_lot::Mutex;
-use raftlab_core::{
-    Body, Config, DiskIo, Durable, Effects, Input, Message, NodeId, Raft, Rule, Time,
-};
+use raftlab_core::{Body, Config, DiskIo, Durable, Effects, Input, NodeId, Raft, Rule, Time};
 use raftlab_node::journal::{CoreConfig, CoreStart, Journal, Record, Step};
 use raftlab_node::node::Observer;
 use raftlab_node::wal::Identity;
@@ -40,12 +38,9 @@ impl Recorder {
     /// Starts the journal of a server's next incarnation, and returns the observer for its core. `real` is the current
     /// time in microseconds, shared by all servers of the run.
     pub fn start(&self, server: NodeId, real: &Arc<AtomicU64>) -> Box<dyn Observer> {
-        self.0
-            .lock()
-            .servers
-            .entry(server)
-            .or_default()
-            .push(Vec::new());
+        let mut recorded = self.0.lock();
+        recorded.servers.entry(server).or_default().push(Vec::new());
+
         Box::new(Incarnation {
             recorder: self.clone(),
             server,
@@ -74,52 +69,42 @@ impl Incarnation {
     fn edit(&self, size: usize, edit: impl FnOnce(&mut Vec<Record>)) {
         let mut recorded = self.recorder.0.lock();
         recorded.size += size as u64;
-        recorded
-            .servers
-            .get_mut(&self.server)
-            .and_then(|all| all.last_mut())
-            .map(edit);
+        if let Some(incarnations) = recorded.servers.get_mut(&self.server)
+            && let Some(records) = incarnations.last_mut()
+        {
+            edit(records);
+        }
     }
 }
 
 impl Observer for Incarnation {
     fn before_recovery(&mut self, config: &Config, disk_io: DiskIo, durable: &Durable) {
-        let (real_time, config) = (
-            self.real.load(Ordering::Relaxed),
-            CoreConfig::of(config, disk_io),
-        );
         let start = CoreStart {
-            real_time,
-            config,
+            real_time: self.real.load(Ordering::Relaxed),
+            config: CoreConfig::of(config, disk_io),
             durable: durable.clone(),
             outcome: None,
         };
         self.edit(durable.log.entries().len(), |records| {
-            records.push(Record::CoreStart(start.into()))
+            records.push(Record::CoreStart(start.into()));
         });
     }
 
     fn before_step(&mut self, now: Time, input: &Input) {
-        let entries = match input {
-            Input::Receive {
-                message:
-                    Message {
-                        body: Body::AppendEntries { entries, .. },
-                        ..
-                    },
-                ..
-            } => entries.len(),
-            _ => 0,
-        };
+        let mut size = 1;
+        if let Input::Receive { message, .. } = input
+            && let Body::AppendEntries { entries, .. } = &message.body
+        {
+            size += entries.len();
+        }
+
         // The step stays unfinished if the core panics in it.
         let step = Step {
             real_time: self.real.load(Ordering::Relaxed),
             now,
             input: input.clone(),
         };
-        self.edit(1 + entries, |records| {
-            records.push(Record::Unfinished(step))
-        });
+        self.edit(size, |records| records.push(Record::Unfinished(step)));
     }
 
     fn after_step(&mut self, _: &Raft, _: &Effects) {
@@ -146,23 +131,16 @@ impl Journals {
         let Journals::Records(servers) = self else {
             return Ok(());
         };
-        for (server, incarnations) in servers {
+        for (&server, incarnations) in servers {
             for records in incarnations {
-                save(
-                    records,
-                    dir,
-                    Identity {
-                        cluster,
-                        server: *server,
-                    },
-                    without,
-                )?;
+                save(records, dir, Identity { cluster, server }, without)?;
             }
         }
         Ok(())
     }
 }
 
+/// Writes the journal of one incarnation, by repeating its steps under the observer that a real server has.
 fn save(
     records: &[Record],
     dir: &Path,
@@ -172,33 +150,41 @@ fn save(
     let [Record::CoreStart(start), records @ ..] = records else {
         return Ok(());
     };
+
+    // The journal reads its times from a clock that follows the records.
     let real = Arc::new(AtomicU64::new(start.real_time));
     let clock = Arc::clone(&real);
     let (journal, mut observer) =
         Journal::create_with_clock(dir, identity, move || clock.load(Ordering::Relaxed))?;
-    let config = start
+
+    let mut config = start
         .config
         .config(identity.server)
         .map_err(io::Error::other)?;
-    let config = without.into_iter().fold(config, Config::without);
+    if let Some(rule) = without {
+        config = config.without(rule);
+    }
     observer.before_recovery(&config, start.config.disk_io, &start.durable);
     let (mut raft, effects) = Raft::recover(config, start.durable.clone());
     observer.after_step(&raft, &effects);
+
     for record in records {
-        let (Record::Step(step, _) | Record::Unfinished(step)) = record else {
-            if *record == Record::Output {
-                observer.output_taken();
+        match record {
+            Record::Step(step, _) => {
+                real.store(step.real_time, Ordering::Relaxed);
+                observer.before_step(step.now, &step.input);
+                let effects = raft.step(step.now, step.input.clone());
+                observer.after_step(&raft, &effects);
             }
-            continue;
-        };
-        real.store(step.real_time, Ordering::Relaxed);
-        observer.before_step(step.now, &step.input);
-        if matches!(record, Record::Unfinished(_)) {
-            // A journal that is dropped marks its last step as unfinished.
-            return Ok(());
+            Record::Unfinished(step) => {
+                real.store(step.real_time, Ordering::Relaxed);
+                observer.before_step(step.now, &step.input);
+                // A journal that is dropped marks its last step as unfinished.
+                return Ok(());
+            }
+            Record::Output => observer.output_taken(),
+            Record::CoreStart(_) | Record::End { .. } => {}
         }
-        let effects = raft.step(step.now, step.input.clone());
-        observer.after_step(&raft, &effects);
     }
     journal.close()
 }

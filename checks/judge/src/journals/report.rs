@@ -134,10 +134,10 @@ impl ReplayFinding {
             incarnation,
             step,
         } = self.position?;
-        let event = self
-            .event
-            .as_ref()
-            .map_or(String::new(), |event| format!(", {event}"));
+        let event = match &self.event {
+            Some(event) => format!(", {event}"),
+            None => String::new(),
+        };
         Some(format!(
             "{id}, incarnation {incarnation}, step {step}{event}"
         ))
@@ -168,10 +168,12 @@ impl fmt::Display for ReplayFinding {
             write!(f, ": {id}, incarnation {incarnation}, step {step}")?;
         }
         write!(f, ": {}", self.message)?;
+
         // The event comes last, because a message with many entries is long.
-        self.event
-            .as_ref()
-            .map_or(Ok(()), |event| write!(f, " ({event})"))
+        if let Some(event) = &self.event {
+            write!(f, " ({event})")?;
+        }
+        Ok(())
     }
 }
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Config, Driver, Durable, Entry, Index, Input, LogId, Membership, NodeId, Payload, Raft, Span,
-    Voters,
+    Config, Driver, Durable, Entry, Index, Input, LogId, Membership, Message, NodeId, Payload,
+    Raft, Span, Voters,
 };
 use raftlab_model::{self as model, Ghosts};
 use raftlab_node::journal::{CoreStart, Record, Step};
@@ -18,7 +18,7 @@ use super::properties::{PropertyChecks, Violated, When};
 use super::read::{self, Position, ServerJournals, missing};
 use super::report::{FindingKind, ReplayFinding, Report, Totals, refused};
 use super::sent_messages::SentMessages;
-use super::server::{Divergence, RecordedOutcome, Server, StepResult};
+use super::server::{Divergence, RecordedOutcome, ReplayedServer, StepResult};
 use super::state_machine::TakenSnapshots;
 use super::writes::Writes;
 use super::{Journals, Options};
@@ -37,7 +37,7 @@ pub struct Run {
     /// Servers that have journals.
     recorded: Vec<NodeId>,
     /// Servers after the last step.
-    pub servers: BTreeMap<NodeId, Server>,
+    pub servers: BTreeMap<NodeId, ReplayedServer>,
     pub(super) applied_log: AppliedLog,
     pub(super) sent: SentMessages,
     pub(super) writes: Writes,
@@ -47,7 +47,7 @@ pub struct Run {
     pub checks: PropertyChecks,
     pub(super) totals: Totals,
     /// Numbers for reports, and events for the viewer. `None` if only the verdict is needed.
-    shown: Option<(Figures, Events)>,
+    shown: Option<Shown>,
     /// Highest commitIndex that any server has had.
     pub(super) highest_commit: Index,
     pub(super) snapshots_taken: TakenSnapshots,
@@ -57,13 +57,54 @@ pub struct Run {
     /// Largest initial configuration of any server. Servers that joined later do not know it.
     pub(super) initial: Membership,
     /// Records of incarnations that started from a replaced disk. They are replayed only if the server takes part.
-    held_back: BTreeMap<NodeId, Vec<(Position, Record, bool)>>,
+    held_back: BTreeMap<NodeId, Vec<Pending>>,
+    /// Buffer for computing the digest of a step.
     scratch: Vec<u8>,
+}
+
+/// The parts of a report that the verdict does not depend on.
+#[derive(Debug, Default)]
+struct Shown {
+    figures: Figures,
+    events: Events,
+}
+
+/// A record that was read, but not yet replayed.
+#[derive(Debug)]
+struct Pending {
+    position: Position,
+    record: Record,
+    /// True if the host took an output right after the record. That output is shown as the result of its step.
+    has_output: bool,
+}
+
+impl Shown {
+    /// Prepares for a run whose journals have `steps` steps in all.
+    fn new(options: &Options, steps: u64) -> Shown {
+        let is_brief = steps > STEPS_WITH_ALL_EVENTS || options.all_events_from.is_some();
+        let mut events = Events::new(is_brief, options.faults.clone());
+        events.all_from = options.all_events_from;
+        events.outages = options.outages.clone();
+        events.keeps_changes = options.keeps_changes;
+
+        let figures = Figures::new(options.faults.clone());
+        Shown { figures, events }
+    }
 }
 
 /// The result of replaying some records. An error ends the replay: the journals are missing, damaged or contradictory,
 /// or a server's output differs from that of the replayed core, so that its later steps cannot be checked.
 type Replayed = Result<(), ReplayFinding>;
+
+/// The order in which records with the same time are replayed, so that causes come before their effects.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    FinishedWrite,
+    Local,
+    /// The arrival of a message whose sending was already replayed.
+    SentMessage,
+    UnsentMessage,
+}
 
 impl Position {
     fn finding(self, kind: FindingKind, message: String) -> ReplayFinding {
@@ -94,92 +135,87 @@ impl Run {
             self.recorded.push(journal.position.id);
             journal.advance()?;
         }
-        let Options {
-            faults,
-            all_events_from,
-            is_verdict_only,
-            ..
-        } = &self.options;
-        let mut events = Events::new(
-            steps > STEPS_WITH_ALL_EVENTS || all_events_from.is_some(),
-            faults.clone(),
-        );
-        events.all_from = *all_events_from;
-        events.outages = self.options.outages.clone();
-        events.keeps_changes = self.options.keeps_changes;
-        self.shown = (!is_verdict_only).then(|| (Figures::new(faults.clone()), events));
+        if !self.options.is_verdict_only {
+            self.shown = Some(Shown::new(&self.options, steps));
+        }
+
         let mut next_full_check = FULL_CHECK_INTERVAL;
         while let Some(journal) = self.earliest(&mut journals) {
             self.take(journal)?;
+            // These records have no time of their own: they belong to the step before them.
             while let Some(Record::Output | Record::End { .. }) = journal.next {
                 self.take(journal)?;
             }
+
             if self.totals.steps >= next_full_check {
                 next_full_check = self.totals.steps + FULL_CHECK_INTERVAL;
                 self.run_full_check(journal.position);
             }
         }
-        if let Some(journal) = journals
-            .iter()
-            .find(|journal| self.servers.contains_key(&journal.position.id))
-        {
-            self.run_full_check(journal.position);
+
+        // The last check reports at the final position of the first server that has started.
+        let mut ends = journals.iter().map(|journal| journal.position);
+        if let Some(end) = ends.find(|end| self.servers.contains_key(&end.id)) {
+            self.run_full_check(end);
         }
-        let why = "this server is an initial voter, and may have been part of a majority";
-        let mut initial_voters = self.initial_voters.iter().flat_map(Voters::iter);
-        let is_missing =
-            |id: &NodeId| !self.recorded.contains(id) && !self.options.never_started.contains(id);
-        initial_voters
-            .find(is_missing)
-            .map_or(Ok(()), |id| Err(missing((id, 1), why)))
+        self.check_initial_voters_are_recorded()
+    }
+
+    fn check_initial_voters_are_recorded(&self) -> Replayed {
+        for id in self.initial_voters.iter().flat_map(Voters::iter) {
+            if !self.recorded.contains(&id) && !self.options.never_started.contains(&id) {
+                let why = "this server is an initial voter, and may have been part of a majority";
+                return Err(missing((id, 1), why));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the current state of each server in the form of the model. Unsynced writes count as written. A server
     /// that is not in `running` is returned as it is after a restart.
     pub fn model_servers(&self, running: &[NodeId]) -> Vec<model::Server> {
-        let end = self.applied_log.end();
-        let term = self
-            .servers
-            .values()
-            .map(|server| server.raft().term())
-            .max()
-            .unwrap_or_default();
-        self.servers
-            .iter()
-            .map(|(id, server)| {
-                let applied = (1..=end.0.min(server.highest_applied.0)).map(Index);
-                let applied: Vec<_> = applied
-                    .filter_map(|index| self.applied_log.entry(index))
-                    .collect();
-                let ghosts = Ghosts {
-                    committed_in: vec![term; applied.len()],
-                    applied,
-                    ..server.ghosts.clone()
-                };
-                let (mut raft, mut disk, mut applied) =
-                    (server.raft().clone(), server.disk.clone(), server.applied);
-                server
-                    .unsynced()
-                    .writes()
-                    .iter()
-                    .for_each(|write| disk.apply(write));
-                if !running.contains(id) {
-                    (raft, _) = Raft::recover(raft.config().clone(), disk.clone());
-                    applied = raft.log().base().index;
-                }
-                model::Server {
-                    applied,
-                    ghosts,
-                    ..model::Server::new(Driver::resume(raft), disk)
-                }
-            })
-            .collect()
+        let terms = self.servers.values().map(|server| server.raft().term());
+        let highest_term = terms.max().unwrap_or_default();
+
+        let mut model_servers = Vec::new();
+        for (id, server) in &self.servers {
+            // The model keeps the applied entries in each server. A replay keeps them once for all.
+            let last_applied = self.applied_log.end().min(server.highest_applied);
+            let entries: Vec<_> = (1..=last_applied.0)
+                .filter_map(|index| self.applied_log.entry(Index(index)))
+                .collect();
+            let ghosts = Ghosts {
+                committed_in: vec![highest_term; entries.len()],
+                applied: entries,
+                ..server.ghosts.clone()
+            };
+
+            let mut disk = server.disk.clone();
+            for write in server.unsynced().writes() {
+                disk.apply(write);
+            }
+
+            let mut raft = server.raft().clone();
+            let mut applied = server.applied;
+            if !running.contains(id) {
+                (raft, _) = Raft::recover(raft.config().clone(), disk.clone());
+                applied = raft.log().base().index;
+            }
+
+            model_servers.push(model::Server {
+                applied,
+                ghosts,
+                ..model::Server::new(Driver::resume(raft), disk)
+            });
+        }
+        model_servers
     }
 
     /// Returns the report. `stopped` is the reason if the replay stopped early.
     pub fn report(mut self, stopped: Option<ReplayFinding>) -> Report {
         let writes = stopped.is_none().then_some(self.writes.list);
         self.findings.extend(stopped);
+
         let leaders = self
             .servers
             .values()
@@ -190,19 +226,21 @@ impl Run {
             leaders,
             ..self.totals
         };
-        if let Some((figures, events)) = &mut self.shown {
+
+        if let Some(Shown { figures, events }) = &mut self.shown {
             figures.keep_last_advance();
             for (id, server) in &self.servers {
                 figures.set_applied(*id, server.applied, server.state_machine.digest);
             }
             events.finish(&self.servers);
         }
+
         let verdict = match self.findings.iter().map(|finding| finding.kind).max() {
             Some(worst) => worst.verdict(),
             None if leaders == 0 || totals.applied == 0 => Verdict::Vacuous,
             None => Verdict::Verified,
         };
-        let (figures, events) = self.shown.unwrap_or_default();
+        let Shown { figures, events } = self.shown.unwrap_or_default();
         Report {
             verdict,
             totals,
@@ -215,30 +253,27 @@ impl Run {
     }
 
     /// Returns the journals whose next record is the earliest.
-    ///
-    /// Several records can have the same time. Causes must come before their effects: a finished write first, then
-    /// other local events, then messages whose sending was already replayed.
     fn earliest<'a, 'b>(
         &self,
         journals: &'a mut [ServerJournals<'b>],
     ) -> Option<&'a mut ServerJournals<'b>> {
-        let rank = |journal: &ServerJournals| match &journal.next {
-            Some(Record::Step(
-                Step {
-                    input: Input::Persisted(_),
-                    ..
-                },
-                _,
-            )) => 0,
-            Some(Record::Step(
-                Step {
-                    input: Input::Receive { from, message },
-                    ..
-                },
-                _,
-            )) => 2 + u8::from(!self.sent.has(*from, journal.position.id, message)),
-            _ => 1,
+        let rank = |journal: &ServerJournals| {
+            let Some(Record::Step(step, _)) = &journal.next else {
+                return Rank::Local;
+            };
+            match &step.input {
+                Input::Persisted(_) => Rank::FinishedWrite,
+                Input::Receive { from, message } => {
+                    if self.sent.has(*from, journal.position.id, message) {
+                        Rank::SentMessage
+                    } else {
+                        Rank::UnsentMessage
+                    }
+                }
+                _ => Rank::Local,
+            }
         };
+
         let unfinished = journals.iter_mut().filter(|journal| journal.next.is_some());
         unfinished.min_by(|a, b| a.real.cmp(&b.real).then_with(|| rank(a).cmp(&rank(b))))
     }
@@ -252,8 +287,8 @@ impl Run {
     /// Adds a finding for each new violation. `event` describes what happened.
     fn report_violations(&mut self, at: Position, event: impl Fn() -> String) {
         for violated in self.checks.new_violations() {
-            if let Some((_, events)) = &mut self.shown {
-                events.violate(at.id, &violated, &self.servers);
+            if let Some(shown) = &mut self.shown {
+                shown.events.violate(at.id, &violated, &self.servers);
             }
             let Violated { property, why, .. } = violated;
             let finding = at.finding(FindingKind::Violated, why);
@@ -266,67 +301,78 @@ impl Run {
 
     /// Takes the next record of a server, and replays it unless it is held back.
     fn take(&mut self, journal: &mut ServerJournals) -> Replayed {
-        let (at, id) = (journal.position, journal.position.id);
+        let position = journal.position;
+        let id = position.id;
         self.now_us = journal.real;
         let Some(record) = journal.advance()? else {
             return Ok(());
         };
-        match &record {
-            Record::CoreStart(start) if self.has_lost_data_on_purpose(id, start) => {
+
+        // A server with a replaced disk is held back from its start until it takes part in the cluster: until it
+        // receives a message, or another server receives one from it.
+        if let Record::CoreStart(start) = &record {
+            if self.has_lost_data_on_purpose(id, start) {
                 self.held_back.insert(id, Vec::new());
+            } else {
+                self.held_back.remove(&id);
             }
-            Record::CoreStart(_) => _ = self.held_back.remove(&id),
-            Record::Step(
-                Step {
-                    input: Input::Receive { from, message },
-                    ..
-                },
-                _,
-            ) if !self.held_back.is_empty() => {
-                if !self.sent.has(*from, id, message) {
-                    self.replay_held_back(*from)?;
-                }
-                self.replay_held_back(id)?;
+        } else if let Record::Step(step, _) = &record
+            && let Input::Receive { from, message } = &step.input
+            && !self.held_back.is_empty()
+        {
+            if !self.sent.has(*from, id, message) {
+                self.replay_held_back(*from)?;
             }
-            _ => {}
+            self.replay_held_back(id)?;
         }
+
         let has_output = matches!(record, Record::Step(..) | Record::CoreStart(_))
             && journal.next == Some(Record::Output);
         if has_output {
             journal.advance()?;
         }
-        let Some(held_back) = self.held_back.get_mut(&id) else {
-            return self.replay_record(at, record, has_output);
+
+        let pending = Pending {
+            position,
+            record,
+            has_output,
         };
-        held_back.push((at, record, has_output));
+        let Some(held_back) = self.held_back.get_mut(&id) else {
+            return self.replay_record(pending);
+        };
+        held_back.push(pending);
         Ok(())
     }
 
     /// Returns whether a server starts from a disk that was replaced, and needs others to commit anything.
     fn has_lost_data_on_purpose(&self, id: NodeId, start: &CoreStart) -> bool {
-        let Some(server) = self
-            .servers
-            .get(&id)
-            .filter(|_| self.options.replaced_disks.contains(&id))
-        else {
+        if !self.options.replaced_disks.contains(&id) {
+            return false;
+        }
+        let Some(server) = self.servers.get(&id) else {
             return false;
         };
+
         let (raft, _) = Raft::recover(server.raft().config().clone(), start.durable.clone());
-        !server.can_contain_after_crash(&start.durable)
-            && !raft
-                .membership()
-                .voters()
-                .majority_satisfies(|voter| voter == id)
+        let voters = raft.membership().voters();
+        let commits_alone = voters.majority_satisfies(|voter| voter == id);
+        !server.can_contain_after_crash(&start.durable) && !commits_alone
     }
 
     fn replay_held_back(&mut self, id: NodeId) -> Replayed {
-        let mut records = self.held_back.remove(&id).into_iter().flatten();
-        records.try_for_each(|(at, record, has_output)| self.replay_record(at, record, has_output))
+        for pending in self.held_back.remove(&id).unwrap_or_default() {
+            self.replay_record(pending)?;
+        }
+        Ok(())
     }
 
-    /// Replays a record. If it `has_output`, the host took an output right after it, which is shown as the result of its step.
-    fn replay_record(&mut self, at: Position, record: Record, has_output: bool) -> Replayed {
-        let id = at.id;
+    fn replay_record(&mut self, pending: Pending) -> Replayed {
+        let Pending {
+            position: at,
+            record,
+            has_output,
+        } = pending;
+
         match record {
             Record::CoreStart(start) => self.start(at, &start, has_output),
             Record::Step(taken, Some(outcome)) => {
@@ -338,9 +384,9 @@ impl Run {
             Record::Unfinished(taken) => self.step(at, taken, RecordedOutcome::Panic, false),
             Record::Output => {
                 let mut result = StepResult::default();
-                self.take_output(id, &mut result);
-                if let Some((_, events)) = &mut self.shown {
-                    events.release(id, &result);
+                self.take_output(at.id, &mut result);
+                if let Some(shown) = &mut self.shown {
+                    shown.events.release(at.id, &result);
                 }
                 Ok(())
             }
@@ -350,7 +396,8 @@ impl Run {
 
     /// Replays the start of a process.
     fn start(&mut self, at: Position, start: &CoreStart, has_output: bool) -> Replayed {
-        let (id, config) = (at.id, self.config(at, start)?);
+        let id = at.id;
+        let config = self.config(at, start)?;
         let is_first = !self.servers.contains_key(&id);
         if is_first && start.durable != Durable::default() && !self.accept_backup(&start.durable) {
             return Err(refused(format!(
@@ -358,40 +405,44 @@ impl Run {
                 at.file()
             )));
         }
-        let lost = if self.options.has_host_bugs {
+
+        // Compare the disk with what the previous incarnation left, before the recovery replaces that.
+        let lost_writes = if self.options.has_host_bugs {
             None
         } else {
             self.check_disk(at, start)
         };
-        let confirmed = self
-            .servers
-            .get(&id)
-            .map(|server| server.disk.log.last().index);
-        let found = start.durable.log.last().index;
-        let truncated_after = confirmed
-            .filter(|confirmed| found < *confirmed)
-            .map(|_| found);
+        let previous = self.servers.get(&id);
+        let last_found = start.durable.log.last().index;
+        let is_truncated = previous.is_some_and(|server| last_found < server.disk.log.last().index);
+
+        // The rules of a step assume that a server keeps its first configuration.
+        let crashed = previous
+            .filter(|_| self.has_no_planted_bug())
+            .filter(|server| {
+                server.raft().config().initial_membership() == config.initial_membership()
+            })
+            .map(|server| server.at_crash(&start.durable));
+
         let diverged =
             |Divergence { why, .. }| at.finding(FindingKind::Diverged, format!("on start: {why}"));
-        // The rules assume that a server keeps its first configuration.
-        let crashed = self.servers.get(&id).filter(|server| {
-            self.has_no_planted_bug()
-                && server.raft().config().initial_membership() == config.initial_membership()
-        });
-        let crashed = crashed.map(|server| server.at_crash(&start.durable));
         let mut result = self.recover(id, config, start).map_err(diverged)?;
         if has_output {
             self.take_output(id, &mut result);
         }
+
         self.record_event(id, start.real_time, Cause::Start, &result);
-        if let (Some((_, events)), Some(why)) = (&mut self.shown, lost) {
+        if let Some(why) = lost_writes
+            && let Some(shown) = &mut self.shown
+        {
             let violated = Violated {
                 property: "confirmed writes survive a restart",
                 why,
                 pair: None,
             };
-            events.violate(id, &violated, &self.servers);
+            shown.events.violate(id, &violated, &self.servers);
         }
+
         if !is_first {
             self.checks
                 .check_step(&self.servers[&id], None, true, &self.applied_log);
@@ -400,14 +451,15 @@ impl Run {
             self.checks
                 .check_restart(&crashed, self.servers[&id].raft());
         }
-        if let Some(after) = truncated_after {
-            self.check_committed(after);
+        if is_truncated {
+            self.check_committed(last_found);
         }
         self.check_cluster(Some(id));
         self.report_violations(at, || "on start".into());
-        self.servers
-            .entry(id)
-            .and_modify(|server| server.before = server.raft().clone());
+
+        if let Some(server) = self.servers.get_mut(&id) {
+            server.before = server.raft().clone();
+        }
         Ok(())
     }
 
@@ -441,32 +493,34 @@ impl Run {
 
     /// Returns the settings with which a process started. All initial voters must agree on who they are.
     fn config(&mut self, at: Position, start: &CoreStart) -> Result<Arc<Config>, ReplayFinding> {
-        let (file, voters) = (at.file(), &start.config.initial_voters);
+        let file = at.file();
         let invalid = |error| {
             refused(format!(
                 "{file} records that its server started with invalid settings: {error}"
             ))
         };
-        let config = start.config.config(at.id).map_err(invalid)?;
-        if voters.contains(at.id)
-            && self.initial_voters.get_or_insert_with(|| voters.clone()) != voters
-            && !self.options.edited.contains(&at.id)
-        {
-            return Err(refused(format!(
-                "{file} has other initial voters than the journals of other servers"
-            )));
+        let mut config = start.config.config(at.id).map_err(invalid)?;
+
+        let voters = &start.config.initial_voters;
+        if voters.contains(at.id) {
+            let agreed = self.initial_voters.get_or_insert_with(|| voters.clone());
+            if agreed != voters && !self.options.edited.contains(&at.id) {
+                return Err(refused(format!(
+                    "{file} has other initial voters than the journals of other servers"
+                )));
+            }
         }
         if voters.len() >= self.initial.voters().len() {
             self.initial = config.initial_membership().clone();
         }
-        Ok(Arc::new(
-            self.options
-                .without
-                .into_iter()
-                .fold(config, Config::without),
-        ))
+
+        if let Some(rule) = self.options.without {
+            config = config.without(rule);
+        }
+        Ok(Arc::new(config))
     }
 
+    /// Starts or restarts server `id` from the disk that its journal records.
     fn recover(
         &mut self,
         id: NodeId,
@@ -476,7 +530,7 @@ impl Run {
         if let Some(server) = self.servers.get_mut(&id) {
             return server.restart(config, start, self.options.empty_store());
         }
-        let (server, result) = Server::start(&config, start, self.options.empty_store())?;
+        let (server, result) = ReplayedServer::start(&config, start, self.options.empty_store())?;
         self.servers.insert(id, server);
         Ok(result)
     }
@@ -489,40 +543,24 @@ impl Run {
         if server.can_contain_after_crash(found) {
             return None;
         }
-        let short = |durable: &Durable| {
-            let vote = durable
-                .voted_for
-                .map_or("no vote".to_string(), |vote| format!("vote {vote}"));
-            let snapshot = durable
-                .snapshot
-                .as_ref()
-                .map_or(String::new(), |snapshot| format!(", a snapshot {snapshot}"));
-            let promise = match durable.promise {
-                Span(0) => String::new(),
-                promise => format!(", promise {promise} µs"),
-            };
-            format!(
-                "term {}, {vote}, a log up to {}{snapshot}{promise}",
-                durable.term,
-                durable.log.last()
-            )
-        };
+
         let disk = if *found == Durable::default() {
             "an empty disk"
         } else {
             "a changed disk"
         };
-        let (found, confirmed) = (short(found), short(&server.disk));
-        let lost = format!(
-            "{} restarted with {disk}: it had confirmed {confirmed}",
-            at.id
-        );
+        let found = describe_disk(found);
+        let confirmed = describe_disk(&server.disk);
+
         let message = format!(
             "on start: the disk holds {found}, but in the previous incarnation it had confirmed {confirmed}"
         );
         self.findings
             .push(at.finding(FindingKind::Diverged, message));
-        Some(lost)
+        Some(format!(
+            "{} restarted with {disk}: it had confirmed {confirmed}",
+            at.id
+        ))
     }
 
     /// Replays a step of one server, compares it with the journal, and checks the properties.
@@ -537,48 +575,56 @@ impl Run {
         self.totals.steps += 1;
         if let Input::Receive { from, message } = &taken.input
             && !self.options.has_host_bugs
-            && !self.sent.has(*from, id, message)
         {
-            if !self.recorded.contains(from) {
-                return Err(missing(
-                    (*from, 1),
-                    "another server received messages from it",
-                ));
-            }
-            let Position {
-                incarnation, step, ..
-            } = at;
-            return Err(refused(format!(
-                "{id}, incarnation {incarnation}, step {step}: received {message:?} from {from}, but the journals of \
-                 {from} do not contain it"
-            )));
+            self.check_was_sent(at, *from, message)?;
         }
-        let is_correct = self.has_no_planted_bug();
+
+        // A planted bug breaks the contract of the core on purpose, so that contract is not checked then.
+        let checks = self.has_no_planted_bug().then_some(&mut self.checks);
         let Some(server) = self.servers.get_mut(&id) else {
             return Ok(());
         };
-        let mut result = server
-            .step(
-                &taken,
-                recorded,
-                &mut self.scratch,
-                is_correct.then_some(&mut self.checks),
-            )
-            .map_err(|divergence| self.diverged(at, &taken, recorded, &divergence))?;
+        let mut result = match server.step(&taken, recorded, &mut self.scratch, checks) {
+            Ok(result) => result,
+            Err(divergence) => return Err(self.diverged(at, &taken, recorded, &divergence)),
+        };
         if has_output {
             self.take_output(id, &mut result);
         }
+
         self.record_event(id, taken.real_time, Cause::Input(&taken.input), &result);
         self.check_step(id, &taken.input, &result);
         self.report_violations(at, || format!("on {:?}", taken.input));
-        self.servers
-            .entry(id)
-            .and_modify(|server| server.catch_up(taken));
+
+        if let Some(server) = self.servers.get_mut(&id) {
+            server.catch_up(taken);
+        }
         Ok(())
     }
 
+    /// Checks that a message that arrives at this position is in the journal of its sender.
+    fn check_was_sent(&self, at: Position, from: NodeId, message: &Message) -> Replayed {
+        if self.sent.has(from, at.id, message) {
+            return Ok(());
+        }
+        if !self.recorded.contains(&from) {
+            let why = "another server received messages from it";
+            return Err(missing((from, 1), why));
+        }
+
+        let Position {
+            id,
+            incarnation,
+            step,
+        } = at;
+        Err(refused(format!(
+            "{id}, incarnation {incarnation}, step {step}: received {message:?} from {from}, but the journals of \
+             {from} do not contain it"
+        )))
+    }
+
     fn record_event(&mut self, id: NodeId, real: u64, cause: Cause<'_>, result: &StepResult) {
-        if let Some((figures, events)) = &mut self.shown {
+        if let Some(Shown { figures, events }) = &mut self.shown {
             events.record(real, id, cause, &self.servers, result);
             figures.update(real, &self.servers[&id]);
         }
@@ -596,18 +642,36 @@ impl Run {
         let Divergence { why, core_panicked } = divergence;
         let event = format!("on {:?}", taken.input);
         let finding = |kind| at.finding(kind, why.clone()).during(&event);
-        if matches!(recorded, RecordedOutcome::Panic) && *core_panicked {
-            self.checks.record(When::Replay, &Err(why.clone()));
-            let property = self
-                .checks
-                .new_violations()
-                .first()
-                .map(|violated| violated.property);
-            return ReplayFinding {
-                property,
-                ..finding(FindingKind::Violated)
-            };
+        let both_panicked = matches!(recorded, RecordedOutcome::Panic) && *core_panicked;
+        if !both_panicked {
+            return finding(FindingKind::Diverged);
         }
-        finding(FindingKind::Diverged)
+
+        self.checks.record(When::Replay, &Err(why.clone()));
+        let violations = self.checks.new_violations();
+        ReplayFinding {
+            property: violations.first().map(|violated| violated.property),
+            ..finding(FindingKind::Violated)
+        }
     }
+}
+
+/// Describes the contents of a disk, such as `term 2, vote n1, a log up to 5@2`.
+fn describe_disk(durable: &Durable) -> String {
+    let vote = match durable.voted_for {
+        Some(vote) => format!("vote {vote}"),
+        None => "no vote".to_string(),
+    };
+    let snapshot = match &durable.snapshot {
+        Some(snapshot) => format!(", a snapshot {snapshot}"),
+        None => String::new(),
+    };
+    let promise = match durable.promise {
+        Span(0) => String::new(),
+        promise => format!(", promise {promise} µs"),
+    };
+
+    let term = durable.term;
+    let last = durable.log.last();
+    format!("term {term}, {vote}, a log up to {last}{snapshot}{promise}")
 }

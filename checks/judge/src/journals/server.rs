@@ -25,7 +25,7 @@ const DRIVER_IS_FAITHFUL: &str = "messages leave as the core has produced them";
 
 /// A replayed server.
 #[derive(Debug)]
-pub struct Server {
+pub struct ReplayedServer {
     /// Driver and core after the last step.
     pub driver: Driver,
     /// Core before the last step.
@@ -94,7 +94,7 @@ impl<S: Into<String>> From<S> for Divergence {
     }
 }
 
-impl Server {
+impl ReplayedServer {
     /// Starts the first incarnation of a server, with an empty `store`.
     ///
     /// # Errors
@@ -104,9 +104,9 @@ impl Server {
         config: &Arc<Config>,
         start: &CoreStart,
         store: Store,
-    ) -> Result<(Server, StepResult), Divergence> {
+    ) -> Result<(ReplayedServer, StepResult), Divergence> {
         let (driver, result) = recover(config, start)?;
-        let mut server = Server {
+        let mut server = ReplayedServer {
             before: driver.raft().clone(),
             driver,
             disk: start.durable.clone(),
@@ -136,9 +136,12 @@ impl Server {
     ) -> Result<StepResult, Divergence> {
         let (driver, result) = recover(&config, start)?;
         (self.before, _) = Raft::recover(config, self.disk.clone());
-        (self.driver, self.disk) = (driver, start.durable.clone());
-        (self.writing, self.applied, self.state_machine) =
-            (None, Index(0), StateMachine::new(store));
+
+        self.driver = driver;
+        self.disk = start.durable.clone();
+        self.writing = None;
+        self.applied = Index(0);
+        self.state_machine = StateMachine::new(store);
         self.note_step();
         Ok(result)
     }
@@ -169,19 +172,17 @@ impl Server {
         if self.disk == *found {
             return true;
         }
+
+        let is_snapshot = |write: &Write| matches!(write, Write::Snapshot(_));
+        let unconfirmed = self.writing.as_ref().map_or(&[][..], Batch::writes);
         let mut disk = self.disk.clone();
-        let mut rest = self.writing.as_ref().map_or(&[][..], Batch::writes);
-        while !rest.is_empty() {
-            let run = rest
-                .iter()
-                .take_while(|write| !matches!(write, Write::Snapshot(_)))
-                .count()
-                .max(1);
-            rest[..run].iter().for_each(|write| disk.apply(write));
+        for record in unconfirmed.chunk_by(|a, b| !is_snapshot(a) && !is_snapshot(b)) {
+            for write in record {
+                disk.apply(write);
+            }
             if disk == *found {
                 return true;
             }
-            rest = &rest[run..];
         }
         false
     }
@@ -190,11 +191,10 @@ impl Server {
     pub fn in_model(&self, raft: &Raft) -> model::Server {
         let mut driver = self.driver.clone();
         driver.raft_mut().clone_from(raft);
-        // `raft` can be the core before the entries of the last step were applied.
-        let (writing, applied) = (self.writing.clone(), self.applied.min(raft.commit()));
         model::Server {
-            writing,
-            applied,
+            writing: self.writing.clone(),
+            // `raft` can be the core before the entries of the last step were applied.
+            applied: self.applied.min(raft.commit()),
             ..model::Server::new(driver, self.disk.clone())
         }
     }
@@ -202,42 +202,47 @@ impl Server {
     /// Returns the writes that are not synced yet, and what waits for them, such as messages.
     pub fn unsynced(&self) -> Effects {
         let mut all = Effects::default();
-        self.driver
-            .unsynced()
-            .for_each(|effects| all.merge(effects.clone()));
+        for effects in self.driver.unsynced() {
+            all.merge(effects.clone());
+        }
         all
     }
 
     /// Takes the output of the driver, and adds it to `result`. Its batch goes to the disk.
     pub fn take_output(&mut self, result: &mut StepResult, checks: &mut PropertyChecks) {
         let output = self.driver.output();
-        if let Some(produced) = &mut self.produced {
-            let is_forged =
-                |sent: &&(NodeId, Message)| is_never_joined(sent) && !produced.contains(*sent);
-            if let Some((to, message)) = output.messages.iter().find(is_forged) {
-                checks.report(
-                    DRIVER_IS_FAITHFUL,
-                    format!(
-                        "{} sends {message} to {to}, which its core has not produced",
-                        self.driver.raft().id()
-                    ),
-                );
-            }
-            if self.driver.unsynced().next().is_none() {
-                produced.clear();
-            }
+        self.check_not_forged(&output.messages, checks);
+
+        if output.batch.is_some() {
+            self.writing = output.batch;
         }
-        self.writing = output.batch.or(self.writing.take());
-        let chunks = output.chunks_to_send.iter().map(|chunk| {
-            (
-                chunk.to,
-                chunk.message((0..chunk.length).map(|_| 0).collect()),
-            )
-        });
-        result
-            .sent
-            .extend(output.messages.into_iter().chain(chunks));
+
+        result.sent.extend(output.messages);
+        for chunk in &output.chunks_to_send {
+            // Journals do not have the bytes of a snapshot.
+            let zeros = (0..chunk.length).map(|_| 0).collect();
+            result.sent.push((chunk.to, chunk.message(zeros)));
+        }
         result.apply.extend(output.apply);
+    }
+
+    /// Checks that the core has produced the messages that the driver sends.
+    fn check_not_forged(&mut self, messages: &[(NodeId, Message)], checks: &mut PropertyChecks) {
+        let Some(produced) = &mut self.produced else {
+            return;
+        };
+
+        let is_forged =
+            |sent: &&(NodeId, Message)| is_never_joined(sent) && !produced.contains(*sent);
+        if let Some((to, message)) = messages.iter().find(is_forged) {
+            let id = self.driver.raft().id();
+            let why = format!("{id} sends {message} to {to}, which its core has not produced");
+            checks.report(DRIVER_IS_FAITHFUL, why);
+        }
+
+        if self.driver.unsynced().next().is_none() {
+            produced.clear();
+        }
     }
 
     /// Replays one step, and gives it to `checks`, if there are any.
@@ -254,29 +259,17 @@ impl Server {
     ) -> Result<StepResult, Divergence> {
         let mut result = StepResult::default();
         if let Input::Persisted(_) = step.input {
-            let batch = self
-                .writing
-                .take()
-                .ok_or("the disk finished a write that never started")?;
-            let Ok(confirmation) = batch.write(|writes| {
-                for write in writes {
-                    result.record_truncation(write, &self.disk);
-                    self.disk.apply(write);
-                }
-                Ok::<(), Infallible>(())
-            });
-            if confirmation != step.input {
-                return Err("the disk finished another write than the one in progress".into());
-            }
+            self.finish_write(&step.input, &mut result)?;
         }
+
+        // The driver shows the effects of the core to the observer, before it holds any of them back.
         let mut compared = Ok(());
         let observer = |raft: &Raft, effects: &Effects| {
             result.record(effects);
             if let Some(checks) = checks {
-                let step = CoreStep::new(Some((&self.before, &step.input)), raft, effects);
                 let step = CoreStep {
                     scan: Some(&self.config_scan),
-                    ..step
+                    ..CoreStep::new(Some((&self.before, &step.input)), raft, effects)
                 };
                 checks.check_core_step(&step);
                 self.produced
@@ -289,6 +282,7 @@ impl Server {
                 RecordedOutcome::Unrecorded => Ok(()),
             };
         };
+
         let core = || {
             self.driver
                 .step_observed(step.now, step.input.clone(), observer)
@@ -297,8 +291,33 @@ impl Server {
             why: format!("the core panics: {}", panic_message(&*panic)),
             core_panicked: true,
         })?;
+
         self.note_step();
-        compared.map(|()| result)
+        compared?;
+        Ok(result)
+    }
+
+    /// Puts the batch in progress on the disk. `recorded` is the confirmation that the journal has for it.
+    fn finish_write(
+        &mut self,
+        recorded: &Input,
+        result: &mut StepResult,
+    ) -> Result<(), Divergence> {
+        let Some(batch) = self.writing.take() else {
+            return Err("the disk finished a write that never started".into());
+        };
+
+        let Ok(confirmation) = batch.write(|writes| {
+            for write in writes {
+                result.record_truncation(write, &self.disk);
+                self.disk.apply(write);
+            }
+            Ok::<(), Infallible>(())
+        });
+        if confirmation != *recorded {
+            return Err("the disk finished another write than the one in progress".into());
+        }
+        Ok(())
     }
 
     /// Repeats the last step on the core in `before`, to prepare for the next step.
@@ -312,6 +331,7 @@ impl Server {
             .note_commit(self.driver.raft(), self.before.commit(), initial);
     }
 
+    /// Updates the ghost variables after a step or a start.
     fn note_step(&mut self) {
         self.ghosts.note_leadership(self.driver.raft());
         self.ghosts.highest_commit = self.ghosts.highest_commit.max(self.raft().commit());
@@ -320,16 +340,14 @@ impl Server {
     /// Returns the server as the properties see it, with the log after `after`. `after` must not be before the start of
     /// the log.
     pub fn observed<'a>(&'a self, after: Index, history: &'a dyn AppliedHistory) -> Observed<'a> {
-        let (raft, disk, ghosts, applied) = (self.raft(), &self.disk, &self.ghosts, self.applied);
-        let is_synced = self.driver.unsynced().next().is_none();
         Observed {
-            raft,
-            disk,
-            ghosts,
-            applied,
+            raft: self.raft(),
+            disk: &self.disk,
+            ghosts: &self.ghosts,
+            applied: self.applied,
             machine: None,
             after,
-            is_synced,
+            is_synced: self.driver.unsynced().next().is_none(),
             history: Some(history),
         }
     }
@@ -342,10 +360,7 @@ impl StepResult {
         self.restarts_timer = effects.restart.contains(&Timer::Election);
         for write in effects.writes() {
             match write {
-                Write::Log { after, .. } => {
-                    self.unchanged_to =
-                        Some(self.unchanged_to.map_or(*after, |index| index.min(*after)));
-                }
+                Write::Log { after, .. } => lower_to(&mut self.unchanged_to, *after),
                 Write::Snapshot(snapshot) => self.snapshots.push(Arc::clone(snapshot)),
                 Write::Vote { .. } | Write::Promise(_) => {}
             }
@@ -354,16 +369,21 @@ impl StepResult {
 
     /// Records which entries a write removes from the disk.
     fn record_truncation(&mut self, write: &Write, disk: &Durable) {
-        let left = match write {
+        let last_kept = match write {
             Write::Log { after, .. } => *after,
             Write::Snapshot(snapshot) if disk.log.contains(snapshot.last) => return,
             Write::Snapshot(snapshot) => snapshot.last.index,
             Write::Vote { .. } | Write::Promise(_) => return,
         };
-        if left < disk.log.last().index {
-            self.truncated_after = Some(self.truncated_after.map_or(left, |index| index.min(left)));
+        if last_kept < disk.log.last().index {
+            lower_to(&mut self.truncated_after, last_kept);
         }
     }
+}
+
+/// Sets `lowest` to `index`, unless it is lower already.
+fn lower_to(lowest: &mut Option<Index>, index: Index) {
+    *lowest = Some(lowest.map_or(index, |lowest| lowest.min(index)));
 }
 
 /// Returns whether the driver must send a message as it is, if at all.
@@ -373,11 +393,13 @@ fn is_never_joined((_, message): &(NodeId, Message)) -> bool {
 
 /// Recovers a core from its disk, and compares the outcome with the recorded one.
 fn recover(config: &Arc<Config>, start: &CoreStart) -> Result<(Driver, StepResult), Divergence> {
-    let (mut result, mut compared) = (StepResult::default(), Ok(()));
     let options = Options {
         disk_io: start.config.disk_io,
         ..Options::default()
     };
+
+    let mut result = StepResult::default();
+    let mut compared = Ok(());
     let driver = Driver::start_observed(
         Arc::clone(config),
         start.durable.clone(),
@@ -385,12 +407,14 @@ fn recover(config: &Arc<Config>, start: &CoreStart) -> Result<(Driver, StepResul
         Time(0),
         |raft, effects| {
             result.record(effects);
-            compared = start.outcome.as_ref().map_or(Ok(()), |recorded| {
-                compare(recorded, raft, effects, &mut Vec::new())
-            });
+            if let Some(recorded) = &start.outcome {
+                compared = compare(recorded, raft, effects, &mut Vec::new());
+            }
         },
     );
-    compared.map(|()| (driver, result))
+
+    compared?;
+    Ok((driver, result))
 }
 
 /// Compares the outcome of a step with the recorded one.
@@ -410,22 +434,27 @@ fn compare(
 
 /// Describes how two outcomes differ, and what the core did instead.
 fn difference(found: &StepDigest, recorded: &StepDigest, raft: &Raft, effects: &Effects) -> String {
-    let parts = Part::ALL
-        .into_iter()
-        .zip(found.parts.iter().zip(&recorded.parts));
     let mut differing: Vec<String> = Vec::new();
-    for (part, _) in parts.filter(|(_, (found, recorded))| found != recorded) {
-        differing.push(format!(
-            "the {} differ: the core produced {:?}",
-            part.name(),
-            effects.part(part)
-        ));
+    let digests = found.parts.iter().zip(&recorded.parts);
+    for (part, (found, recorded)) in Part::ALL.into_iter().zip(digests) {
+        if found != recorded {
+            differing.push(format!(
+                "the {} differ: the core produced {:?}",
+                part.name(),
+                effects.part(part)
+            ));
+        }
     }
-    let state = |outcome: &StepDigest| (outcome.term, outcome.commit, outcome.last);
-    if state(found) != state(recorded) {
-        let shown =
-            |(term, commit, last)| format!("term {term}, commitIndex {commit}, a log up to {last}");
-        let (core, process) = (shown(state(found)), shown(state(recorded)));
+
+    let describe_state = |digest: &StepDigest| {
+        let StepDigest {
+            term, commit, last, ..
+        } = digest;
+        format!("term {term}, commitIndex {commit}, a log up to {last}")
+    };
+    let core = describe_state(found);
+    let process = describe_state(recorded);
+    if core != process {
         differing.push(format!(
             "the states differ: the process had {process}, but the core has {core}"
         ));

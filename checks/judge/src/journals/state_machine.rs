@@ -39,17 +39,14 @@ impl TakenSnapshots {
     pub fn add(&mut self, snapshot: &Snapshot, machine: &StateMachine, on_disks: &[LogId]) {
         self.fingerprints
             .insert(snapshot.last, fingerprint(snapshot));
-        self.states
-            .extend(machine.store.clone().map(|store| (snapshot.last, store)));
-        if let Some(old) = self
-            .states
-            .keys()
-            .rev()
-            .filter(|last| !on_disks.contains(last))
-            .nth(STATES_MAX)
-            .copied()
-        {
-            self.states.remove(&old);
+        if let Some(store) = &machine.store {
+            self.states.insert(snapshot.last, store.clone());
+        }
+
+        let newest_first = self.states.keys().rev().copied();
+        let mut droppable = newest_first.filter(|last| !on_disks.contains(last));
+        if let Some(oldest) = droppable.nth(STATES_MAX) {
+            self.states.remove(&oldest);
         }
     }
 
@@ -83,7 +80,8 @@ impl StateMachine {
 
     /// Replaces the state by that of a snapshot. `digest` is the digest of the entries that the snapshot covers.
     pub fn restore(&mut self, snapshot: &Snapshot, taken: &TakenSnapshots, digest: Digest) {
-        (self.store, self.digest) = (taken.states.get(&snapshot.last).cloned(), digest);
+        self.store = taken.states.get(&snapshot.last).cloned();
+        self.digest = digest;
         self.pending.clear();
     }
 
@@ -105,6 +103,7 @@ impl StateMachine {
             .take_while(|entry| entry.id.index <= snapshot.last.index)
             .count();
         let covered = self.pending.drain(..covered);
+
         if let Some(store) = &mut self.store {
             // An entry out of order was already reported as misapplied.
             for entry in covered {
@@ -112,6 +111,7 @@ impl StateMachine {
                     store.apply(&entry);
                 }
             }
+
             if store.applied() != snapshot.last {
                 let applied = store.applied();
                 return Err(format!(
@@ -119,17 +119,18 @@ impl StateMachine {
                 ));
             }
             let Summary { length, checksum } = store.summary();
-            if (length, &checksum[..]) != (snapshot.length, &*snapshot.reference) {
+            if length != snapshot.length || checksum[..] != *snapshot.reference {
                 return Err(format!(
                     "{id} has a snapshot {snapshot} that differs from its state machine"
                 ));
             }
         }
-        if *snapshot.membership == *in_force {
-            return Ok(());
+
+        if *snapshot.membership != *in_force {
+            return Err(format!(
+                "{id} has a snapshot {snapshot}, but the configuration in force there was {in_force}"
+            ));
         }
-        Err(format!(
-            "{id} has a snapshot {snapshot}, but the configuration in force there was {in_force}"
-        ))
+        Ok(())
     }
 }

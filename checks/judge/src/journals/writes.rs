@@ -34,26 +34,33 @@ impl Writes {
         if self.keys.is_empty() {
             return;
         }
-        let (
-            Applied::Done {
-                response,
-                is_repeated: false,
-            },
-            Payload::Command(command),
-        ) = (self.store.apply(entry), &entry.payload)
+
+        let Applied::Done {
+            response,
+            is_repeated: false,
+        } = self.store.apply(entry)
         else {
+            return;
+        };
+        let Payload::Command(command) = &entry.payload else {
             return;
         };
         let Ok(Command::Execute { request, operation }) = Command::decode(command) else {
             return;
         };
+
         let text = |bytes: &Bytes| String::from_utf8_lossy(&bytes.0).into_owned();
         let key = text(operation.key());
-        if !self.keys.contains(&key)
-            || request.is_some_and(|sent| !self.executed.insert((sent.session, sent.sequence)))
-        {
+        if !self.keys.contains(&key) {
             return;
         }
+        if let Some(request) = request {
+            let is_new = self.executed.insert((request.session, request.sequence));
+            if !is_new {
+                return;
+            }
+        }
+
         let (value, is_conditional) = match &operation {
             Operation::Put { value, .. } => (Some(text(value)), false),
             Operation::Delete { .. } => (None, false),

@@ -65,18 +65,17 @@ impl fmt::Display for Evidence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.why)?;
         f.write_str(&picture::draw(&self.operations))?;
-        match (self.is_minimal, self.operations.len()) {
-            (true, 2..) => {
-                writeln!(
-                    f,
-                    "every operation is needed: without any one of them, the rest is linearizable"
-                )
-            }
-            _ => Ok(()),
+        if self.is_minimal && self.operations.len() >= 2 {
+            writeln!(
+                f,
+                "every operation is needed: without any one of them, the rest is linearizable"
+            )?;
         }
+        Ok(())
     }
 }
 
+/// Shrinks evidence with a limited number of searches.
 struct Shrinker {
     tests_left: usize,
 }
@@ -98,18 +97,18 @@ impl Shrinker {
         }
     }
 
+    /// Returns whether `ops` certainly have no valid order. Once the searches are used up, the answer is always no.
     fn is_impossible(&mut self, ops: &[Op]) -> bool {
-        let Some(left) = self.tests_left.checked_sub(1) else {
+        if self.tests_left == 0 {
             return false;
+        }
+        self.tests_left -= 1;
+
+        let budget = Budget {
+            deadline: None,
+            states_max: STATES_MAX,
         };
-        self.tests_left = left;
-        decide(
-            ops,
-            Budget {
-                deadline: None,
-                states_max: STATES_MAX,
-            },
-        ) == Decision::None
+        decide(ops, budget) == Decision::NoOrder
     }
 
     /// Returns the shortest prefix of the history that is not linearizable, by binary search over the end times.
@@ -121,15 +120,18 @@ impl Shrinker {
             .collect();
         ends.sort_unstable();
         ends.dedup();
-        let (mut possible, mut impossible) = (0, ends.len());
+
+        let mut low = 0;
+        let mut high = ends.len();
         let mut minimal = ops.to_vec();
-        while possible < impossible {
-            let middle = usize::midpoint(possible, impossible);
-            let cut = cut_after(ops, ends[middle]);
-            if self.is_impossible(&cut) {
-                (impossible, minimal) = (middle, cut);
+        while low < high {
+            let middle = usize::midpoint(low, high);
+            let prefix = cut_after(ops, ends[middle]);
+            if self.is_impossible(&prefix) {
+                high = middle;
+                minimal = prefix;
             } else {
-                possible = middle + 1;
+                low = middle + 1;
             }
         }
         minimal
@@ -138,15 +140,17 @@ impl Shrinker {
     /// Simplifies each cas to a put if `ops` then still have no valid order. Returns whether any changed.
     fn drop_expected_values(&mut self, ops: &mut [Op]) -> bool {
         let mut is_changed = false;
-        for at in 0..ops.len() {
-            let op = ops[at];
-            if op.replaced_value().is_some() {
-                ops[at].observes = None;
-                if self.is_impossible(ops) {
-                    is_changed = true;
-                } else {
-                    ops[at] = op;
-                }
+        for index in 0..ops.len() {
+            let original = ops[index];
+            if original.replaced_value().is_none() {
+                continue;
+            }
+
+            ops[index].observes = None;
+            if self.is_impossible(ops) {
+                is_changed = true;
+            } else {
+                ops[index] = original;
             }
         }
         is_changed
@@ -158,6 +162,8 @@ impl Shrinker {
 fn timing_conflict(ops: &[Op]) -> Option<Vec<Op>> {
     let failed = resolve(&mut ops.to_vec()).err()?;
     let observer = *ops.iter().find(|op| op.id == failed)?;
+
+    // The closest write is the last one that started in time, or else the first one that started too late.
     let writes = || {
         ops.iter()
             .filter(|op| op.writes == observer.observes && op.id != failed)
@@ -166,28 +172,26 @@ fn timing_conflict(ops: &[Op]) -> Option<Vec<Op>> {
     let closest = in_time
         .max_by_key(|op| op.end)
         .or_else(|| writes().min_by_key(|op| op.start));
+
     let is_between = |op: &&Op| {
         let is_behind = closest.is_none_or(|closest| op.start > closest.end);
         op.is_required && !op.is_read() && is_behind && op.end < observer.start
     };
     let between = ops.iter().filter(is_between).max_by_key(|op| op.end);
+
     // Treat a cas as a put. Dropping its condition cannot create a violation.
-    let without_expected = |op: &Op| Op {
-        observes: None,
-        ..*op
-    };
-    let reader = Op {
+    let mut conflict = Vec::new();
+    for write in [closest, between].into_iter().flatten() {
+        conflict.push(Op {
+            observes: None,
+            ..*write
+        });
+    }
+    conflict.push(Op {
         writes: None,
         ..observer
-    };
-    Some(
-        closest
-            .map(without_expected)
-            .into_iter()
-            .chain(between.map(without_expected))
-            .chain([reader])
-            .collect(),
-    )
+    });
+    Some(conflict)
 }
 
 /// Returns the operations as they were known at `moment`: later ones are missing, and writes that had not ended may
@@ -208,7 +212,9 @@ fn cut_after(ops: &[Op], moment: u64) -> Vec<Op> {
 
 /// Returns the operations without those in `chunk` that can safely go, or `None` if none can.
 fn without(ops: &[Op], chunk: Range<usize>) -> Option<Vec<Op>> {
-    let mut is_removed: Vec<bool> = (0..ops.len()).map(|at| chunk.contains(&at)).collect();
+    let mut is_removed: Vec<bool> = (0..ops.len()).map(|index| chunk.contains(&index)).collect();
+
+    // An operation that is put back can need further ones, so repeat until none is missing.
     loop {
         let kept_ops: Vec<Op> = ops
             .iter()
@@ -217,15 +223,16 @@ fn without(ops: &[Op], chunk: Range<usize>) -> Option<Vec<Op>> {
             .map(|(op, _)| *op)
             .collect();
         let kept = Kept::new(&kept_ops);
+
         let needed: Vec<usize> = chunk
             .clone()
-            .filter(|at| is_removed[*at] && kept.must_keep(&ops[*at]))
+            .filter(|&index| is_removed[index] && kept.must_keep(&ops[index]))
             .collect();
         if needed.is_empty() {
             return (kept_ops.len() < ops.len()).then_some(kept_ops);
         }
-        for at in needed {
-            is_removed[at] = false;
+        for index in needed {
+            is_removed[index] = false;
         }
     }
 }
@@ -239,8 +246,8 @@ struct Kept<'a> {
 
 impl<'a> Kept<'a> {
     fn new(kept_ops: &'a [Op]) -> Kept<'a> {
-        let (mut observers, mut writers) =
-            (HashMap::<_, Vec<_>>::new(), HashMap::<_, Vec<_>>::new());
+        let mut observers: HashMap<_, Vec<_>> = HashMap::new();
+        let mut writers: HashMap<_, Vec<_>> = HashMap::new();
         for op in kept_ops {
             if let Some(value) = op.observes {
                 observers.entry(value).or_default().push(op);
@@ -262,7 +269,6 @@ impl<'a> Kept<'a> {
         let Some(value) = write.writes else {
             return false;
         };
-        let mut observers = self.observers.get(&value).into_iter().flatten();
         let others = self.writers.get(&value).map_or(&[][..], Vec::as_slice);
         let is_closer = |other: &Op, observer: &Op| {
             if write.start <= observer.end {
@@ -274,6 +280,8 @@ impl<'a> Kept<'a> {
         let is_explained = |observer: &Op| {
             value == ABSENT || others.iter().any(|other| is_closer(other, observer))
         };
+
+        let mut observers = self.observers.get(&value).into_iter().flatten();
         observers
             .any(|observer| self.overwrites.can_be_seen(write, observer) || !is_explained(observer))
     }
@@ -283,14 +291,21 @@ impl<'a> Kept<'a> {
 /// `minimal` those in the evidence.
 fn explain(operations: &[&Operation], all: &[Op], minimal: &[Op]) -> (String, bool) {
     const STALE: &str = "the key no longer had this value when the operation started";
-    let observer = resolve(&mut minimal.to_vec()).err();
-    let observer = observer.and_then(|id| all.iter().find(|op| op.id == id));
-    let Some((observer, value)) = observer.and_then(|op| Some((op, op.observes?))) else {
-        return (
-            "no order of these operations explains all responses".into(),
-            false,
-        );
+
+    // There is a specific explanation only if the times alone show that an operation observed an impossible value.
+    let failed = resolve(&mut minimal.to_vec()).err();
+    let observer = all.iter().find(|op| Some(op.id) == failed);
+    let Some(
+        observer @ &Op {
+            observes: Some(value),
+            ..
+        },
+    ) = observer
+    else {
+        let why = "no order of these operations explains all responses";
+        return (why.into(), false);
     };
+
     let operation = operations[observer.id];
     let is_contradiction = matches!((&operation.action, &operation.outcome),
         (Action::Cas { expected, .. }, Outcome::Unequal(seen)) if expected == seen);
@@ -304,9 +319,8 @@ fn explain(operations: &[&Operation], all: &[Op], minimal: &[Op]) -> (String, bo
     } else {
         STALE
     };
+
+    let why = format!("c{}'s {operation}: {reason}", operation.client);
     let is_stale_read = reason == STALE && operation.action == Action::Get;
-    (
-        format!("c{}'s {operation}: {reason}", operation.client),
-        is_stale_read,
-    )
+    (why, is_stale_read)
 }

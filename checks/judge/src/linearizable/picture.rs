@@ -11,44 +11,45 @@ use crate::history::Operation;
 /// Number of characters of an operation that fit into its bar.
 const LABEL_CHARS_MAX: usize = 40;
 
-/// A bar with the columns of its start and end.
+/// The columns of an operation's start and end, counted from 0.
+#[derive(Clone, Copy, Default)]
+struct Columns {
+    start: usize,
+    end: usize,
+}
+
+/// An operation as it is drawn.
 struct Bar {
-    from: usize,
-    to: usize,
+    columns: Columns,
     text: String,
+}
+
+/// Bars that do not overlap, from left to right.
+type Lane = Vec<Bar>;
+
+/// One of the two ends of a bar. An operation that starts when another one ends is concurrent with it, so starts are
+/// sorted first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Edge {
+    Start,
+    End,
 }
 
 /// Draws the operations.
 pub fn draw(operations: &[Operation]) -> String {
-    let mut picture = String::new();
-    let mut lanes: BTreeMap<u64, Vec<Vec<Bar>>> = BTreeMap::new();
-    for (operation, (from, to)) in operations.iter().zip(columns(operations)) {
-        let bar = Bar {
-            from,
-            to,
-            text: bar(operation, to - from),
-        };
-        let of_client = lanes.entry(operation.client).or_default();
-        match of_client
-            .iter_mut()
-            .find(|lane| lane.last().is_none_or(|last| last.to < bar.from))
-        {
-            Some(lane) => lane.push(bar),
-            None => of_client.push(vec![bar]),
-        }
-    }
-    let width = lanes
+    let lanes_by_client = lanes(operations);
+    let digits = lanes_by_client
         .keys()
-        .map(|client| client.to_string().len())
-        .max()
-        .unwrap_or(0)
-        + 1;
-    for (client, lanes) in &lanes {
+        .map(|client| client.to_string().len());
+    let name_width = digits.max().unwrap_or(0) + 1;
+
+    let mut picture = String::new();
+    for (client, lanes) in &lanes_by_client {
         for lane in lanes {
-            let mut line = format!("  {:width$}  ", format!("c{client}"));
-            let begin = line.chars().count();
+            let mut line = format!("  {:name_width$}  ", format!("c{client}"));
+            let margin = line.chars().count();
             for bar in lane {
-                let gap = begin + bar.from - line.chars().count();
+                let gap = margin + bar.columns.start - line.chars().count();
                 line.extend(std::iter::repeat_n(' ', gap));
                 line.push_str(&bar.text);
             }
@@ -56,45 +57,70 @@ pub fn draw(operations: &[Operation]) -> String {
             picture.push('\n');
         }
     }
+
     for operation in operations {
         let client = format!("c{}", operation.client);
-        let when = match operation.end_us.filter(|_| operation.is_done()) {
+        let when = match definite_end(operation) {
             Some(end) => format!("{} to {end} µs", operation.start_us),
             None => format!("from {} µs on", operation.start_us),
         };
-        let _ = writeln!(picture, "  {client:width$}  {when}: {operation}");
+        let _ = writeln!(picture, "  {client:name_width$}  {when}: {operation}");
     }
     picture
 }
 
-/// Returns the columns of each operation's start and end, from 0.
-fn columns(operations: &[Operation]) -> Vec<(usize, usize)> {
-    // If one operation starts when another one ends, they are concurrent, so starts come first.
-    let mut moments: Vec<(u64, bool, usize)> = Vec::new();
-    for (at, operation) in operations.iter().enumerate() {
-        moments.push((operation.start_us, false, at));
-        moments.push((
-            operation
-                .end_us
-                .filter(|_| operation.is_done())
-                .unwrap_or(u64::MAX),
-            true,
-            at,
-        ));
+/// Puts each operation into the first lane of its client that has room for it.
+fn lanes(operations: &[Operation]) -> BTreeMap<u64, Vec<Lane>> {
+    let mut lanes_by_client: BTreeMap<u64, Vec<Lane>> = BTreeMap::new();
+    for (operation, columns) in operations.iter().zip(columns(operations)) {
+        let text = bar(operation, columns.end - columns.start);
+        let bar = Bar { columns, text };
+
+        let lanes = lanes_by_client.entry(operation.client).or_default();
+        let has_room = |lane: &Lane| {
+            lane.last()
+                .is_none_or(|last| last.columns.end < columns.start)
+        };
+        match lanes.iter().position(has_room) {
+            Some(index) => lanes[index].push(bar),
+            None => lanes.push(vec![bar]),
+        }
     }
-    moments.sort_unstable();
-    let mut columns = vec![(0, 0); operations.len()];
-    let mut next = 0;
-    for (_, is_end, at) in moments {
-        if is_end {
-            columns[at].1 = next.max(columns[at].0 + label(&operations[at]).chars().count() + 3);
-            next = columns[at].1 + 1;
-        } else {
-            columns[at].0 = next;
-            next += 2;
+    lanes_by_client
+}
+
+/// Assigns columns to the operations, so that all starts and ends are in the order of their times.
+fn columns(operations: &[Operation]) -> Vec<Columns> {
+    let mut edges = Vec::new();
+    for (index, operation) in operations.iter().enumerate() {
+        let end_us = definite_end(operation).unwrap_or(u64::MAX);
+        edges.push((operation.start_us, Edge::Start, index));
+        edges.push((end_us, Edge::End, index));
+    }
+    edges.sort_unstable();
+
+    let mut columns = vec![Columns::default(); operations.len()];
+    let mut next_free = 0;
+    for (_, edge, index) in edges {
+        let bar = &mut columns[index];
+        match edge {
+            Edge::Start => {
+                bar.start = next_free;
+                next_free += 2;
+            }
+            Edge::End => {
+                let length_min = label(&operations[index]).chars().count() + 3;
+                bar.end = next_free.max(bar.start + length_min);
+                next_free = bar.end + 1;
+            }
         }
     }
     columns
+}
+
+/// Returns the time of the response, if the operation is known to have taken effect by then.
+fn definite_end(operation: &Operation) -> Option<u64> {
+    operation.end_us.filter(|_| operation.is_done())
 }
 
 /// Returns the text of a bar, such as `|-get → "a"---|`. The end stays open if the outcome is not definite.

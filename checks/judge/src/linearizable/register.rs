@@ -33,6 +33,29 @@ pub struct Op {
     pub is_required: bool,
 }
 
+/// What an operation does, without its times. The fields are those of [`Op`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Effect {
+    observes: Option<Value>,
+    writes: Option<Value>,
+}
+
+impl Effect {
+    fn read(value: Value) -> Effect {
+        Effect {
+            observes: Some(value),
+            writes: None,
+        }
+    }
+
+    fn write(value: Value) -> Effect {
+        Effect {
+            observes: None,
+            writes: Some(value),
+        }
+    }
+}
+
 impl Value {
     /// Returns the index in a table of all values.
     pub fn index(self) -> usize {
@@ -52,8 +75,11 @@ impl Op {
     }
 
     /// Returns what the operation does, without its times.
-    pub fn effect(&self) -> (Option<Value>, Option<Value>) {
-        (self.observes, self.writes)
+    pub fn effect(&self) -> Effect {
+        Effect {
+            observes: self.observes,
+            writes: self.writes,
+        }
     }
 }
 
@@ -62,7 +88,7 @@ pub fn ops(operations: &[&Operation]) -> Vec<Op> {
     let mut numbers = ValueNumbers::default();
     let mut ops = Vec::with_capacity(operations.len());
     for (id, operation) in operations.iter().enumerate() {
-        let Some((observes, writes)) = numbers.effect(operation) else {
+        let Some(Effect { observes, writes }) = numbers.effect(operation) else {
             continue;
         };
         let is_required = operation.is_done();
@@ -94,31 +120,34 @@ struct ValueNumbers<'a> {
 
 impl<'a> ValueNumbers<'a> {
     /// Returns what an operation observes and writes, or `None` if it failed.
-    fn effect(&mut self, operation: &'a Operation) -> Option<(Option<Value>, Option<Value>)> {
-        match (&operation.action, &operation.outcome) {
-            (_, Outcome::Failed) => None,
-            (_, Outcome::Read(value)) => Some((Some(self.value(value.as_deref())), None)),
+    fn effect(&mut self, operation: &'a Operation) -> Option<Effect> {
+        Some(match (&operation.action, &operation.outcome) {
+            (_, Outcome::Failed) => return None,
+            (_, Outcome::Read(value)) => Effect::read(self.value(value.as_deref())),
+
+            // A cas cannot fail if it finds the expected value. Treat it as a read of a value that no operation
+            // writes, so that the search reports a violation.
             (Action::Cas { expected, .. }, Outcome::Unequal(seen)) if expected == seen => {
-                // A cas cannot fail if it finds the expected value. Treat it as a read of a value that no operation
-                // writes, so that the search reports a violation.
-                Some((Some(self.new_value()), None))
+                Effect::read(self.new_value())
             }
-            (_, Outcome::Unequal(seen)) => Some((Some(self.value(seen.as_deref())), None)),
-            (Action::Put(value), _) => Some((None, Some(self.value(Some(value))))),
-            (Action::Delete, _) => Some((None, Some(ABSENT))),
-            (Action::Get, _) => Some((None, None)),
+            (_, Outcome::Unequal(seen)) => Effect::read(self.value(seen.as_deref())),
+
+            (Action::Put(value), _) => Effect::write(self.value(Some(value))),
+            (Action::Delete, _) => Effect::write(ABSENT),
+            (Action::Get, _) => Effect {
+                observes: None,
+                writes: None,
+            },
             (Action::Cas { expected, value }, _) => {
-                let (expected, value) = (
-                    self.value(expected.as_deref()),
-                    self.value(value.as_deref()),
-                );
+                let expected = self.value(expected.as_deref());
+                let value = self.value(value.as_deref());
                 // A cas that writes the value it expects is a read.
-                Some((
-                    Some(expected),
-                    Some(value).filter(|value| *value != expected),
-                ))
+                Effect {
+                    observes: Some(expected),
+                    writes: (value != expected).then_some(value),
+                }
             }
-        }
+        })
     }
 
     fn value(&mut self, value: Option<&'a str>) -> Value {

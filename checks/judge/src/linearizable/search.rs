@@ -59,7 +59,7 @@ pub enum Decision {
     /// The `id` values of the operations in a valid order. Those with an unknown outcome may be missing.
     Order(Vec<usize>),
     /// There is no valid order.
-    None,
+    NoOrder,
     /// The time limit was reached.
     OutOfTime,
     /// The limit for states was reached.
@@ -74,7 +74,7 @@ pub enum Decision {
 pub fn decide(ops: &[Op], budget: Budget) -> Decision {
     let mut resolved = ops.to_vec();
     if resolve(&mut resolved).is_err() {
-        return Decision::None;
+        return Decision::NoOrder;
     }
     let decision = Search::new(&resolved).run(budget);
     if let Decision::Order(order) = &decision {
@@ -90,7 +90,8 @@ pub fn decide(ops: &[Op], budget: Budget) -> Decision {
 /// none comes after an operation that started after its end.
 fn is_valid_order(ops: &[Op], order: &[usize]) -> bool {
     let mut remaining: HashMap<usize, &Op> = ops.iter().map(|op| (op.id, op)).collect();
-    let (mut value, mut latest_start) = (ABSENT, 0);
+    let mut value = ABSENT;
+    let mut latest_start = 0;
     for id in order {
         let Some(op) = remaining.remove(id) else {
             return false;
@@ -119,16 +120,21 @@ struct Remaining {
 /// A search in progress.
 struct Search<'a> {
     ops: &'a [Op],
+    /// Operations that are not yet taken, sorted by start time.
     by_start: Links,
-    /// Operations that must still be placed in the order, sorted by end time.
+    /// Required operations that are not yet taken, sorted by end time.
     by_end: Links,
+    /// Counts for each value.
     remaining: Vec<Remaining>,
     required_remaining: usize,
     is_taken: Vec<bool>,
     /// Operations that observe each value, sorted by start time.
     observers: Vec<Vec<usize>>,
+    /// Value of the register after the operations that are taken.
     value: Value,
+    /// Zobrist hash of the required operations that are taken.
     key: u128,
+    /// Random numbers for the hash: one for each operation, and one for each value.
     op_keys: Vec<u128>,
     value_keys: Vec<u128>,
     /// Operations with an unknown outcome, as indexes into `ops`. The n-th one has bit n of `used`.
@@ -144,6 +150,7 @@ struct Search<'a> {
 
 /// A state to which the search can go back.
 struct State {
+    /// Number of operations that were taken in this state.
     taken: usize,
     value: Value,
     key: u128,
@@ -163,19 +170,22 @@ struct Block {
 impl<'a> Search<'a> {
     /// Creates a search. `ops` are sorted by start.
     fn new(ops: &'a [Op]) -> Search<'a> {
-        let mut by_end: Vec<usize> = (0..ops.len()).filter(|at| ops[*at].is_required).collect();
-        by_end.sort_by_key(|at| ops[*at].end);
+        let (mut by_end, optional): (Vec<usize>, Vec<usize>) =
+            (0..ops.len()).partition(|&index| ops[index].is_required);
+        by_end.sort_by_key(|&index| ops[index].end);
+
         let mut observers = vec![Vec::new(); values(ops)];
-        for (at, op) in ops.iter().enumerate() {
+        for (index, op) in ops.iter().enumerate() {
             if let Some(value) = op.observes {
-                observers[value.index()].push(at);
+                observers[value.index()].push(index);
             }
         }
-        let optional: Vec<usize> = (0..ops.len()).filter(|at| !ops[*at].is_required).collect();
+
         // The seed depends on the number of operations, so that a shrunk history gets other random hash keys: see
         // "Memory" above.
         let mut rng = ChaCha8Rng::seed_from_u64(ops.len() as u64);
         let mut key = || u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64());
+
         let mut search = Search {
             ops,
             by_start: Links::new(ops.len(), 0..ops.len()),
@@ -208,8 +218,11 @@ impl<'a> Search<'a> {
         loop {
             self.take_reads();
             if self.required_remaining == 0 {
-                return Decision::Order(self.taken.iter().map(|at| self.ops[*at].id).collect());
+                return Decision::Order(
+                    self.taken.iter().map(|index| self.ops[*index].id).collect(),
+                );
             }
+
             if step % STATES_PER_CLOCK_CHECK == 0
                 && budget.deadline.is_some_and(|end| Instant::now() >= end)
             {
@@ -218,22 +231,24 @@ impl<'a> Search<'a> {
             if path.len() + self.dead_ends.len() >= budget.states_max {
                 return Decision::OutOfStates;
             }
+
+            // A known dead end gets no choices, so the search goes back at once.
             let key = self.key ^ self.value_keys[self.value.index()];
             let choices = if self.dead_ends.contains(key, &self.used) {
                 Vec::new()
             } else {
                 self.choices()
             };
-            let (taken, value, used) = (self.taken.len(), self.value, self.used.clone());
             path.push(State {
-                taken,
-                value,
+                taken: self.taken.len(),
+                value: self.value,
                 key,
-                used,
+                used: self.used.clone(),
                 choices,
             });
+
             if !self.take_next_choice(&mut path) {
-                return Decision::None;
+                return Decision::NoOrder;
             }
             step += 1;
         }
@@ -255,13 +270,15 @@ impl<'a> Search<'a> {
 
     /// Returns the first end among the remaining required operations. Operations that start later cannot come next.
     fn first_end(&self) -> u64 {
-        self.by_end.first().map_or(NEVER, |at| self.ops[at].end)
+        self.by_end
+            .first()
+            .map_or(NEVER, |index| self.ops[index].end)
     }
 
     /// Returns the operations that can come next, judged by their times alone.
     fn candidates(&self) -> impl Iterator<Item = (usize, &'a Op)> + '_ {
         let first_end = self.first_end();
-        let all = self.by_start.iter().map(|at| (at, &self.ops[at]));
+        let all = self.by_start.iter().map(|index| (index, &self.ops[index]));
         all.take_while(move |(_, op)| op.start <= first_end)
     }
 
@@ -269,50 +286,53 @@ impl<'a> Search<'a> {
     fn take_reads(&mut self) {
         let mut next = self.by_start.first();
         // One pass suffices: taking a read can only increase `first_end`, which admits more of the later reads.
-        while let Some(at) = next.filter(|at| self.ops[*at].start <= self.first_end()) {
-            let op = &self.ops[at];
-            next = self.by_start.after(at);
+        while let Some(index) = next.filter(|index| self.ops[*index].start <= self.first_end()) {
+            let op = &self.ops[index];
+            next = self.by_start.after(index);
             if op.is_read() && op.observes == Some(self.value) {
-                self.take(at);
+                self.take(index);
             }
         }
     }
 
-    fn take(&mut self, at: usize) {
-        let op = &self.ops[at];
-        self.by_start.remove(at);
+    /// Appends an operation to the order.
+    fn take(&mut self, index: usize) {
+        let op = &self.ops[index];
+        self.by_start.remove(index);
         if op.is_required {
-            self.by_end.remove(at);
+            self.by_end.remove(index);
         }
         self.count(op, false);
-        self.toggle(at);
+        self.toggle(index);
         self.value = op.writes.unwrap_or(self.value);
-        self.taken.push(at);
+        self.taken.push(index);
     }
 
+    /// Undoes all operations that were taken after the state `to`.
     fn go_back_to(&mut self, to: &State) {
-        for at in self.taken.split_off(to.taken).into_iter().rev() {
-            let op = &self.ops[at];
-            self.by_start.put_back(at);
+        for index in self.taken.split_off(to.taken).into_iter().rev() {
+            let op = &self.ops[index];
+            self.by_start.put_back(index);
             if op.is_required {
-                self.by_end.put_back(at);
+                self.by_end.put_back(index);
             }
             self.count(op, true);
-            self.toggle(at);
+            self.toggle(index);
         }
         self.value = to.value;
     }
 
     /// Marks an operation as taken if it was remaining, and as remaining if it was taken.
-    fn toggle(&mut self, at: usize) {
-        self.is_taken[at] = !self.is_taken[at];
-        if self.ops[at].is_required {
-            self.key ^= self.op_keys[at];
-        } else if let Ok(bit) = self.optional.binary_search(&at) {
+    fn toggle(&mut self, index: usize) {
+        self.is_taken[index] = !self.is_taken[index];
+        if self.ops[index].is_required {
+            self.key ^= self.op_keys[index];
+        } else if let Ok(bit) = self.optional.binary_search(&index) {
             self.used[bit / 64] ^= 1 << (bit % 64);
         }
     }
 
+    /// Adds an operation to the counts of the remaining operations, or removes it from them.
     fn count(&mut self, op: &Op, is_remaining: bool) {
         let change = |number: &mut usize| {
             if is_remaining {
@@ -321,6 +341,7 @@ impl<'a> Search<'a> {
                 *number -= 1
             }
         };
+
         if op.is_required {
             change(&mut self.required_remaining);
         }
@@ -343,46 +364,57 @@ impl<'a> Search<'a> {
     /// Returns the operations to try next. The last one is tried first. All possible reads of the current value are
     /// already taken.
     fn choices(&mut self) -> Vec<usize> {
-        let here = self.remaining[self.value.index()];
+        let current = self.value;
+        let replaces_current = |op: &Op| op.replaced_value() == Some(current);
         let candidates: Vec<(usize, &Op)> = self.candidates().collect();
-        let replaces_current = |op: &Op| op.replaced_value() == Some(self.value);
         let is_swap_possible = candidates.iter().any(|(_, op)| replaces_current(op));
-        // No remaining operation writes the current value again, and at least one must still observe it.
-        let is_stuck = here.writers == 0 && here.observers > 0;
-        let may_leave =
-            |op: &Op| !is_stuck || here.observers == 1 && op.is_required && replaces_current(op);
-        let writes = candidates.iter().filter(|(_, op)| !op.is_read());
-        let possible = writes.filter(|(_, op)| op.observes.is_none() || replaces_current(op));
-        let possible: Vec<_> = possible.filter(|(_, op)| may_leave(op)).copied().collect();
+
+        // If the current value cannot come back, only the last operation that must observe it may replace it.
+        let remaining = self.remaining[current.index()];
+        let is_still_needed = remaining.writers == 0 && remaining.observers > 0;
+        let is_last_observer =
+            |op: &Op| remaining.observers == 1 && op.is_required && replaces_current(op);
+
         let mut choices: Vec<Choice> = Vec::new();
-        for (at, op) in possible {
-            let is_awaited = |(_, other): &(usize, &Op)| {
-                other.observes.is_some_and(|value| op.writes == Some(value))
-            };
-            if !op.is_required && !candidates.iter().any(is_awaited) {
+        for &(index, op) in &candidates {
+            let can_write = !op.is_read() && (op.observes.is_none() || replaces_current(op));
+            if !can_write || (is_still_needed && !is_last_observer(op)) {
                 continue;
             }
-            let block = self.examine_block(at);
-            if block.is_complete && block.is_possible && op.is_required && !is_swap_possible {
-                return vec![at];
+
+            // An optional write is of use only if another candidate waits for its value.
+            let waiting = candidates
+                .iter()
+                .filter(|(_, other)| other.observes == op.writes);
+            if !op.is_required && waiting.clone().next().is_none() {
+                continue;
             }
-            if block.is_possible {
-                let waiting = candidates
-                    .iter()
-                    .filter(|other| is_awaited(other))
-                    .map(|(_, other)| other.end);
-                let urgency = waiting.min().unwrap_or(NEVER).min(op.end);
-                add(&mut choices, self.ops, (!op.is_required, urgency, at));
+
+            let block = self.examine_block(index);
+            if !block.is_possible {
+                continue;
             }
+            if block.is_complete && op.is_required && !is_swap_possible {
+                return vec![index];
+            }
+
+            let choice = Choice {
+                is_optional: !op.is_required,
+                deadline: waiting.map(|(_, other)| other.end).fold(op.end, u64::min),
+                index,
+            };
+            add(&mut choices, self.ops, choice);
         }
+
         choices.sort_unstable_by(|a, b| b.cmp(a));
-        choices.into_iter().map(|(.., at)| at).collect()
+        choices.into_iter().map(|choice| choice.index).collect()
     }
 
     /// Counts the remaining operations that use a value, as if `first` were taken. But `first` still counts as a
     /// writer.
     fn remaining_without(&self, first: usize, value: Value) -> Remaining {
-        let (op, mut remaining) = (&self.ops[first], self.remaining[value.index()]);
+        let op = &self.ops[first];
+        let mut remaining = self.remaining[value.index()];
         if op.observes == Some(value) && op.is_required {
             remaining.observers -= 1;
             remaining.swaps -= usize::from(!op.is_read());
@@ -395,7 +427,10 @@ impl<'a> Search<'a> {
     /// Checks whether the write `first` and the operations that observe its value (its block) can come next.
     fn examine_block(&mut self, first: usize) -> Block {
         self.block_number += 1;
-        let (mut last, mut latest_start) = (first, self.ops[first].start);
+
+        // Follow the values of the block, from one cas to the next.
+        let mut last = first;
+        let mut latest_start = self.ops[first].start;
         let is_complete = loop {
             let Some(value) = self.ops[last].writes else {
                 break true;
@@ -407,6 +442,7 @@ impl<'a> Search<'a> {
             if remaining.writers > 1 || self.last_block[value.index()] == self.block_number {
                 break false;
             }
+            // Two operations cannot both replace a value that is written only once.
             if remaining.swaps > 1 {
                 return Block {
                     is_complete: true,
@@ -414,45 +450,55 @@ impl<'a> Search<'a> {
                 };
             }
             self.last_block[value.index()] = self.block_number;
-            let observers = self.observers[value.index()].iter().rev();
-            let is_remaining = |at: &&usize| !self.is_taken[**at] && **at != first;
-            let mut required = observers
-                .filter(is_remaining)
-                .filter(|at| self.ops[**at].is_required);
-            let swap = required.clone().find(|at| !self.ops[**at].is_read());
-            latest_start = required
-                .next()
-                .map_or(latest_start, |at| self.ops[*at].start.max(latest_start));
-            match swap {
-                _ if remaining.optional_swaps > 0 => break false,
-                Some(swap) => last = *swap,
+
+            // The observers are sorted by start, so the first one in reverse order starts last.
+            let observers = self.observers[value.index()].iter().rev().copied();
+            let mut required = observers.filter(|&index| {
+                !self.is_taken[index] && index != first && self.ops[index].is_required
+            });
+            if let Some(index) = required.clone().next() {
+                latest_start = latest_start.max(self.ops[index].start);
+            }
+
+            if remaining.optional_swaps > 0 {
+                break false;
+            }
+            match required.find(|&index| !self.ops[index].is_read()) {
+                Some(swap) => last = swap,
                 None => break true,
             }
         };
-        let belongs = |at: &usize| {
-            let observed = self.ops[*at].observes;
-            *at == first
-                || observed.is_some_and(|value| self.last_block[value.index()] == self.block_number)
-        };
-        let other = self.by_end.iter().find(|at| !belongs(at));
+
+        // The block cannot come next if an operation outside it ends before one inside it starts.
+        let is_visited = |value: Value| self.last_block[value.index()] == self.block_number;
+        let belongs =
+            |index: usize| index == first || self.ops[index].observes.is_some_and(is_visited);
+        let first_outside = self.by_end.iter().find(|&index| !belongs(index));
         Block {
             is_complete,
-            is_possible: other.is_none_or(|at| self.ops[at].end >= latest_start),
+            is_possible: first_outside.is_none_or(|index| self.ops[index].end >= latest_start),
         }
     }
 }
 
-/// An operation to try: whether its outcome is unknown, the earliest end time of itself and of the operations that wait
-/// for its value, and its index. The smallest tuple is tried first.
-type Choice = (bool, u64, usize);
+/// An operation to try. The smallest choice is tried first: required operations before optional ones, and among them
+/// the most urgent.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Choice {
+    is_optional: bool,
+    /// Earliest end time of the operation and of those that wait for its value.
+    deadline: u64,
+    index: usize,
+}
 
 /// Adds a choice. Of two operations with the same effect, only the one that ends first is kept.
 fn add(choices: &mut Vec<Choice>, ops: &[Op], choice: Choice) {
+    let op = &ops[choice.index];
     let same = choices
         .iter_mut()
-        .find(|(.., at)| ops[*at].effect() == ops[choice.2].effect());
+        .find(|known| ops[known.index].effect() == op.effect());
     match same {
-        Some(known) if ops[known.2].end <= ops[choice.2].end => {}
+        Some(known) if ops[known.index].end <= op.end => {}
         Some(known) => *known = choice,
         None => choices.push(choice),
     }

@@ -52,6 +52,7 @@ impl Overwrites {
             .map(|op| (op.start, op.end))
             .collect();
         required.sort_unstable();
+
         let starts = required.iter().map(|(start, _)| *start).collect();
         let mut ends: Vec<u64> = required.iter().map(|(_, end)| *end).collect();
         suffix_min(&mut ends);
@@ -79,15 +80,16 @@ impl Sources {
     pub fn new(ops: &[Op]) -> Sources {
         let mut by_value = vec![Writes::default(); values(ops)];
         let mut order: Vec<usize> = (0..ops.len()).collect();
-        order.sort_unstable_by_key(|at| (ops[*at].end, *at));
-        for at in order {
-            if let Some(value) = ops[at].writes {
+        order.sort_unstable_by_key(|index| (ops[*index].end, *index));
+        for index in order {
+            if let Some(value) = ops[index].writes {
                 let writes = &mut by_value[value.index()];
-                writes.ops.push(at);
-                writes.ends.push(ops[at].end);
-                writes.starts.push(ops[at].start);
+                writes.ops.push(index);
+                writes.ends.push(ops[index].end);
+                writes.starts.push(ops[index].start);
             }
         }
+
         for writes in &mut by_value {
             suffix_min(&mut writes.starts);
         }
@@ -106,15 +108,16 @@ impl Sources {
     ) -> impl Iterator<Item = Source> + 'a {
         let initial = value == ABSENT && observer.start <= self.overwrites.initial_visible_until();
         let writes = &self.writes[value.index()];
+
         // Writes are sorted by end. Skip those that were overwritten before the observer started.
         let first = writes
             .ends
             .partition_point(|end| self.overwrites.visible_until(*end) < observer.start);
-        let rest =
-            (first..writes.ops.len()).take_while(move |at| writes.starts[*at] <= observer.end);
+        let rest = (first..writes.ops.len())
+            .take_while(move |index| writes.starts[*index] <= observer.end);
         let in_time = rest
-            .map(|at| writes.ops[at])
-            .filter(move |at| ops[*at].start <= observer.end);
+            .map(|index| writes.ops[index])
+            .filter(move |index| ops[*index].start <= observer.end);
         initial
             .then_some(Source::Initial)
             .into_iter()
@@ -127,32 +130,37 @@ impl Sources {
 ///
 /// # Errors
 ///
-/// Returns an operation that has no possible source. Then there is no valid order.
+/// Returns the `id` of an operation that has no possible source. Then there is no valid order.
 pub fn resolve(ops: &mut Vec<Op>) -> Result<(), usize> {
     for _ in 0..ROUNDS_MAX {
         let mut is_changed = drop_unseen(ops);
         let sources = Sources::new(ops);
-        for at in 0..ops.len() {
-            let (observer, Some(value)) = (ops[at], ops[at].observes) else {
+
+        for index in 0..ops.len() {
+            let observer = ops[index];
+            let Some(value) = observer.observes else {
                 continue;
             };
             if !observer.is_required {
                 continue;
             }
-            let found = {
+
+            let first_two = {
                 let mut possible = sources.possible(ops, observer, value);
                 (possible.next(), possible.next())
             };
-            match found {
+            match first_two {
                 (None, _) => return Err(observer.id),
-                (Some(Source::Op(only)), None) => is_changed |= narrow(ops, only, at),
+                (Some(Source::Op(only)), None) => is_changed |= narrow(ops, only, index),
                 _ => {}
             }
         }
+
         if !is_changed {
             break;
         }
     }
+
     split_values(ops);
     ops.sort_by_key(|op| (op.start, op.end, op.id));
     Ok(())
@@ -165,40 +173,50 @@ pub fn resolve(ops: &mut Vec<Op>) -> Result<(), usize> {
 /// After the split, most values are written only once.
 fn split_values(ops: &mut Vec<Op>) {
     let sources = Sources::new(ops);
-    // The position after all operations stands for the initial state.
+
+    // Join all possible sources of each observer into one group. The position after all operations stands for the
+    // initial state.
     let initial = ops.len();
     let mut groups = UnionFind::new(initial + 1);
-    let mut observes: Vec<Option<usize>> = vec![None; ops.len()];
-    for (at, op) in ops.iter().enumerate() {
+    let mut first_source: Vec<Option<usize>> = vec![None; ops.len()];
+    for (index, op) in ops.iter().enumerate() {
         let Some(value) = op.observes else { continue };
         for source in sources.possible(ops, *op, value) {
-            let source = if let Source::Op(source) = source {
-                source
-            } else {
-                initial
+            let source = match source {
+                Source::Op(source) => source,
+                Source::Initial => initial,
             };
-            groups.union(*observes[at].get_or_insert(source), source);
+            let first = *first_source[index].get_or_insert(source);
+            groups.union(first, source);
         }
     }
+
+    // Each group gets a value of its own, when it is first asked for.
     let mut numbers = vec![None; initial + 1];
     numbers[groups.find(initial)] = Some(ABSENT);
     let mut next = ABSENT.0;
-    let mut number_of = |at: usize| {
-        *numbers[groups.find(at)].get_or_insert_with(|| {
+    let mut number_of = |index: usize| {
+        *numbers[groups.find(index)].get_or_insert_with(|| {
             next += 1;
             Value(next)
         })
     };
-    for at in 0..ops.len() {
-        ops[at].writes = ops[at].writes.map(|_| number_of(at));
-        // A cas with an unknown outcome did not take effect if it cannot have seen its expected value.
-        let has_no_source = ops[at].observes.is_some() && observes[at].is_none();
-        debug_assert!(
-            !has_no_source || !ops[at].is_required,
-            "a required operation has a possible source"
-        );
-        ops[at].observes = observes[at].map(&mut number_of);
-        ops[at].end = if has_no_source { 0 } else { ops[at].end };
+
+    for (index, op) in ops.iter_mut().enumerate() {
+        if op.writes.is_some() {
+            op.writes = Some(number_of(index));
+        }
+
+        // A cas with an unknown outcome did not take effect if it cannot have seen its expected value. An end time
+        // marks it for removal below.
+        if op.observes.is_some() && first_source[index].is_none() {
+            debug_assert!(
+                !op.is_required,
+                "a required operation has a possible source"
+            );
+            op.end = 0;
+        }
+        op.observes = first_source[index].map(&mut number_of);
     }
     ops.retain(|op| op.is_required || op.end == NEVER);
 }
@@ -211,16 +229,17 @@ impl UnionFind {
         UnionFind((0..count).collect())
     }
 
-    fn find(&mut self, mut at: usize) -> usize {
-        while self.0[at] != at {
-            self.0[at] = self.0[self.0[at]];
-            at = self.0[at];
+    fn find(&mut self, mut index: usize) -> usize {
+        while self.0[index] != index {
+            self.0[index] = self.0[self.0[index]];
+            index = self.0[index];
         }
-        at
+        index
     }
 
     fn union(&mut self, a: usize, b: usize) {
-        let (a, b) = (self.find(a), self.find(b));
+        let a = self.find(a);
+        let b = self.find(b);
         self.0[a.max(b)] = a.min(b);
     }
 }
@@ -228,11 +247,13 @@ impl UnionFind {
 /// Narrows the time intervals of two operations, given that `observer` can only have read from the write `source`. That
 /// write must then have taken effect, and before `observer`. Returns whether either operation changed.
 fn narrow(ops: &mut [Op], source: usize, observer: usize) -> bool {
-    let (before, after) = (ops[source], ops[observer]);
+    let old_source = ops[source];
+    let old_observer = ops[observer];
+
     ops[source].is_required = true;
-    ops[source].end = before.end.min(after.end);
-    ops[observer].start = after.start.max(before.start);
-    (ops[source], ops[observer]) != (before, after)
+    ops[source].end = old_source.end.min(old_observer.end);
+    ops[observer].start = old_observer.start.max(old_source.start);
+    ops[source] != old_source || ops[observer] != old_observer
 }
 
 /// Removes operations with an unknown outcome that no other operation can have seen. If there is a valid order with
@@ -245,6 +266,7 @@ fn drop_unseen(ops: &mut Vec<Op>) -> bool {
             *last = (*last).max(Some(op.end));
         }
     }
+
     let before = ops.len();
     ops.retain(|op| {
         let seen = op.writes.and_then(|value| last_seen[value.index()]);
@@ -253,6 +275,7 @@ fn drop_unseen(ops: &mut Vec<Op>) -> bool {
     ops.len() != before
 }
 
+/// Replaces each number by the minimum of itself and all that follow it.
 fn suffix_min(numbers: &mut [u64]) {
     let mut lowest = NEVER;
     for number in numbers.iter_mut().rev() {

@@ -6,7 +6,7 @@ use raftlab_core::{
 };
 use raftlab_judge::journals::applied_log::AppliedLog;
 use raftlab_judge::journals::properties::{CheckedProperty, MOMENTS, PropertyChecks, When};
-use raftlab_judge::journals::server::Server;
+use raftlab_judge::journals::server::ReplayedServer;
 use raftlab_model::{AppliedHistory, Check, Property};
 use raftlab_node::journal::{CoreConfig, CoreStart, StepDigest};
 use raftlab_node::kv::Store;
@@ -24,7 +24,7 @@ fn every_listed_moment_is_that_of_a_property() {
 }
 
 /// Returns n1, the only server of its cluster.
-fn single_server() -> Server {
+fn single_server() -> ReplayedServer {
     let config = Config::new(NodeId(1), Voters::new([NodeId(1)])).unwrap();
     let (raft, effects) = Raft::recover(config.clone(), Durable::default());
     let outcome = Some(StepDigest::of(&raft, &effects, &mut Vec::new()));
@@ -34,7 +34,7 @@ fn single_server() -> Server {
         durable: Durable::default(),
         outcome,
     };
-    Server::start(&config.into(), &start, Store::default())
+    ReplayedServer::start(&config.into(), &start, Store::default())
         .unwrap()
         .0
 }

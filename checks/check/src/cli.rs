@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::parser::ValueSource;
-use clap::{ArgMatches, Args, CommandFactory, Parser, Subcommand, ValueEnum};
+use clap::{Arg, ArgMatches, Args, CommandFactory, Parser, Subcommand, ValueEnum};
 use raftlab_checker::catalogue::Tier;
 use raftlab_cli::Common;
 use raftlab_core::Body;
@@ -18,9 +18,14 @@ pub use self::node::NodeArgs;
 pub use self::search::engine_name;
 use self::search::{EngineArgs, SearchArgs};
 
-/// Explores every reachable state of small Raft clusters, and prints the shortest execution that violates a property.
+/// Checks the Raft core for bugs, by exploring every state that a small cluster can reach.
 ///
-/// Without a command, runs all checks with small bounds. This takes two to three minutes on two cores.
+/// If a state violates a property, such as "at most one leader per term", `check` prints the shortest execution that
+/// leads to it.
+///
+/// Each check covers one topic, such as elections or crashes, and has one or more worlds. A world is a small cluster with
+/// bounds, such as 3 servers, 2 terms and 1 crash. Without a command, `check` runs all checks in their small worlds,
+/// which takes two to three minutes on two cores.
 #[derive(Debug, Parser)]
 #[command(name = "check", version, after_help = EXAMPLES, max_term_width = 100)]
 pub struct Cli {
@@ -42,20 +47,20 @@ Examples:
   check node -- python3 checks/check/examples/raft.py
 
 Exit codes:
-   0  VERIFIED, or done
-   2  Wrong arguments
-   3  INCOMPLETE: no violation, but a limit stopped the search
+   0  VERIFIED, or the command succeeded
+   2  The arguments are wrong
+   3  INCOMPLETE: no violation was found, but a limit stopped the search
   12  VIOLATED: a property does not hold
-  15  VACUOUS: no violation, but the search missed something that it must reach
-  65  Invalid input file, or the program of `check node` failed
-  69  No solver for `check prove`
-  70  Bug in this program
-  74  File or network error";
+  15  VACUOUS: no violation was found, but the search missed a situation that it must reach
+  65  An input file is invalid, or the program given to `check node` failed
+  69  `check prove` found no solver
+  70  This program has a bug
+  74  A file or network operation failed";
 
 /// The commands of `check`.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// List the checks, rules, properties or witnesses, or where features meet
+    /// List the checks, the rules that can be disabled, the properties, and more
     List {
         /// Kind of list
         #[arg(value_enum, default_value_t)]
@@ -63,15 +68,25 @@ pub enum Command {
     },
     /// Run one check or all of them, optionally with other bounds
     Run(RunArgs),
-    /// Disable a rule of Raft and print the shortest execution that breaks it
+    /// Disable a rule of Raft, and print the shortest execution that goes wrong without it
     Weaken(WeakenArgs),
     /// Test random executions of a cluster that is too large to explore completely
     Random(RandomArgs),
-    /// Prove that the rules of a step make a cluster of any size safe. Needs z3 or cvc5
+    /// Prove with an SMT solver that a cluster of any size is safe
+    ///
+    /// Model checking only covers small clusters. For larger ones, model/spec/RULES.md lists the rules that a server must
+    /// follow in each step. This command proves that any cluster that follows them is safe, and `check steps` tests our
+    /// implementation against the same rules. It needs z3 or cvc5.
     Prove(ProveArgs),
-    /// Check that one real server obeys these rules, under every input within some bounds
+    /// Test that a server follows the rules of a step, on which `check prove` relies
+    ///
+    /// This command gives one server every possible input within some bounds, and compares each of its steps with the
+    /// rules in model/spec/RULES.md.
     Steps(StepsArgs),
-    /// Explore your own Raft: a program in any language that speaks JSON lines
+    /// Check your own Raft implementation, written in any language
+    ///
+    /// Your program runs one node, and exchanges lines of JSON with `check`, which explores every state that a small
+    /// cluster of such nodes can reach.
     Node(NodeArgs),
     /// Replay a recorded counterexample and draw it
     Replay(ReplayArgs),
@@ -89,16 +104,16 @@ pub enum Command {
 /// Kinds of lists.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Listed {
-    /// Checks: what is explored.
+    /// The checks, and what each of them explores
     #[default]
     Checks,
-    /// Rules of Raft that can be disabled.
+    /// The rules of Raft that `check weaken` can disable
     Rules,
-    /// Properties that must hold.
+    /// The properties that must hold
     Properties,
-    /// Witnesses: situations that a search must reach.
+    /// The situations that a search must reach to prove anything
     Witnesses,
-    /// Pairs of features, and the world in which each pair meets.
+    /// For each pair of features, a world that tests both together
     Matrix,
 }
 
@@ -110,7 +125,7 @@ pub struct RunArgs {
     /// Size of the clusters and bounds to explore
     #[arg(long, value_parser = one_of(TIERS), default_value = "quick")]
     pub tier: Tier,
-    /// Explore only this one of the check's worlds (clusters with bounds), counted from 1
+    /// Explore only world N of the check, counted from 1; `check list -v` lists the worlds
     #[arg(long, value_name = "N")]
     pub world: Option<usize>,
     /// Bounds.
@@ -140,10 +155,10 @@ pub struct WeakenArgs {
 /// Arguments of `check prove`.
 #[derive(Clone, Debug, Args)]
 pub struct ProveArgs {
-    /// Leave out this rule of model/spec/RULES.md, and show where the proof fails
+    /// Leave out this rule of a step (see model/spec/RULES.md), and show where the proof fails without it
     #[arg(long, value_name = "RULE")]
     pub without: Option<String>,
-    /// Program of z3 or cvc5 [default: the first of them that is installed]
+    /// Path of the z3 or cvc5 program [default: the first of them that is installed]
     #[arg(long, value_name = "PROGRAM")]
     pub solver: Option<PathBuf>,
 }
@@ -154,7 +169,7 @@ pub struct StepsArgs {
     /// Size of the bounds
     #[arg(long, value_parser = one_of(&TIERS[..2]), default_value = "quick")]
     pub tier: Tier,
-    /// Disable this rule of the core (see `check list rules`), and print the shortest steps that show it
+    /// Disable this rule of the core (see `check list rules`), and print the shortest execution that reveals the change
     #[arg(long, value_name = "RULE")]
     pub without: Option<String>,
 }
@@ -173,15 +188,30 @@ pub struct RandomArgs {
     /// Maximum number of steps in one walk
     #[arg(long, value_name = "N", default_value_t = 200)]
     pub max_steps: usize,
-    /// Take only part I of N, to divide the walks among N machines: 1/4 to 4/4
+    /// Take only part I of the walks, to divide them among N machines. For four machines, use 1/4 to 4/4
     #[arg(long, value_name = "I/N", value_parser = shard, default_value = "1/1")]
-    pub shard: (u64, u64),
+    pub shard: Shard,
     /// Exit with 0 if no violation is found. The default is 3 (incomplete), because random walks can miss states
     #[arg(long)]
     pub allow_incomplete: bool,
     /// Bounds.
     #[command(flatten)]
     pub bounds: BoundsArgs,
+}
+
+/// One of several equal parts of the random walks.
+#[derive(Clone, Copy, Debug)]
+pub struct Shard {
+    /// Number of this part, counted from 1.
+    part: u64,
+    parts: u64,
+}
+
+impl Shard {
+    /// Returns whether the walk with this number belongs to the part.
+    pub fn contains(self, walk: u64) -> bool {
+        walk % self.parts == self.part - 1
+    }
 }
 
 /// Arguments of `check replay`.
@@ -192,7 +222,7 @@ pub struct ReplayArgs {
     /// Draw only the first N steps
     #[arg(long, value_name = "N")]
     pub to: Option<usize>,
-    /// Continue at random after the last step (see --seed), for up to N steps
+    /// After the last step, take up to N more steps at random (see --seed)
     #[arg(long = "continue", value_name = "N", num_args = 0..=1, default_missing_value = "20")]
     pub continue_for: Option<usize>,
     /// Hide this server, such as n3; can be repeated
@@ -260,35 +290,40 @@ pub struct ExploreArgs {
 /// Returns the flags of the subcommand as they were typed, each after a space. `--world` is left out, because each
 /// world has its own command, and so are the options of all commands.
 pub fn typed_flags(matches: &ArgMatches) -> String {
-    let (Some((name, matches)), cli) = (matches.subcommand(), Cli::command()) else {
+    let cli = Cli::command();
+    let Some((name, matches)) = matches.subcommand() else {
         return String::new();
     };
-    let typed = cli
-        .find_subcommand(name)
-        .into_iter()
-        .flat_map(clap::Command::get_arguments)
-        .filter_map(|flag| {
-            let (id, name) = (
-                flag.get_id().as_str(),
-                flag.get_long().filter(|name| *name != "world")?,
-            );
-            matches
-                .value_source(id)
-                .filter(|source| *source == ValueSource::CommandLine)?;
-            let value = matches
-                .get_raw(id)?
-                .next()
-                .filter(|_| flag.get_action().takes_values());
+    let Some(subcommand) = cli.find_subcommand(name) else {
+        return String::new();
+    };
+
+    subcommand
+        .get_arguments()
+        .filter(|flag| flag.get_long() != Some("world"))
+        .filter_map(|flag| as_typed(flag, matches))
+        .collect()
+}
+
+/// Returns a flag with its value, after a space. `None` if it was not on the command line.
+fn as_typed(flag: &Arg, matches: &ArgMatches) -> Option<String> {
+    let name = flag.get_long()?;
+    let id = flag.get_id().as_str();
+    if matches.value_source(id) != Some(ValueSource::CommandLine) {
+        return None;
+    }
+
+    match matches.get_raw(id)?.next() {
+        Some(value) if flag.get_action().takes_values() => {
             let gap = if flag.is_require_equals_set() {
                 "="
             } else {
                 " "
             };
-            Some(value.map_or(format!(" --{name}"), |value| {
-                format!(" --{name}{gap}{}", value.display())
-            }))
-        });
-    typed.collect()
+            Some(format!(" --{name}{gap}{}", value.display()))
+        }
+        _ => Some(format!(" --{name}")),
+    }
 }
 
 /// The values of a flag: the name, the meaning and the help text of each.
@@ -300,17 +335,17 @@ const TIERS: Choices<Tier> = &[
     (
         "quick",
         Tier::Quick,
-        "Two minutes for all checks, on two cores",
+        "Small worlds. All checks take about two minutes on two cores",
     ),
     (
         "deep",
         Tier::Deep,
-        "Fifteen minutes for all checks, and 4 GiB",
+        "Larger worlds. All checks take about fifteen minutes and 4 GiB",
     ),
     (
         "long",
         Tier::Long,
-        "Worlds that do not fit into that; some fill all memory",
+        "The largest worlds. Some of them fill all memory",
     ),
 ];
 
@@ -329,11 +364,14 @@ fn one_of<T: Copy + Send + Sync>(choices: Choices<T>) -> impl TypedValueParser<V
 }
 
 /// Parses `I/N`, with I from 1 to N.
-fn shard(text: &str) -> Result<(u64, u64), String> {
-    let parts = text
-        .split_once('/')
-        .and_then(|(i, n)| Some((i.parse().ok()?, n.parse().ok()?)));
-    parts.filter(|(i, n)| (1..=*n).contains(i)).ok_or_else(|| {
-        format!("`{text}` is not a part such as 1/4; the parts are 1/4, 2/4, 3/4 and 4/4")
-    })
+fn shard(text: &str) -> Result<Shard, String> {
+    if let Some((part, parts)) = text.split_once('/')
+        && let (Ok(part), Ok(parts)) = (part.parse(), parts.parse())
+        && (1..=parts).contains(&part)
+    {
+        return Ok(Shard { part, parts });
+    }
+    Err(format!(
+        "`{text}` is not a part such as 1/4; the parts are 1/4, 2/4, 3/4 and 4/4"
+    ))
 }

@@ -45,6 +45,7 @@ pub(crate) fn dispatch(Cli { command, common }: Cli, flags: String) -> Result<u8
         flags,
         seed,
     };
+
     match command {
         None => return run::suite(context),
         Some(Command::Run(args)) => return run::run(&args, context),
@@ -89,7 +90,9 @@ impl Context {
         } else {
             verdict.exit()
         };
-        (report["verdict"], report["exit"]) = (verdict.to_string().into(), exit.into());
+        report["verdict"] = verdict.to_string().into();
+        report["exit"] = exit.into();
+
         let json = format!("{report:#}\n");
         dir.write("report.json", &json)?;
         self.print(WriteOut::Json, &json);

@@ -23,12 +23,14 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
     let matches = Cli::command().get_matches_from(arguments);
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     console::log_to_stderr(&cli.common);
+
     // The first Ctrl-C stops the search and prints the results so far. The second one ends the program.
     let _ = ctrlc::set_handler(|| {
         if INTERRUPTED.swap(true, Ordering::Relaxed) {
             std::process::exit(130);
         }
     });
+
     let exit = commands::dispatch(cli, cli::typed_flags(&matches)).unwrap_or_else(|failure| {
         console::print_error(&failure.message);
         if failure.exit == exit::USAGE {

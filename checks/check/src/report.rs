@@ -49,6 +49,16 @@ pub(crate) struct WorldReport {
     pub rerun: String,
 }
 
+/// Sums over the searches of several worlds.
+#[derive(Default)]
+struct Totals {
+    /// Number of distinct states.
+    states: u64,
+    /// Number of states that they stand for without symmetry reduction.
+    full_states: u64,
+    seconds: f64,
+}
+
 /// Result for one property, or for one witness: a situation that the search must reach.
 #[derive(Serialize)]
 struct PropertyReport {
@@ -78,27 +88,32 @@ impl Suite {
     /// Returns the worlds of each check.
     fn checks(&self) -> impl Iterator<Item = &[WorldReport]> {
         self.worlds
-            .chunk_by(|one, next| one.check.name == next.check.name)
+            .chunk_by(|world, next| world.check.name == next.check.name)
     }
 
     pub fn json(&self, plan: &Plan) -> Value {
-        let (states, full, _) = WorldReport::total(&self.worlds);
+        let totals = WorldReport::total(&self.worlds);
         let checks: Value = self.worlds.iter().map(|world| world.json(plan)).collect();
-        json!({"schema": "raftlab-check/1", "seconds": self.seconds, "states": states, "states_full": full, "checks": checks, "steps": self.rows})
+        json!({
+            "schema": "raftlab-check/1",
+            "seconds": self.seconds,
+            "states": totals.states,
+            "states_full": totals.full_states,
+            "checks": checks,
+            "steps": self.rows,
+        })
     }
 
     /// Returns a table with one row per check, for `--verbose`.
     pub fn table(&self) -> String {
         let rows = self.checks().map(|worlds| {
-            let (name, (states, _, seconds)) =
-                (worlds[0].check.name.to_string(), WorldReport::total(worlds));
-            let verdict = WorldReport::worst(worlds).to_string();
+            let totals = WorldReport::total(worlds);
             [
-                name,
+                worlds[0].check.name.to_string(),
                 worlds.len().to_string(),
-                grouped(states),
-                format!("{seconds:.1}"),
-                verdict,
+                grouped(totals.states),
+                format!("{:.1}", totals.seconds),
+                WorldReport::worst(worlds).to_string(),
             ]
         });
         table(["check", "worlds", "states", "seconds", "verdict"], rows)
@@ -106,7 +121,8 @@ impl Suite {
 
     /// Returns the verdict of all checks.
     pub fn summary(&self, console: &Console) -> String {
-        let (verdict, all) = (self.verdict(), self.worlds.len());
+        let verdict = self.verdict();
+        let all = self.worlds.len();
         let count = self
             .worlds
             .iter()
@@ -123,14 +139,20 @@ impl Suite {
             verdict.explanation()
         );
         let mut lines = vec![headline];
+
         // The details of a violation may have scrolled out of sight.
         let violated = self
             .worlds
             .iter()
             .find(|world| world.verdict() == Verdict::Violated);
-        lines.extend(
-            violated.map(|world| format!("        {}: {}", world.check.name, world.explanation())),
-        );
+        if let Some(world) = violated {
+            lines.push(format!(
+                "        {}: {}",
+                world.check.name,
+                world.explanation()
+            ));
+        }
+
         lines.push(format!("        {}", self.effort()));
         lines.extend(self.limits());
         fit(&(lines.join("\n") + "\n"))
@@ -141,7 +163,9 @@ impl Suite {
         let verdict = self.verdict();
         let mut lines = premises::lines(verdict, &self.results());
         if verdict == Verdict::Verified {
-            lines.extend((!self.rows.is_empty()).then(|| STEPS_LIMITS.to_string()));
+            if !self.rows.is_empty() {
+                lines.push(STEPS_LIMITS.to_string());
+            }
             lines.push(SCOPE.to_string());
         }
         lines
@@ -152,8 +176,9 @@ impl Suite {
     }
 
     fn effort(&self) -> String {
-        let (states, full, _) = WorldReport::total(&self.worlds);
-        format!("{} in {:.1} s", counted(states, full), self.seconds)
+        let totals = WorldReport::total(&self.worlds);
+        let states = counted(totals.states, totals.full_states);
+        format!("{states} in {:.1} s", self.seconds)
     }
 
     /// Returns the page: the result of all checks, and a part about each.
@@ -161,67 +186,64 @@ impl Suite {
         let verdict = self.verdict();
         let about = "A world is a small cluster with limits, such as 3 servers, 2 terms and 1 crash. Each check explores \
                      every state that its worlds can reach.";
-        let (title, text) = (
-            verdict.explanation().to_string(),
-            vec![self.effort() + ".", about.to_string()],
-        );
-        let evidence = self.limits();
         let mut parts = vec![Part {
-            title,
+            title: verdict.explanation().to_string(),
             verdict: Some(verdict),
-            text,
-            evidence,
+            text: vec![self.effort() + ".", about.to_string()],
+            evidence: self.limits(),
             ..Part::default()
         }];
-        for worlds in self.checks() {
-            let Check {
-                name,
-                explores,
-                why,
-                ..
-            } = worlds[0].check;
-            let link = |world: &WorldReport| {
-                let page = world.trace.as_ref()?.with_extension("html");
-                Some((
-                    "what went wrong, step by step".to_string(),
-                    page.file_name()?.display().to_string(),
-                ))
-            };
-            let summary = |world: &WorldReport| {
-                let (states, _, seconds) = WorldReport::total(std::slice::from_ref(world));
-                format!(
-                    "{:10} {:>11} states  {seconds:>6.1} s  {}",
-                    world.verdict(),
-                    grouped(states),
-                    world.bounds
-                )
-            };
-            parts.push(Part {
-                title: format!("{name}: {explores}"),
-                verdict: Some(WorldReport::worst(worlds)),
-                text: vec![format!("What could go wrong: {why}.")],
-                evidence: worlds.iter().map(summary).collect(),
-                has_columns: true,
-                links: worlds.iter().filter_map(link).collect(),
-                ..Part::default()
-            });
+
+        parts.extend(self.checks().map(check_part));
+        if !self.rows.is_empty() {
+            parts.push(steps_part(&self.rows));
         }
-        let line = |row: &RowReport| {
-            format!(
-                "{:10} {:>11} states  {}",
-                row.verdict,
-                grouped(row.states),
-                row.bounds
-            )
-        };
-        parts.extend((!self.rows.is_empty()).then(|| Part {
-            title: format!("steps: {ONE_SERVER}"),
-            verdict: Some(RowReport::worst(&self.rows)),
-            evidence: self.rows.iter().map(line).collect(),
-            has_columns: true,
-            ..Part::default()
-        }));
         overview::page("Does Raft keep its promises?", &[], &parts)
+    }
+}
+
+/// Returns the part of the page about one check, which has these worlds.
+fn check_part(worlds: &[WorldReport]) -> Part {
+    let check = worlds[0].check;
+    let link = |world: &WorldReport| {
+        let page = world.trace.as_ref()?.with_extension("html");
+        let file = page.file_name()?.display().to_string();
+        Some(("what went wrong, step by step".to_string(), file))
+    };
+    let summary = |world: &WorldReport| {
+        let totals = world.totals();
+        format!(
+            "{:10} {:>11} states  {:>6.1} s  {}",
+            world.verdict(),
+            grouped(totals.states),
+            totals.seconds,
+            world.bounds
+        )
+    };
+
+    Part {
+        title: format!("{}: {}", check.name, check.explores),
+        verdict: Some(WorldReport::worst(worlds)),
+        text: vec![format!("What could go wrong: {}.", check.why)],
+        evidence: worlds.iter().map(summary).collect(),
+        has_columns: true,
+        links: worlds.iter().filter_map(link).collect(),
+        ..Part::default()
+    }
+}
+
+/// Returns the part of the page about `check steps`.
+fn steps_part(rows: &[RowReport]) -> Part {
+    let summary = |row: &RowReport| {
+        let states = grouped(row.states);
+        format!("{:10} {states:>11} states  {}", row.verdict, row.bounds)
+    };
+    Part {
+        title: format!("steps: {ONE_SERVER}"),
+        verdict: Some(RowReport::worst(rows)),
+        evidence: rows.iter().map(summary).collect(),
+        has_columns: true,
+        ..Part::default()
     }
 }
 
@@ -239,39 +261,34 @@ impl WorldReport {
             .fold(Verdict::Verified, Verdict::worse)
     }
 
-    /// Returns the sums of the distinct states, of those without symmetry reduction, and of the seconds.
-    fn total(worlds: &[WorldReport]) -> (u64, u64, f64) {
-        let reports = worlds
-            .iter()
-            .flat_map(|world| &world.result)
-            .map(|result| &result.report);
-        reports.fold(
-            (0, 0, 0.0),
-            |(states, full, seconds),
-             Report {
-                 progress,
-                 full_states,
-                 ..
-             }| {
-                (
-                    states + progress.states,
-                    full + full_states,
-                    seconds + progress.elapsed.as_secs_f64(),
-                )
-            },
-        )
+    /// Adds up the searches that did not fail.
+    fn total(worlds: &[WorldReport]) -> Totals {
+        let mut totals = Totals::default();
+        for SearchResult { report, .. } in worlds.iter().flat_map(|world| &world.result) {
+            totals.states += report.progress.states;
+            totals.full_states += report.full_states;
+            totals.seconds += report.progress.elapsed.as_secs_f64();
+        }
+        totals
+    }
+
+    fn totals(&self) -> Totals {
+        WorldReport::total(std::slice::from_ref(self))
     }
 
     /// Explains the verdict in one sentence.
     fn explanation(&self) -> String {
-        self.result
-            .as_ref()
-            .map_or_else(ToString::to_string, explanation)
+        match &self.result {
+            Ok(result) => explanation(result),
+            Err(failure) => failure.to_string(),
+        }
     }
 
     /// Returns one line for `-w simple`.
     pub fn line(&self) -> String {
-        let (states, _, seconds) = WorldReport::total(std::slice::from_ref(self));
+        let Totals {
+            states, seconds, ..
+        } = self.totals();
         format!(
             "{}\t{}\t{}\t{states}\t{seconds:.1}\n",
             self.verdict(),
@@ -282,19 +299,15 @@ impl WorldReport {
 
     /// Returns the result as JSON. Field names never change once published. The explorer's [`Report`] explains the counts.
     fn json(&self, plan: &Plan) -> Value {
-        let mut json = self.result.as_ref().map_or_else(
-            |failure| json!({"error": failure.message}),
-            |result| counts(result, plan),
-        );
-        (json["name"], json["bounds"], json["rerun"]) = (
-            json!(self.check.name),
-            json!(self.bounds),
-            json!(self.rerun),
-        );
-        (json["verdict"], json["trace"]) = (
-            json!(self.verdict()),
-            json!(self.trace.as_ref().map(|path| path.to_string_lossy())),
-        );
+        let mut json = match &self.result {
+            Ok(result) => counts(result, plan),
+            Err(failure) => json!({"error": failure.message}),
+        };
+        json["name"] = json!(self.check.name);
+        json["bounds"] = json!(self.bounds);
+        json["rerun"] = json!(self.rerun);
+        json["verdict"] = json!(self.verdict());
+        json["trace"] = json!(self.trace.as_ref().map(|path| path.to_string_lossy()));
         json
     }
 
@@ -303,6 +316,7 @@ impl WorldReport {
         let verdict = self.verdict();
         let why = self.explanation();
         let mut lines = Vec::new();
+
         if verdict == Verdict::Violated {
             lines.push(format!(
                 "{} {}",
@@ -310,48 +324,23 @@ impl WorldReport {
                 wrap_words(&why, 2)
             ));
         }
-        lines.push(format!(
-            "check   {:13} {}",
-            self.check.name,
-            wrap_list(&self.bounds, 22)
-        ));
+        let bounds = wrap_list(&self.bounds, 22);
+        lines.push(format!("check   {:13} {bounds}", self.check.name));
         if let Ok(result) = &self.result {
-            lines.push(format!(
-                "search  {} · {}",
-                result.ending(),
-                engine(result, plan)
-            ));
-            lines.push(format!(
-                "        {}",
-                wrap_list(&reductions(result, plan), 8)
-            ));
-            lines.extend(
-                figures(&result.report)
-                    .iter()
-                    .map(|line| format!("        {}", wrap_list(line, 8))),
-            );
-            let shown = properties(result)
-                .into_iter()
-                .filter(|property| !(only_problems && property.holds));
-            lines.extend(shown.map(|property| property.line(result.is_complete(), console)));
-            lines.push(format!("actions {}", wrap_words(&actions(result), 8)));
-            lines.extend(odds(&result.report, plan).map(|odds| format!("odds    {odds}")));
+            lines.extend(search_lines(result, plan, only_problems, console));
         }
+
+        let painted = paint(verdict, console);
         lines.push(format!(
-            "VERDICT {}  {why}   exit {}",
-            paint(verdict, console),
+            "VERDICT {painted}  {why}   exit {}",
             verdict.exit()
         ));
-        lines.extend(
-            self.result
-                .iter()
-                .flat_map(|result| premises::lines(verdict, &[result])),
-        );
-        lines.extend(
-            self.trace
-                .as_ref()
-                .map(|path| format!("trace   {}", path.display())),
-        );
+        if let Ok(result) = &self.result {
+            lines.extend(premises::lines(verdict, &[result]));
+        }
+        if let Some(path) = &self.trace {
+            lines.push(format!("trace   {}", path.display()));
+        }
         fit(&(lines.join("\n") + "\n")) + &console::rerun(&self.rerun)
     }
 
@@ -365,24 +354,48 @@ impl WorldReport {
             .levels
             .iter()
             .map(|level| [level.depth.into(), level.states, level.generated].map(grouped));
-        let actions = result.actions().map(
-            |&Coverage {
-                 kind,
-                 enabled,
-                 taken,
-                 first_depth,
-             }| {
-                [
-                    kind.to_string(),
-                    grouped(enabled),
-                    grouped(taken),
-                    first_depth.map_or("-".into(), |depth| depth.to_string()),
-                ]
-            },
-        );
+        let actions = result.actions().map(|action| {
+            let first_depth = action.first_depth.map(|depth| depth.to_string());
+            [
+                action.kind.to_string(),
+                grouped(action.enabled),
+                grouped(action.taken),
+                first_depth.unwrap_or("-".into()),
+            ]
+        });
+
         table(["depth", "states", "generated"], levels)
             + &table(["action", "enabled", "taken", "first depth"], actions)
     }
+}
+
+/// Returns the lines about a search that did not fail: how it was done, and what it found for each property.
+fn search_lines(
+    result: &SearchResult,
+    plan: &Plan,
+    only_problems: bool,
+    console: &Console,
+) -> Vec<String> {
+    let indented = |list: &str| format!("        {}", wrap_list(list, 8));
+    let mut lines = vec![
+        format!("search  {} · {}", result.ending(), engine(result, plan)),
+        indented(&reductions(result, plan)),
+    ];
+    for line in figures(&result.report) {
+        lines.push(indented(&line));
+    }
+
+    for property in properties(result) {
+        if !(only_problems && property.holds) {
+            lines.push(property.line(result.is_complete(), console));
+        }
+    }
+
+    lines.push(format!("actions {}", wrap_words(&actions(result), 8)));
+    if let Some(odds) = odds(&result.report, plan) {
+        lines.push(format!("odds    {odds}"));
+    }
+    lines
 }
 
 /// Returns whether states were compared exactly, and not by 64-bit fingerprints.
@@ -392,52 +405,69 @@ fn is_exact(plan: &Plan) -> bool {
 
 /// Returns the JSON fields about a search that did not fail.
 fn counts(result: &SearchResult, plan: &Plan) -> Value {
-    let Report {
-        progress,
-        limit,
-        levels,
-        spilled,
-        distribution,
-        ..
-    } = &result.report;
-    let level = |Level {
-                     depth,
-                     states,
-                     generated,
-                     ..
-                 }: &Level| json!({"depth": depth, "states": states, "generated": generated});
-    let action = |Coverage {
-                      kind,
-                      enabled,
-                      taken,
-                      first_depth,
-                  }: &Coverage| json!({"name": kind, "enabled": enabled, "taken": taken, "first_depth": first_depth});
-    let spilled = spilled.map(
-        |Spilled {
-             runs,
-             fingerprints,
-             written,
-             read,
-             ..
-         }| {
-            json!({"runs": runs, "fingerprints": fingerprints, "written": written, "read": read})
-        },
-    );
-    let processes = distribution.as_ref().map(|shared @ Distribution { processes, split_depth, queries, bytes, .. }| {
-        json!({"count": processes, "split_depth": split_depth, "asked": queries, "bytes": bytes, "imbalance": shared.imbalance()})
-    });
+    let report = &result.report;
+    let levels: Value = report.levels.iter().map(level_json).collect();
+    let actions: Value = result.actions().map(action_json).collect();
+
+    // If a violation has ended the search, no limit has.
+    let limit = report.limit.filter(|_| result.violation.is_none());
+
     json!({
-        "engine": engine_name(plan.engine), "threads": plan.threads, "symmetry": result.report.symmetry,
-        "reductions": result.report.reductions, "premise_pairs": result.report.premise_pairs,
-        "drops_dead": result.setup.removes_dead(), "kept": kept(result), "dropped_pairs": result.report.dropped_pairs,
+        "engine": engine_name(plan.engine),
+        "threads": plan.threads,
+        "symmetry": report.symmetry,
+        "reductions": report.reductions,
+        "premise_pairs": report.premise_pairs,
+        "drops_dead": result.setup.removes_dead(),
+        "kept": kept(result),
+        "dropped_pairs": report.dropped_pairs,
         "assumptions": result.assumptions(),
         "told_apart_by": if is_exact(plan) { "states" } else { "fingerprints" },
-        "states": progress.states, "states_full": result.report.full_states, "generated": progress.generated,
-        "depth": result.report.depth, "seconds": progress.elapsed.as_secs_f64(), "peak_bytes": result.report.peak_bytes,
-        "missed_states_expected": result.report.missed_states_expected, "spilled": spilled, "processes": processes,
-        "limit": limit.filter(|_| result.violation.is_none()).map(|limit| format!("{limit:?}").to_lowercase()),
-        "properties": properties(result), "actions": result.actions().map(action).collect::<Value>(),
-        "levels": levels.iter().map(level).collect::<Value>(),
+        "states": report.progress.states,
+        "states_full": report.full_states,
+        "generated": report.progress.generated,
+        "depth": report.depth,
+        "seconds": report.progress.elapsed.as_secs_f64(),
+        "peak_bytes": report.peak_bytes,
+        "missed_states_expected": report.missed_states_expected,
+        "spilled": report.spilled.as_ref().map(spilled_json),
+        "processes": report.distribution.as_ref().map(processes_json),
+        "limit": limit.map(|limit| format!("{limit:?}").to_lowercase()),
+        "properties": properties(result),
+        "actions": actions,
+        "levels": levels,
+    })
+}
+
+fn level_json(level: &Level) -> Value {
+    json!({"depth": level.depth, "states": level.states, "generated": level.generated})
+}
+
+fn action_json(action: &Coverage) -> Value {
+    json!({
+        "name": action.kind,
+        "enabled": action.enabled,
+        "taken": action.taken,
+        "first_depth": action.first_depth,
+    })
+}
+
+fn spilled_json(spilled: &Spilled) -> Value {
+    json!({
+        "runs": spilled.runs,
+        "fingerprints": spilled.fingerprints,
+        "written": spilled.written,
+        "read": spilled.read,
+    })
+}
+
+fn processes_json(distribution: &Distribution) -> Value {
+    json!({
+        "count": distribution.processes,
+        "split_depth": distribution.split_depth,
+        "asked": distribution.queries,
+        "bytes": distribution.bytes,
+        "imbalance": distribution.imbalance(),
     })
 }
 
@@ -473,11 +503,9 @@ fn reductions(result: &SearchResult, plan: &Plan) -> String {
         "all messages kept"
     };
     let mut parts = vec![dead.to_string()];
-    parts.extend(
-        kept(result)
-            .into_iter()
-            .map(|kind| format!("the core reacts to {kind}, so it is kept")),
-    );
+    for kind in kept(result) {
+        parts.push(format!("the core reacts to {kind}, so it is kept"));
+    }
     if report.reductions.replies_at_once {
         parts.push("replies at once".to_string());
     }
@@ -503,55 +531,42 @@ fn kept(result: &SearchResult) -> Vec<String> {
 }
 
 /// Returns lines about the size and the cost of a search, about what it moved to disk, and about its processes.
-fn figures(
-    Report {
-        progress,
-        full_states,
-        depth,
-        peak_bytes,
-        spilled,
-        distribution,
-        ..
-    }: &Report<RaftModel>,
-) -> Vec<String> {
-    let (states, seconds) = (
-        counted(progress.states, *full_states),
-        progress.elapsed.as_secs_f64(),
-    );
+fn figures(report: &Report<RaftModel>) -> Vec<String> {
+    let progress = &report.progress;
+    let states = counted(progress.states, report.full_states);
+    let transitions = grouped(progress.generated);
+    let seconds = progress.elapsed.as_secs_f64();
+    let rate = grouped(progress.rate());
+    let memory = size(report.peak_bytes as u64);
     let mut lines = vec![
         format!(
-            "{states} · {} transitions · depth {depth}",
-            grouped(progress.generated)
+            "{states} · {transitions} transitions · depth {}",
+            report.depth
         ),
-        format!(
-            "{seconds:.1} s · {} states/s · {}",
-            grouped(progress.rate()),
-            size(*peak_bytes as u64)
-        ),
+        format!("{seconds:.1} s · {rate} states/s · {memory}"),
     ];
-    if let Some(Spilled {
-        runs,
-        fingerprints,
-        written,
-        read,
-        ..
-    }) = *spilled
-    {
-        let (prints, written, read) = (grouped(fingerprints), size(written), size(read));
+
+    if let Some(spilled) = &report.spilled {
         lines.push(format!(
-            "moved to disk {runs} times · {prints} fingerprints · {written} written · {read} read"
+            "moved to disk {} times · {} fingerprints · {} written · {} read",
+            spilled.runs,
+            grouped(spilled.fingerprints),
+            size(spilled.written),
+            size(spilled.read)
         ));
     }
-    if let Some(shared) = distribution {
-        let (lookups, sent, imbalance) = (
-            grouped(shared.queries),
-            size(shared.bytes),
-            shared.imbalance(),
-        );
-        let divided = shared.split_depth.map_or("too few states to divide".to_string(), |depth| {
-            format!("divided from depth {depth} · {lookups} lookups · {sent} sent · imbalance {imbalance:.2}")
-        });
-        lines.push(format!("{} processes · {divided}", shared.processes));
+
+    if let Some(distribution) = &report.distribution {
+        let divided = match distribution.split_depth {
+            Some(depth) => format!(
+                "divided from depth {depth} · {} lookups · {} sent · imbalance {:.2}",
+                grouped(distribution.queries),
+                size(distribution.bytes),
+                distribution.imbalance()
+            ),
+            None => "too few states to divide".to_string(),
+        };
+        lines.push(format!("{} processes · {divided}", distribution.processes));
     }
     lines
 }
@@ -571,15 +586,11 @@ fn actions(result: &SearchResult) -> String {
             format!("; {heading}: {}", names.join(", "))
         }
     };
-    let (never, idle) = (
-        list("never possible", false),
-        list("possible, but without effect", true),
-    );
-    format!(
-        "{} of {} kinds taken{never}{idle}",
-        taken.len(),
-        taken.len() + others.len()
-    )
+
+    let never = list("never possible", false);
+    let idle = list("possible, but without effect", true);
+    let kinds = taken.len() + others.len();
+    format!("{} of {kinds} kinds taken{never}{idle}", taken.len())
 }
 
 /// Describes the probability of missed states. Random walks have none.
@@ -587,61 +598,62 @@ fn odds(report: &Report<RaftModel>, plan: &Plan) -> Option<String> {
     if is_exact(plan) && report.symmetry == 1 {
         return Some("no state was missed: whole states were compared".to_string());
     }
-    let (missed, bits) = (
-        report.missed_states_expected,
-        if is_exact(plan) { 108 } else { 64 },
-    );
-    let odds = format!("probability of a missed state: {missed:.1e} ({bits}-bit fingerprints)");
-    (plan.engine != Engine::StaterightSimulation).then_some(odds)
+    if plan.engine == Engine::StaterightSimulation {
+        return None;
+    }
+
+    let missed = report.missed_states_expected;
+    let bits = if is_exact(plan) { 108 } else { 64 };
+    Some(format!(
+        "probability of a missed state: {missed:.1e} ({bits}-bit fingerprints)"
+    ))
 }
 
 /// Explains the verdict in one sentence.
 fn explanation(result: &SearchResult) -> String {
-    match (result.verdict(), &result.violation) {
-        (Verdict::Incomplete, Some(Violation { execution, why, .. })) => {
-            let repeated = execution
-                .most_repeated()
-                .map_or(String::new(), |step| format!("; it repeats {step}"));
-            format!("no violation so far, but the search would never end: {why}{repeated}")
-        }
-        (
-            _,
-            Some(Violation {
-                property,
-                execution,
-                why,
-                shortest,
-            }),
-        ) => {
-            let shortest = if *shortest { " (the shortest way)" } else { "" };
-            format!(
-                "{} is violated after {} steps{shortest}: {why}",
-                property.name,
-                execution.steps.len()
-            )
-        }
-        (Verdict::Incomplete, None) => format!("no violation so far; {}", result.ending()),
-        (Verdict::Vacuous, None) => {
-            let missing = result
-                .witnesses
-                .iter()
-                .filter(|(_, depth)| depth.is_none())
-                .count();
-            let never = result.actions().filter(|action| action.taken == 0).count();
-            let actions = if never == 0 {
-                ""
-            } else {
-                &format!(", and {never} kinds of action were not taken")
-            };
-            let witnesses = if missing == 1 {
-                "witness was"
-            } else {
-                "witnesses were"
-            };
-            format!("no violation, but {missing} {witnesses} not reached{actions}")
-        }
-        (verdict, None) => verdict.explanation().to_string(),
+    let verdict = result.verdict();
+    let Some(violation) = &result.violation else {
+        return match verdict {
+            Verdict::Incomplete => format!("no violation so far; {}", result.ending()),
+            Verdict::Vacuous => why_vacuous(result),
+            _ => verdict.explanation().to_string(),
+        };
+    };
+    let Violation { execution, why, .. } = violation;
+
+    // A state that grows without bound is no fault of Raft, but the search cannot finish.
+    if verdict == Verdict::Incomplete {
+        let repeated = match execution.most_repeated() {
+            Some(step) => format!("; it repeats {step}"),
+            None => String::new(),
+        };
+        return format!("no violation so far, but the search would never end: {why}{repeated}");
     }
+
+    let property = violation.property.name;
+    let steps = execution.steps.len();
+    let shortest = if violation.shortest {
+        " (the shortest way)"
+    } else {
+        ""
+    };
+    format!("{property} is violated after {steps} steps{shortest}: {why}")
+}
+
+/// Says what a vacuous search has missed.
+fn why_vacuous(result: &SearchResult) -> String {
+    let missed = result.witnesses.iter().filter(|(_, depth)| depth.is_none());
+    let witnesses = match missed.count() {
+        1 => "1 witness was".to_string(),
+        count => format!("{count} witnesses were"),
+    };
+
+    let never_taken = result.actions().filter(|action| action.taken == 0);
+    let actions = match never_taken.count() {
+        0 => String::new(),
+        count => format!(", and {count} kinds of action were not taken"),
+    };
+    format!("no violation, but {witnesses} not reached{actions}")
 }
 
 /// Returns the results for all properties, then for all witnesses.
@@ -666,6 +678,7 @@ fn properties(result: &SearchResult) -> Vec<PropertyReport> {
             depth,
         }
     });
+
     let witness = |&(name, depth)| PropertyReport {
         name,
         kind: PropertyKind::Sometimes,
@@ -679,7 +692,9 @@ impl PropertyReport {
     /// Returns one line of text. Only a complete search can show that a property holds or that a witness is out of
     /// reach.
     fn line(&self, is_complete: bool, console: &Console) -> String {
-        let (good, doubtful) = (console.green("✔"), console.yellow("✗"));
+        let good = console.green("✔");
+        let doubtful = console.yellow("✗");
+
         let (mark, result) = match (self.kind, self.depth) {
             (PropertyKind::Sometimes, Some(depth)) => {
                 (good, format!("reached after {depth} steps"))
@@ -707,11 +722,9 @@ impl PropertyReport {
 pub fn describe(progress: &Progress) -> String {
     // Both counters change while they are read, so there can be more new states than generated ones.
     let duplicates = 100.0 * progress.duplicates().max(0.0);
-    let (states, rate, memory) = (
-        grouped(progress.states),
-        grouped(progress.rate()),
-        size(progress.bytes as u64),
-    );
+    let states = grouped(progress.states);
+    let rate = grouped(progress.rate());
+    let memory = size(progress.bytes as u64);
     format!(
         "{states} states · {rate}/s · depth {} · {memory} · {duplicates:.0} % duplicates",
         progress.depth
@@ -745,10 +758,9 @@ pub(crate) fn paint(verdict: Verdict, console: &Console) -> String {
 fn table<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
     let mut table = console::table(presets::UTF8_BORDERS_ONLY);
     table.set_header(head).add_rows(rows);
-    table
-        .column_iter_mut()
-        .skip(1)
-        .for_each(|column| column.set_cell_alignment(CellAlignment::Right));
+    for column in table.column_iter_mut().skip(1) {
+        column.set_cell_alignment(CellAlignment::Right);
+    }
     if table.is_empty() {
         String::new()
     } else {

@@ -71,9 +71,14 @@ impl Console {
 
     /// Shows the progress that `describe` returns, unless some was shown a moment ago. The next output replaces it.
     pub fn progress(&self, describe: impl FnOnce() -> String) {
-        let Some(mut shown) = self.shown.try_lock().filter(|_| !self.quiet) else {
+        if self.quiet {
+            return;
+        }
+        // If another thread is printing, this update is not worth waiting for.
+        let Some(mut shown) = self.shown.try_lock() else {
             return;
         };
+
         if self.has_status_line && shown.elapsed() >= STATUS_EVERY {
             let line: String = printable(&describe())
                 .chars()
@@ -97,14 +102,13 @@ impl Console {
 
     /// Prints results on stdout. Ends the program quietly if the reader is gone, as with `| head`.
     pub fn print(&self, text: &str) {
-        if self
-            .without_status_line(|| std::io::stdout().write_all(for_terminal(text).as_bytes()))
-            .is_err()
-        {
+        let write = || std::io::stdout().write_all(for_terminal(text).as_bytes());
+        if self.without_status_line(write).is_err() {
             std::process::exit(0);
         }
     }
 
+    /// Erases the status line, and keeps other threads from showing it again while `print` runs.
     fn without_status_line<T>(&self, print: impl FnOnce() -> T) -> T {
         let _no_progress = self.shown.lock();
         if self.has_status_line {
@@ -151,6 +155,7 @@ pub fn log_to_stderr(common: &Common) {
         .ok()
         .and_then(|filter| filter.parse::<Targets>().ok());
     let filter = asked.unwrap_or_else(|| default.parse().unwrap_or_default());
+
     let ansi = common.color.is_used_on(&std::io::stderr());
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(std::io::stderr)
@@ -197,24 +202,26 @@ pub fn open_in_browser(target: impl AsRef<std::ffi::OsStr>) {
 
 /// Prints an error on stderr. In a pipe, it stays on one line.
 pub fn print_error(message: &str) {
-    eprintln!(
-        "{}",
-        fit_unless_piped(&for_terminal(&format!("error: {message}")))
-    );
+    let text = for_terminal(&format!("error: {message}"));
+    eprintln!("{}", fit_unless_piped(&text));
 }
 
 /// Returns the line with the command that repeats a run. It must not go through [`fit`].
 pub fn rerun(command: &str) -> String {
     // With a backslash at the end of each line, the wrapped command can be copied and run. A program that reads it from
     // a pipe expects it on one line.
-    format!(
-        "rerun   {}\n",
-        known_width().map_or(command.to_string(), |_| wrap(command, " \\", 8))
-    )
+    let command = match known_width() {
+        Some(_) => wrap(command, " \\", 8),
+        None => command.to_string(),
+    };
+    format!("rerun   {command}\n")
 }
 
 fn fit_unless_piped(text: &str) -> String {
-    known_width().map_or(text.to_string(), |_| fit(text))
+    match known_width() {
+        Some(_) => fit(text),
+        None => text.to_string(),
+    }
 }
 
 fn fit_line(line: &str) -> String {
@@ -222,6 +229,8 @@ fn fit_line(line: &str) -> String {
     if display_width(line) <= width {
         return line.to_string();
     }
+
+    // The line stays as it is up to the last column that starts within two thirds of the width.
     let mut starts = line
         .rmatch_indices("  ")
         .map(|(gap, _)| line.len() - line[gap..].trim_start().len());
@@ -229,6 +238,8 @@ fn fit_line(line: &str) -> String {
         .find(|start| display_width(&line[..*start]) <= width * 2 / 3)
         .unwrap_or(0);
     let (head, rest) = line.split_at(start);
+
+    // The remaining columns are wrapped, and go one below the other.
     let first_column = display_width(head);
     let columns = rest
         .split("  ")

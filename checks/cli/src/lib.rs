@@ -19,16 +19,18 @@ pub struct Common {
     /// Output format
     #[arg(short, long, global = true, value_enum, default_value_t)]
     pub write_out: WriteOut,
-    /// Use of colors; `NO_COLOR` is respected
+    /// When to use colors. The default respects `NO_COLOR`
     #[arg(long, global = true, value_enum, default_value_t)]
     pub color: Color,
     /// Print no progress on stderr
     #[arg(short, long, global = true)]
     pub quiet: bool,
-    /// Print more: all of a diagnosis, tables of search levels and actions, and a log on stderr (`RUST_LOG` selects what is logged)
+    /// Print more details, such as the whole diagnosis or tables about a search, and write a log to stderr. `RUST_LOG`
+    /// selects what is logged
     #[arg(short, long, global = true, action = clap::ArgAction::Count)]
     pub verbose: u8,
-    /// Seed for random choices [default: random, and printed; 1 for simulated scenarios]
+    /// Seed for random choices. The same seed repeats them [default: 1 for simulated scenarios; otherwise a random seed,
+    /// which is printed]
     #[arg(long, global = true, value_name = "N")]
     pub seed: Option<u64>,
 }

@@ -25,7 +25,10 @@ impl RunDir {
             .and_then(|()| fs::write(&probe, ""))
             .and_then(|()| fs::remove_file(&probe));
         written.map_err(|error| Failure::at(&dir, &error))?;
-        if let (None, Some(name)) = (out, dir.file_name()) {
+
+        if out.is_none()
+            && let Some(name) = dir.file_name()
+        {
             link_latest(Path::new(name));
         }
         Ok(RunDir(dir))
@@ -66,33 +69,33 @@ fn fresh(command: &str) -> PathBuf {
 /// Formats seconds since 1970 as `20261226T074109Z`. A library for dates would add two packages to the build of `check`,
 /// which has a limit of 100.
 pub fn timestamp(seconds: u64) -> String {
-    let (mut year, mut month, mut day) = (1970_u64, 0, seconds / 86_400);
-    loop {
-        let is_leap =
-            year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
-        let days = [
-            31,
-            28 + u64::from(is_leap),
-            31,
-            30,
-            31,
-            30,
-            31,
-            31,
-            30,
-            31,
-            30,
-            31,
-        ][month];
-        if day < days {
-            break;
+    // Count off whole months, until the remaining days are within one.
+    let mut year = 1970;
+    let mut month = 1;
+    let mut days = seconds / 86_400;
+    while days >= days_in_month(year, month) {
+        days -= days_in_month(year, month);
+        month += 1;
+        if month > 12 {
+            month = 1;
+            year += 1;
         }
-        (year, month, day) = (year + u64::from(month == 11), (month + 1) % 12, day - days);
     }
-    let (hour, minute, second) = (seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
-    format!(
-        "{year}{:02}{:02}T{hour:02}{minute:02}{second:02}Z",
-        month + 1,
-        day + 1
-    )
+
+    let day = days + 1;
+    let hour = seconds / 3600 % 24;
+    let minute = seconds / 60 % 60;
+    let second = seconds % 60;
+    format!("{year}{month:02}{day:02}T{hour:02}{minute:02}{second:02}Z")
+}
+
+/// Returns the length of a month. January is 1.
+fn days_in_month(year: u64, month: u64) -> u64 {
+    let is_leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
+    match month {
+        2 if is_leap => 29,
+        2 => 28,
+        4 | 6 | 9 | 11 => 30,
+        _ => 31,
+    }
 }

@@ -18,7 +18,7 @@ pub struct BoundsArgs {
     /// Number of servers that are voters at the start; the others can join later
     #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::from(1..=9))]
     pub initial_voters: Option<usize>,
-    /// Highest term; a server in this term starts no other election
+    /// Highest term. A server that has reached it starts no further election
     #[arg(long, value_name = "N")]
     pub max_term: Option<u64>,
     /// Maximum number of election timeouts
@@ -66,13 +66,13 @@ pub struct BoundsArgs {
     /// Maximum number of entries that a leader keeps behind its snapshot for a follower
     #[arg(long, value_name = "N")]
     pub max_kept: Option<u32>,
-    /// Moment at which disk writes become durable
+    /// When writes to the disk become durable
     #[arg(long, value_parser = one_of(DISKS), value_name = "KIND")]
     pub disk: Option<Disk>,
-    /// Faults of the network
+    /// What the network can do to messages
     #[arg(long, value_parser = one_of(NETWORKS), value_name = "KIND")]
     pub network: Option<NetworkKind>,
-    /// Turn off every reduction, including symmetry (many more states); also lets removed servers rejoin
+    /// Turn off all reductions, including symmetry, and let removed servers rejoin. The search visits many more states
     #[arg(long)]
     pub unreduced: bool,
     /// Optional features of Raft.
@@ -127,7 +127,7 @@ const DISKS: Choices<Disk> = &[
     (
         "buffered",
         Disk::Buffered,
-        "After a separate sync step; a crash before it can lose writes",
+        "Writes are durable after a separate sync step, and a crash before it can lose them",
     ),
 ];
 
@@ -203,17 +203,23 @@ impl BoundsArgs {
             max_skew: self.reads.max_skew.unwrap_or(bounds.max_skew),
             ..bounds.clone()
         };
-        let (given, features) = (self.features, &mut bounds.features);
+
+        let given = self.features;
+        let features = &mut bounds.features;
         features.pre_vote = given.pre_vote.unwrap_or(features.pre_vote);
         features.check_quorum = given.check_quorum.unwrap_or(features.check_quorum);
         features.disregard_votes = given.disregard_votes.unwrap_or(features.disregard_votes);
         bounds.features.reads = self.reads.mode(&bounds);
-        match (self.initial_voters, bounds.servers) {
-            (Some(voters), servers) if voters > servers => Err(Failure::usage(format!(
+
+        let servers = bounds.servers;
+        if let Some(voters) = self.initial_voters
+            && voters > servers
+        {
+            return Err(Failure::usage(format!(
                 "--initial-voters {voters} is too large: there are only {servers} servers"
-            ))),
-            _ => Ok(bounds),
+            )));
         }
+        Ok(bounds)
     }
 }
 

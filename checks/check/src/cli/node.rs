@@ -36,23 +36,23 @@ pub struct NodeArgs {
     /// Number of servers
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=15))]
     pub servers: u64,
-    /// Limits for all servers together, on restarts and on inputs by their first word, such as restart=1,heartbeat=2
-    /// [default: timeout=3, propose=1, and 0 for all others]
+    /// Limit how often something happens in the whole cluster, such as restart=1,heartbeat=2. NAME is `restart`, or the
+    /// first word of an input [default: timeout=3, propose=1, and 0 for all others]
     #[arg(long, value_name = "NAME=N", value_delimiter = ',', value_parser = limit)]
     pub max: Vec<(String, u32)>,
-    /// Faults of the network
+    /// What the network can do to messages
     #[arg(long, value_name = "KIND", value_parser = one_of(NETWORKS), default_value = "set")]
     pub network: Network,
-    /// Search one term after another, if the program allows it [default: on with --network set]
+    /// Visit fewer states by searching one term after another, if the program allows it [default: on with --network set]
     #[arg(long, value_name = "WHEN", value_parser = one_of(SWITCH))]
     pub term_order: Option<bool>,
-    /// Number of random executions that test whether the view is complete
+    /// Number of random executions that test, before the search, whether the view that the program reports covers its whole state
     #[arg(long, value_name = "N", default_value_t = 200)]
     pub audit: u64,
-    /// Stop the search after this time, such as 90s or 10m. The audit, the tests of premises and repeated searches come on top
+    /// Stop the search after this time, such as 90s or 10m. The audit, other tests and repeated searches take extra time
     #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "2m")]
     pub timeout: Duration,
-    /// Time that the program has for one answer
+    /// Time within which the program must answer each request
     #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "10s")]
     pub answer_timeout: Duration,
     /// Do not open a counterexample in the browser

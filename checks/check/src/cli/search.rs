@@ -35,17 +35,17 @@ const REDUCTIONS: Choices<Reductions> = &[
     (
         "dead",
         Reductions::NONE,
-        "Drop the messages that the core ignores from now on, as stateright's engines do",
+        "Drop the messages that the core would ignore from now on. Stateright's engines do this too",
     ),
     (
         "replies",
         Reductions::REPLIES,
-        "Also send at once the replies that change no server",
+        "As `dead`, and also send a reply at once if it changes no server",
     ),
     (
         "all",
         Reductions::ALL,
-        "Also search one term after another, in worlds where that is sound",
+        "As `replies`, and also search one term after another, in worlds where that is sound",
     ),
     (
         "audited",
@@ -53,7 +53,7 @@ const REDUCTIONS: Choices<Reductions> = &[
             all_premises: true,
             ..Reductions::ALL
         },
-        "As `all`, but check the premises of term order in every case, not in a sample",
+        "As `all`, but test the assumptions behind the order of terms in every case, not only in a sample",
     ),
 ];
 
@@ -68,7 +68,8 @@ pub struct SearchArgs {
     /// with more]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub threads: Option<u16>,
-    /// Reductions that visit fewer states; for none at all, use --unreduced [default: all; dead with --max-depth]
+    /// Shortcuts that let the search visit fewer states. To use none at all, pass --unreduced [default: all, or dead with
+    /// --max-depth]
     #[arg(long, value_parser = one_of(REDUCTIONS), value_name = "WHICH", conflicts_with_all = ["unreduced"])]
     pub reduce: Option<Reductions>,
     /// Stop at this many steps from the initial state
@@ -114,11 +115,12 @@ pub struct EngineArgs {
     /// more than six servers, and in unreduced worlds]
     #[arg(long, value_parser = one_of(SWITCH), value_name = "WHEN")]
     pub symmetry: Option<bool>,
-    /// Compare whole states, or 108-bit fingerprints of them with symmetry reduction (default in the quick tier)
+    /// Recognize visited states by comparing whole states, or 108-bit fingerprints if symmetry is on. This is the default
+    /// in the quick tier
     #[arg(long, conflicts_with = "fingerprints")]
     pub exact: bool,
-    /// Compare 64-bit fingerprints of states. Takes less memory, and prints the probability of a missed state (default
-    /// in the deep and long tiers)
+    /// Recognize visited states by 64-bit fingerprints. This takes less memory, but can miss a state, so the report gives
+    /// the probability of that. This is the default in the deep and long tiers
     #[arg(long)]
     pub fingerprints: bool,
     /// Seed of the fingerprints: searches with different seeds miss different states. Implies --fingerprints
@@ -127,8 +129,8 @@ pub struct EngineArgs {
     /// Stop after this time, such as 90s or 10m
     #[arg(long, value_name = "TIME", value_parser = raftlab_units::duration_or_seconds)]
     pub timeout: Option<Duration>,
-    /// Memory limit, such as 8GiB. There the search stops, or continues on disk with --spill [default: three quarters
-    /// of the free memory]
+    /// Memory limit, such as 8GiB. When it is reached, the search stops, or continues on disk with --spill [default: three
+    /// quarters of the free memory]
     #[arg(long, value_name = "SIZE", value_parser = raftlab_units::size)]
     pub max_memory: Option<u64>,
 }
@@ -145,34 +147,40 @@ impl SearchArgs {
     /// Returns the plan for searching a number of worlds. `seed` is used by engines that search at random.
     pub fn plan(&self, seed: u64, worlds: usize) -> Result<Plan, Failure> {
         self.check_flags(worlds)?;
-        let cluster = self
-            .hosts
-            .as_ref()
-            .zip(self.process)
-            .map(|(file, process)| cluster(file, process))
-            .transpose()?;
-        let fingerprints = cluster.is_some() || self.spill.is_some() || self.common.fingerprints;
+        let cluster = match (&self.hosts, self.process) {
+            (Some(file), Some(process)) => Some(cluster(file, process)?),
+            _ => None,
+        };
+
         // Divide the default memory limit among the processes, because they may all run on one machine.
-        let share = cluster
+        let processes = cluster
             .as_ref()
             .map_or(1, |cluster| cluster.hosts.len() as u64);
-        let max_memory = self
-            .common
-            .max_memory
-            .or(memory::sensible_limit().map(|bytes| bytes / share));
-        let cores = std::thread::available_parallelism()
-            .ok()
-            .filter(|_| self.engine == Engine::Explorer);
+        let default_memory = memory::sensible_limit().map(|bytes| bytes / processes);
+        let common = EngineArgs {
+            fingerprints: cluster.is_some() || self.spill.is_some() || self.common.fingerprints,
+            max_memory: self.common.max_memory.or(default_memory),
+            ..self.common
+        };
+
+        let threads = match self.threads {
+            Some(threads) => usize::from(threads),
+            None if self.engine == Engine::Explorer => {
+                std::thread::available_parallelism().map_or(1, usize::from)
+            }
+            None => 1,
+        };
+        let reductions = match self.reduce {
+            Some(reductions) => reductions,
+            // A step of a reduced search stands for several real ones, so its depth would mislead.
+            None if self.max_depth.is_some() => Reductions::default(),
+            None => Reductions::ALL,
+        };
+
         Ok(Plan {
             engine: self.engine,
-            threads: self
-                .threads
-                .map_or(cores.map_or(1, usize::from), usize::from),
-            // A step of a reduced search stands for several real ones.
-            reductions: self
-                .reduce
-                .or(self.max_depth.map(|_| Reductions::default()))
-                .unwrap_or(Reductions::ALL),
+            threads,
+            reductions,
             max_depth: self.max_depth,
             max_states: self.max_states,
             checkpoint: self.checkpoint.clone(),
@@ -180,30 +188,25 @@ impl SearchArgs {
             spill: self.spill.clone(),
             cluster,
             seed,
-            ..EngineArgs {
-                fingerprints,
-                max_memory,
-                ..self.common
-            }
-            .plan()
+            ..common.plan()
         })
     }
 
     /// Fails if a flag needs the explorer, a single world or a directory, and that is not given. Ignoring the flag would
     /// make the result misleading.
     fn check_flags(&self, worlds: usize) -> Result<(), Failure> {
-        let first = |flags: &[(&'static str, bool)]| {
+        let first_given = |flags: &[(&'static str, bool)]| {
             flags
                 .iter()
                 .find(|(_, is_given)| *is_given)
                 .map(|(flag, _)| *flag)
         };
-        let of_one_world = first(&[
+        let needs_one_world = first_given(&[
             ("--checkpoint", self.checkpoint.is_some()),
             ("--resume", self.resume.is_some()),
             ("--hosts", self.hosts.is_some()),
         ]);
-        let of_explorer = first(&[
+        let needs_explorer = first_given(&[
             ("--symmetry", self.common.symmetry.is_some()),
             ("--reduce", self.reduce.is_some()),
             ("--exact", self.common.exact),
@@ -212,43 +215,47 @@ impl SearchArgs {
             ("--max-depth", self.max_depth.is_some()),
             ("--spill", self.spill.is_some()),
         ]);
-        if let Some(flag) = of_explorer
-            .or(of_one_world)
-            .filter(|_| self.engine != Engine::Explorer)
+
+        if self.engine != Engine::Explorer
+            && let Some(flag) = needs_explorer.or(needs_one_world)
         {
             let engine = engine_name(self.engine);
-            Err(Failure::usage(format!(
+            return Err(Failure::usage(format!(
                 "--engine {engine} does not support {flag}: remove one of them"
-            )))
-        } else if let Some(flag) = of_one_world.filter(|_| worlds > 1) {
-            Err(Failure::usage(format!(
+            )));
+        }
+        if worlds > 1
+            && let Some(flag) = needs_one_world
+        {
+            return Err(Failure::usage(format!(
                 "{flag} works with one world, but this run has {worlds}: choose one, as with --world 1"
-            )))
-        } else if let Some(dir) = self.resume.as_ref().filter(|dir| !dir.is_dir()) {
+            )));
+        }
+        if let Some(dir) = &self.resume
+            && !dir.is_dir()
+        {
             let advice = "--resume needs a directory that --checkpoint has written";
-            Err(Failure::io(format!(
+            return Err(Failure::io(format!(
                 "{}: directory not found; {advice}",
                 dir.display()
-            )))
-        } else {
-            Ok(())
+            )));
         }
+        Ok(())
     }
 }
 
 impl EngineArgs {
     /// Returns a plan for the explorer on one thread.
     pub fn plan(&self) -> Plan {
-        let prints = Mode::Fingerprints {
-            seed: self.fingerprint_seed.unwrap_or(0),
+        let mode = if self.fingerprints || self.fingerprint_seed.is_some() {
+            let seed = self.fingerprint_seed.unwrap_or(0);
+            Mode::Fingerprints { seed }
+        } else {
+            Mode::Exact
         };
         Plan {
             without_symmetry: self.symmetry == Some(false),
-            mode: if self.fingerprints || self.fingerprint_seed.is_some() {
-                prints
-            } else {
-                Mode::Exact
-            },
+            mode,
             timeout: self.timeout,
             max_memory: self.max_memory.or_else(memory::sensible_limit),
             ..Plan::default()
@@ -263,29 +270,28 @@ fn cluster(file: &Path, process: usize) -> Result<Cluster, Failure> {
             "--hosts is not part of this build: build it with `--features distributed`",
         ));
     }
-    let (text, mut hosts) = (read(file)?, Vec::new());
-    let lines = text.lines().map(|line| {
-        line.split('#')
-            .next()
-            .unwrap_or_default()
-            .trim()
-            .to_string()
-    });
-    for (at, host) in (1..).zip(lines).filter(|(_, host)| !host.is_empty()) {
-        let wrong = |why: &str| Failure::data(format!("{}:{at}: `{host}` {why}", file.display()));
-        let (name, port) = host.rsplit_once(':').unwrap_or_default();
-        if name.is_empty()
-            || name.contains(char::is_whitespace)
-            || !port.parse().is_ok_and(|port: u16| port > 0)
-        {
+
+    let mut hosts = Vec::new();
+    for (number, line) in (1..).zip(read(file)?.lines()) {
+        let before_comment = line.split('#').next().unwrap_or_default();
+        let host = before_comment.trim().to_string();
+        if host.is_empty() {
+            continue;
+        }
+
+        let wrong =
+            |why: &str| Failure::data(format!("{}:{number}: `{host}` {why}", file.display()));
+        if !is_address(&host) {
             return Err(wrong("is not an address such as 10.0.0.1:7101"));
-        } else if hosts.contains(&host) {
+        }
+        if hosts.contains(&host) {
             return Err(wrong(
                 "is listed twice, but each process needs its own address",
             ));
         }
         hosts.push(host);
     }
+
     match hosts.len().checked_sub(1) {
         None => Err(invalid(
             file,
@@ -297,4 +303,13 @@ fn cluster(file: &Path, process: usize) -> Result<Cluster, Failure> {
         ))),
         Some(_) => Ok(Cluster::new(process, hosts)),
     }
+}
+
+/// Returns whether `text` has the form `host:port`.
+fn is_address(text: &str) -> bool {
+    let Some((host, port)) = text.rsplit_once(':') else {
+        return false;
+    };
+    let is_port = port.parse::<u16>().is_ok_and(|port| port > 0);
+    is_port && !host.is_empty() && !host.contains(char::is_whitespace)
 }

@@ -29,15 +29,14 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
             args.addr
         )));
     }
-    // stateright would take the files of a directory `ui` for its own page. A deleted directory has none.
+
+    // stateright would take the files of a directory `ui` for its own page.
     if Path::new("ui").exists() {
         let elsewhere =
             std::env::temp_dir().join(format!("raftlab-explore-{}", std::process::id()));
-        let entered = std::fs::create_dir(&elsewhere)
-            .and_then(|()| std::env::set_current_dir(&elsewhere))
-            .and_then(|()| std::fs::remove_dir(&elsewhere));
-        entered.map_err(|error| Failure::at(&elsewhere, &error))?;
+        enter_deleted_directory(&elsewhere).map_err(|error| Failure::at(&elsewhere, &error))?;
     }
+
     let explorer = Explorer::bind(&args.addr)?;
     context.console.print(&format!(
         "{}\nopen    http://{}/#/steps{path}\n",
@@ -45,23 +44,24 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
         explorer.address()
     ));
     context.console.note("Press Ctrl-C to stop");
+
     // The Explorer never returns. With this flag already set, Ctrl-C ends the program.
     INTERRUPTED.store(true, Ordering::Relaxed);
-    // A browser lets a page in the background ask for the status only once a minute.
-    let (absence, bytes) = (
-        Duration::from_secs(150),
-        memory::sensible_limit().unwrap_or(u64::MAX),
-    );
-    explorer.serve(
-        &model,
-        Limits {
-            time: Duration::MAX,
-            bytes,
-            absence,
-        },
-        &AtomicBool::new(false),
-    );
+    let limits = Limits {
+        time: Duration::MAX,
+        bytes: memory::sensible_limit().unwrap_or(u64::MAX),
+        // A browser lets a page in the background ask for the status only once a minute.
+        absence: Duration::from_secs(150),
+    };
+    explorer.serve(&model, limits, &AtomicBool::new(false));
     Ok(())
+}
+
+/// Changes the working directory to one that can have no files.
+fn enter_deleted_directory(path: &Path) -> std::io::Result<()> {
+    std::fs::create_dir(path)?;
+    std::env::set_current_dir(path)?;
+    std::fs::remove_dir(path)
 }
 
 /// Returns the world to browse, and the URL path at which to start. It is the world of the trace, that of the disabled
@@ -75,27 +75,27 @@ fn world(args: &ExploreArgs) -> Result<(RaftModel, String), Failure> {
             ..setup
         }))
     };
+
     let Some(file) = &args.at else {
         let without = args.without.as_deref().map(gallery::find).transpose()?;
-        let setup = without.map_or(
-            Setup {
+        let scope = check.world(args.tier, args.world)?;
+        let setup = match without {
+            Some(entry) => entry.setup(),
+            None => Setup {
                 witnesses: Vec::new(),
-                ..check.world(args.tier, args.world)?.setup()
+                ..scope.setup()
             },
-            gallery::Counterexample::setup,
-        );
+        };
         return Ok((bounded(setup)?, "/0".to_string()));
     };
+
     let trace = Trace::parse(&super::read(file)?).map_err(|error| invalid(file, error))?;
     let model = bounded(trace.setup().map_err(|error| invalid(file, error))?)?;
-    let path = path(&model, trace.steps.iter().map(|step| step.label.clone())).map_err(|at| {
-        invalid(
-            file,
-            format!(
-                "line {}: `{}` is not possible here",
-                trace.steps[at].line, trace.steps[at].label
-            ),
-        )
+    let labels = trace.steps.iter().map(|step| step.label.clone());
+    let path = path(&model, labels).map_err(|index| {
+        let step = &trace.steps[index];
+        let why = format!("line {}: `{}` is not possible here", step.line, step.label);
+        invalid(file, why)
     })?;
     Ok((model, path))
 }

@@ -28,88 +28,92 @@ type Cluster = Nodes<Remote>;
 
 /// Explores the program, and prints the result.
 pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
-    let (dir, began) = (
-        RunDir::create(context.common.out.as_deref(), "node")?,
-        Instant::now(),
-    );
+    let dir = RunDir::create(context.common.out.as_deref(), "node")?;
+    let began = Instant::now();
     let mut limits = BTreeMap::from([("timeout", 3), ("propose", 1), ("restart", 0)]);
     limits.extend(args.max.iter().map(|(name, max)| (name.as_str(), *max)));
+
     let program = Program::new(args);
     let nodes = cluster(args, &limits, Arc::clone(&program));
     let report = search(args, &nodes, &program, context)?;
 
-    let (states, offered) = (report.progress.states, program.inputs());
+    // A limit for an input that the program never offers is probably a typo.
+    let offered = program.inputs();
     let is_unused = |name: &str| name != "restart" && limits[name] > 0 && !offered.contains(name);
     let unused = args.max.iter().find(|(name, _)| is_unused(name));
     let (verdict, why) = conclude(&report, unused.map(|(name, _)| name));
-    let limits: BTreeMap<_, _> = offered
-        .iter()
-        .map(|name| (name.as_str(), 0))
-        .chain(limits)
-        .collect();
-    let bounds: Vec<_> = limits
-        .iter()
-        .map(|(name, max)| format!("{name}={max}"))
-        .collect();
-    let order = if report.reductions.term_order {
-        " · in term order"
-    } else {
-        ""
-    };
-    let mut lines = vec![
-        format!("bounds  {} servers · {}", args.servers, bounds.join(" ")),
-        format!(
-            "search  {} states · {:.1} s{order}",
-            grouped(states),
-            began.elapsed().as_secs_f64()
-        ),
-    ];
-    let mut json =
-        json!({"schema": "raftlab-node/1", "states": states, "reductions": report.reductions});
-    if let Some(violation) = report.violations().next() {
-        context.print(
-            WriteOut::Table,
-            &fit(&format!("{} {why}\n\n", mark(verdict, &context.console))),
-        );
-        show(violation, &nodes, &dir, args, context)?;
-        if let Some(why) = &violation.message {
-            return Err(Failure::data(format!(
-                "in step {}, {why}",
-                violation.path.len()
-            )));
-        }
-        json["violation"] = json!({"property": violation.property, "steps": violation.path.len()});
-    } else if !report.is_complete() {
-        lines.extend(
-            report
-                .growing
-                .iter()
-                .map(|field| format!("note    {field}")),
-        );
-    } else {
-        lines.extend(
-            report
-                .unchecked
-                .iter()
-                .map(|name| format!("note    not checked, for lack of data: {name}")),
-        );
-        lines.extend(
-            report
-                .assumptions
-                .iter()
-                .map(|assumption| format!("assumes {assumption}")),
-        );
+
+    for name in &offered {
+        limits.entry(name).or_insert(0);
     }
-    lines.push(format!(
-        "VERDICT {}  {why}\n",
-        paint(verdict, &context.console)
-    ));
+    let mut lines = vec![bounds_line(args, &limits), search_line(&report, began)];
+    let mut json = json!({
+        "schema": "raftlab-node/1",
+        "states": report.progress.states,
+        "reductions": report.reductions,
+    });
+
+    if let Some(violation) = report.violations().next() {
+        let headline = format!("{} {why}\n\n", mark(verdict, &context.console));
+        context.print(WriteOut::Table, &fit(&headline));
+        show(violation, &nodes, &dir, args, context)?;
+
+        // A violation has a message if the program has crashed.
+        let steps = violation.path.len();
+        if let Some(why) = &violation.message {
+            return Err(Failure::data(format!("in step {steps}, {why}")));
+        }
+        json["violation"] = json!({"property": violation.property, "steps": steps});
+    } else {
+        lines.extend(caveats(&report));
+    }
+
+    let painted = paint(verdict, &context.console);
+    lines.push(format!("VERDICT {painted}  {why}\n"));
     if context.common.write_out != WriteOut::Json {
         context.console.print(&fit(&lines.join("\n")));
     }
     context.finish(&dir, json, verdict, false)
 }
 
+fn bounds_line(args: &NodeArgs, limits: &BTreeMap<&str, u32>) -> String {
+    let limits: Vec<_> = limits
+        .iter()
+        .map(|(name, max)| format!("{name}={max}"))
+        .collect();
+    format!("bounds  {} servers · {}", args.servers, limits.join(" "))
+}
+
+fn search_line(report: &Report<Cluster>, began: Instant) -> String {
+    let states = grouped(report.progress.states);
+    let seconds = began.elapsed().as_secs_f64();
+    let order = if report.reductions.term_order {
+        " · in term order"
+    } else {
+        ""
+    };
+    format!("search  {states} states · {seconds:.1} s{order}")
+}
+
+/// Returns lines about a search without a violation: why it may not have ended, or what its verdict leaves out.
+fn caveats(report: &Report<Cluster>) -> Vec<String> {
+    let mut lines = Vec::new();
+    if report.is_complete() {
+        for name in &report.unchecked {
+            lines.push(format!("note    not checked, for lack of data: {name}"));
+        }
+        for assumption in &report.assumptions {
+            lines.push(format!("assumes {assumption}"));
+        }
+    } else {
+        for field in &report.growing {
+            lines.push(format!("note    {field}"));
+        }
+    }
+    lines
+}
+
+/// Returns a cluster of the program's nodes. Inputs without a limit never happen.
 fn cluster(args: &NodeArgs, limits: &BTreeMap<&str, u32>, program: Arc<Program>) -> Cluster {
     let mut nodes = Nodes::new(args.servers, move |id| program.start(id))
         .raft()
@@ -129,8 +133,9 @@ fn search(
     args: &NodeArgs,
     nodes: &Cluster,
     program: &Program,
-    Context { console, .. }: &Context,
+    context: &Context,
 ) -> Result<Report<Cluster>, Failure> {
+    let console = &context.console;
     let run = |reductions| {
         // More threads would only wait for the same processes.
         let explorer = explore(nodes)
@@ -141,11 +146,12 @@ fn search(
         let result = explorer
             .on_progress(|now| console.progress(|| format!("{} states", grouped(now.states))))
             .run();
-        program
-            .failure
-            .get()
-            .map_or(Ok(result), |why| Err(Failure::data(why)))
+        match program.failure.get() {
+            Some(why) => Err(Failure::data(why)),
+            None => Ok(result),
+        }
     };
+
     let term_order = args.term_order != Some(false);
     let mut result = run(Reductions {
         term_order,
@@ -159,6 +165,7 @@ fn search(
         ));
         result = run(Reductions::REPLIES)?;
     }
+
     result.map_err(|error| match error {
         Error::View(example) => {
             Failure::data(format!("the view lacks a variable that matters: {example}"))
@@ -204,14 +211,17 @@ fn show(
                 .iter()
                 .map(|entry| format!("{}@{}", entry.index, entry.term))
                 .collect();
-            let (role, term, commit) = (state.role.name(), state.term, state.commit);
             lines.push(format!(
-                "        {name}: {role}, term {term}, log [{}], commit {commit}",
-                log.join(" ")
+                "        {name}: {}, term {}, log [{}], commit {}",
+                state.role.name(),
+                state.term,
+                log.join(" "),
+                state.commit
             ));
         }
     }
     context.print(WriteOut::Table, &(fit(&lines.join("\n")) + "\n\n"));
+
     let page = dir.write("counterexample.html", &raftlab_viewer::page(&stream))?;
     context.print(WriteOut::Table, &format!("page    {}\n", page.display()));
     if !args.no_open && std::io::stdout().is_terminal() {

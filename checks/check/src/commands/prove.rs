@@ -1,4 +1,4 @@
-//! `check prove`: has a solver prove that the rules of a step make a cluster of any size safe.
+//! `check prove`: uses an SMT solver to prove that a cluster of any size is safe if it follows the rules of a step.
 
 mod example;
 mod solver;
@@ -31,6 +31,9 @@ a state machine can read back the bytes that it has saved
 reads   the rules for ReadIndex and leases are only checked against the code, and not proved to suffice
 absent  liveness is not covered";
 
+const PROOF_FAILS: &str = "the proof fails. This is a counterexample to induction: its first state satisfies the invariant, \
+but may not be reachable";
+
 /// Proves the theorems, or shows where that fails without a rule.
 pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> {
     let without = args.without.as_deref().map(rule_named).transpose()?;
@@ -40,83 +43,93 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
     let proof = Proof::new(without.map(|rule| rule.name)).map_err(|error| mistake(&error))?;
 
     let say = |text: String| context.print(WriteOut::Table, &fit(&(text + "\n")));
-    let [rules, parts] =
-        [Keyword::Rule, Keyword::Invariant].map(|keyword| proof.all(keyword).count());
+    let rules = proof.all(Keyword::Rule).count();
+    let parts = proof.all(Keyword::Invariant).count();
     say(format!(
         "proof   {rules} rules of model/spec/RULES.md · an invariant of {parts} parts"
     ));
-    without.inspect(|rule| {
+    if let Some(rule) = without {
         say(format!(
             "rule    without `{}`: {} ({})",
             rule.name, rule.statement, rule.section
         ));
-    });
+    }
     say(format!(
         "solver  {} · seed {}",
         solver.version, context.seed
     ));
 
-    // A counterexample is found much sooner than the solver gives up on a proof.
-    let mut broken = without.map_or(Ok(None), |_| counterexample(&proof, &solver, &say))?;
-    let open = if broken.is_some() {
-        None
-    } else {
-        first_open(&proof, &solver, &dir, context)?
-    };
+    // Without a rule, the proof is expected to fail. Then the search for a counterexample comes first, because it
+    // succeeds much sooner than the solver gives up on a proof.
+    let mut broken = None;
+    let mut open = None;
+    if without.is_some() {
+        broken = counterexample(&proof, &solver, &say)?;
+    }
+    if broken.is_none() {
+        open = first_open(&proof, &solver, &dir, context)?;
+    }
     if open.is_some() && without.is_none() {
         broken = counterexample(&proof, &solver, &say)?;
     }
+
     let (verdict, why) = match (broken, open) {
-        (Some(_), _) => (
-            Verdict::Violated,
-            "the proof fails. This is a counterexample to induction: its first state satisfies the invariant, but may not be reachable".into(),
+        (Some(_), _) => (Verdict::Violated, PROOF_FAILS.into()),
+        (None, Some(open)) => (
+            Verdict::Incomplete,
+            format!("neither proved nor refuted: {open}"),
         ),
-        (_, Some(open)) => (Verdict::Incomplete, format!("neither proved nor refuted: {open}")),
-        _ => examples(&proof, &solver)?,
+        (None, None) => examples(&proof, &solver)?,
     };
     if verdict == Verdict::Verified {
-        let good = context.console.green("✔");
-        proof.all(Keyword::Theorem).for_each(|theorem| {
-            say(format!(
-                "{good} {:20}  {}",
-                theorem.name.replace('-', " "),
-                theorem.text
-            ));
-        });
-        let names: Vec<_> = proof
-            .all(Keyword::Example)
-            .map(|example| &*example.name)
-            .collect();
-        say(format!(
-            "{good} {:20}  The assumptions allow: {}.",
-            "no contradiction",
-            names.join(", ")
-        ));
+        list_theorems(&proof, &context.console.green("✔"), &say);
     }
-    let guards = without
-        .iter()
-        .flat_map(|rule| rule.guards)
-        .filter_map(|guard| gallery::named(guard));
-    guards.for_each(|trace| {
-        say(format!(
-            "trace   check replay counterexamples/{}.trace",
-            trace.name
-        ))
-    });
+
+    // The gallery may have an execution of the real core that lacks this rule.
+    for guard in without.iter().flat_map(|rule| rule.guards) {
+        if let Some(entry) = gallery::named(guard) {
+            say(format!(
+                "trace   check replay counterexamples/{}.trace",
+                entry.name
+            ));
+        }
+    }
+
     let seconds = began.elapsed().as_secs_f64();
-    say(format!(
-        "time    {seconds:.1} s\nVERDICT {}  {why}",
-        paint(verdict, &context.console)
-    ));
+    let painted = paint(verdict, &context.console);
+    say(format!("time    {seconds:.1} s\nVERDICT {painted}  {why}"));
     context.print(
         WriteOut::Simple,
         &format!("{verdict}\tprove\t{}\t{seconds:.1}\n", context.seed),
     );
-    let (without, broken) = (without.map(|rule| rule.name), broken.map(|item| &item.name));
+
     let report = json!({
-        "schema": "raftlab-prove/1", "solver": solver.version, "seed": context.seed, "seconds": seconds, "without": without, "broken": broken,
+        "schema": "raftlab-prove/1",
+        "solver": solver.version,
+        "seed": context.seed,
+        "seconds": seconds,
+        "without": without.map(|rule| rule.name),
+        "broken": broken.map(|statement| &statement.name),
     });
     context.finish(&dir, report, verdict, false)
+}
+
+/// Prints what a successful proof has shown, with `mark` before each line.
+fn list_theorems(proof: &Proof, mark: &str, say: &dyn Fn(String)) {
+    for theorem in proof.all(Keyword::Theorem) {
+        let name = theorem.name.replace('-', " ");
+        say(format!("{mark} {name:20}  {}", theorem.text));
+    }
+
+    let examples: Vec<_> = proof
+        .all(Keyword::Example)
+        .map(|example| &*example.name)
+        .collect();
+    say(format!(
+        "{mark} {:20}  The assumptions allow: {}.",
+        "no contradiction",
+        examples.join(", ")
+    ));
 }
 
 /// Returns the rule with this name, or the one that the core's guard of this name upholds.
@@ -125,10 +138,12 @@ fn rule_named(name: &str) -> Result<&'static StepRule, Failure> {
     let rule = rule.ok_or_else(|| {
         unknown_rule("rule of RULES.md", name, RULES.iter().map(|rule| rule.name))
     })?;
+
     if !rule.is_proved {
-        let advice = rule.guards.first().map_or("check steps".into(), |guard| {
-            format!("check steps --without {guard}")
-        });
+        let advice = match rule.guards.first() {
+            Some(guard) => format!("check steps --without {guard}"),
+            None => "check steps".to_string(),
+        };
         return Err(Failure::usage(format!(
             "`{}` is a rule for reads, which the proof does not cover: try `{advice}`",
             rule.name
@@ -148,13 +163,16 @@ pub(super) fn unknown_rule(
     name: &str,
     known: impl Iterator<Item = &'static str> + Clone,
 ) -> Failure {
-    let command = gallery::named(name)
-        .map(|_| "weaken")
-        .or(StepRule::named(name).map(|_| "prove --without"));
-    Failure::usage(match command {
-        Some(command) => format!("`{name}` is not a {kind}: try `check {command} {name}`"),
-        None => suggest::unknown(kind, name, known),
-    })
+    let command = if gallery::named(name).is_some() {
+        "weaken"
+    } else if StepRule::named(name).is_some() {
+        "prove --without"
+    } else {
+        return Failure::usage(suggest::unknown(kind, name, known));
+    };
+    Failure::usage(format!(
+        "`{name}` is not a {kind}: try `check {command} {name}`"
+    ))
 }
 
 /// Tries all obligations. If the solver cannot prove one, saves its query, and describes it.
@@ -166,27 +184,28 @@ fn first_open(
 ) -> Result<Option<String>, Failure> {
     let all = proof.obligations().map_err(|error| mistake(&error))?;
     let done = AtomicUsize::new(0);
-    let answers = all.par_iter().with_max_len(1).map(|part| {
+    let answers = all.par_iter().with_max_len(1).map(|obligation| {
         let done = done.fetch_add(1, Ordering::Relaxed);
+        let name = &obligation.statement.name;
         context
             .console
-            .progress(|| format!("{done} of {} queries · {}", all.len(), part.statement.name));
-        (part, solver.solve(&part.query))
+            .progress(|| format!("{done} of {} queries · {name}", all.len()));
+        (obligation, solver.solve(&obligation.query))
     });
-    let Some((part, answer)) =
-        answers.find_any(|(_, answer)| !matches!(answer, Ok(Answer::Unsatisfiable)))
-    else {
+
+    // A query asks for a counterexample, so an obligation is proved if its query is unsatisfiable.
+    let unproved = answers.find_any(|(_, answer)| !matches!(answer, Ok(Answer::Unsatisfiable)));
+    let Some((obligation, answer)) = unproved else {
         return Ok(None);
     };
-    let (_, file) = (
-        answer?,
-        dir.write("open.smt2", &format!("{}(check-sat)\n", part.query))?,
-    );
+    answer?;
+
+    let file = dir.write("open.smt2", &format!("{}(check-sat)\n", obligation.query))?;
     Ok(Some(format!(
         "the solver did not prove `{}` ({}). {}\nquery   {}",
-        part.statement.name,
-        part.case,
-        part.statement.text,
+        obligation.statement.name,
+        obligation.case,
+        obligation.statement.text,
         file.display()
     )))
 }
@@ -197,34 +216,41 @@ fn counterexample<'p>(
     solver: &Solver,
     say: &dyn Fn(String),
 ) -> Result<Option<&'p Statement>, Failure> {
-    // One step rarely breaks a theorem, and it would take long to rule that out.
+    // One step rarely breaks a theorem, and it would take long to rule that out. So theorems get one short attempt.
     for (keyword, attempts) in [(Keyword::Theorem, &[2][..]), (Keyword::Invariant, &[5, 15])] {
+        // Ask for a step after which some statement is false. A name with a prime is its value after the step.
         let after: Vec<_> = proof
             .all(keyword)
-            .map(|item| format!("{}'", item.name))
+            .map(|statement| format!("{}'", statement.name))
             .collect();
         let wanted = [after.clone(), example::wanted()].concat();
         let step = format!("sender(INPUT) != NOBODY and not ({})", after.join(" and "));
         let query = proof
             .small(&step, &wanted)
             .map_err(|error| mistake(&error))?;
-        if let Answer::Satisfiable(values) =
-            solver.solve_within(attempts, &query.assertions, &query.commands)?
-        {
-            let broken = proof
-                .all(keyword)
-                .zip(&values)
-                .find(|(_, holds)| **holds == 0)
-                .map(|(item, _)| item);
-            let values = Values {
-                specification: proof.specification(),
-                by_expression: wanted.into_iter().zip(values).collect(),
-            };
-            values.lines().into_iter().for_each(say);
-            return Ok(
-                broken.inspect(|item| say(format!("broken  `{}`: {}", item.name, item.text)))
-            );
+        let answer = solver.solve_within(attempts, &query.assertions, &query.commands)?;
+        let Answer::Satisfiable(values) = answer else {
+            continue;
+        };
+
+        // The first values are those of the statements.
+        let broken = proof
+            .all(keyword)
+            .zip(&values)
+            .find(|(_, holds)| **holds == 0)
+            .map(|(statement, _)| statement);
+        let values = Values {
+            specification: proof.specification(),
+            by_expression: wanted.into_iter().zip(values).collect(),
+        };
+
+        for line in values.lines() {
+            say(line);
         }
+        if let Some(statement) = broken {
+            say(format!("broken  `{}`: {}", statement.name, statement.text));
+        }
+        return Ok(broken);
     }
     Ok(None)
 }

@@ -1,11 +1,12 @@
 //! `check random`: random walks, on all cores.
 
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use raftlab_checker::catalogue;
 use raftlab_checker::gallery::{self, Counterexample};
-use raftlab_checker::search::INTERRUPTED;
+use raftlab_checker::search::{INTERRUPTED, Violation};
 use raftlab_checker::trace::{NO_RULE, Trace};
 use raftlab_checker::walk::{self, Walk};
 use raftlab_cli::WriteOut;
@@ -22,6 +23,17 @@ use super::Context;
 use crate::cli::RandomArgs;
 use crate::report::paint;
 
+/// The result of all walks.
+struct Walks {
+    count: u64,
+    steps: u64,
+    seconds: f64,
+    /// The walk with the lowest number among those that violate a property. So it does not depend on thread timing.
+    failed: Option<Walk>,
+    /// Name of each witness, and whether a walk has reached it.
+    witnesses: Vec<(&'static str, bool)>,
+}
+
 /// Takes random walks through the largest world of a check, or through one with the given bounds.
 pub(super) fn random(args: &RandomArgs, context: &Context) -> Result<u8, Failure> {
     let Context {
@@ -30,99 +42,117 @@ pub(super) fn random(args: &RandomArgs, context: &Context) -> Result<u8, Failure
         flags,
         seed,
     } = context;
+    let check = &args.check;
     let without = args.without.as_deref().map(gallery::find).transpose()?;
     let model = RaftModel::new(setup(args, without)?);
-    let Setup {
-        bounds, witnesses, ..
-    } = model.setup();
+    let bounds = &model.setup().bounds;
     context.warn_if_trivial(bounds);
     let dir = RunDir::create(common.out.as_deref(), "random")?;
     console.note(&format!("seed    {seed}"));
-    let start = Instant::now();
-    let (failed, walks, steps) = walk_all(&model, args, context);
-    let (check, seconds) = (&args.check, start.elapsed().as_secs_f64());
-    let rerun = format!("check random {check}{flags} --seed {seed}");
 
-    let is_reached = |at| model.counters().seen_at(at).is_some();
-    let witnesses = witnesses
-        .iter()
-        .enumerate()
-        .map(|(at, witness)| (witness.name, is_reached(at)));
+    let walks = walk_all(&model, args, context);
+
+    let rerun = format!("check random {check}{flags} --seed {seed}");
     let mut report = json!({
-        "schema": "raftlab-random/1", "check": check, "bounds": bounds.to_string(), "rerun": rerun,
-        "without": without.map(|entry| entry.name), "seed": seed, "walks": walks, "steps": steps, "seconds": seconds,
-        "witnesses": witnesses.clone().map(|(name, reached)| json!({"name": name, "reached": reached})).collect::<Value>(),
+        "schema": "raftlab-random/1",
+        "check": check,
+        "bounds": bounds.to_string(),
+        "rerun": rerun,
+        "without": without.map(|entry| entry.name),
+        "seed": seed,
+        "walks": walks.count,
+        "steps": walks.steps,
+        "seconds": walks.seconds,
+        "witnesses": walks.witnesses_json(),
     });
-    let mut lines = vec![
-        format!("random  {check:13} {}", wrap_list(&bounds.to_string(), 22)),
-        format!(
-            "        walks: {} · steps: {} · {seconds:.1} s · seed {seed}",
-            grouped(walks),
-            grouped(steps)
-        ),
-    ];
-    lines.extend(witnesses.map(|(name, is_reached)| {
-        let (mark, not) = if is_reached {
-            (console.green("✔"), "")
-        } else {
-            (console.yellow("✗"), "not ")
-        };
-        format!("  {mark} {name:<44}  {not}reached")
-    }));
-    let (verdict, why) = if let Some(Walk {
-        number,
-        actions,
-        violated: Some(property),
-    }) = failed
+    let mut lines = vec![format!(
+        "random  {check:13} {}",
+        wrap_list(&bounds.to_string(), 22)
+    )];
+    lines.extend(walks.lines(context));
+
+    let mut verdict = Verdict::Incomplete;
+    let why = if let Some(failed) = &walks.failed
+        && let Some(property) = failed.violated
     {
-        let (name, unshrunk) = (property.name, actions.len());
-        let violation = walk::shrink(&model, &actions, property).ok_or_else(|| {
+        let name = property.name;
+        let number = failed.number;
+        let violation = walk::shrink(&model, &failed.actions, property).ok_or_else(|| {
             Failure::internal(format!(
                 "walk {number} violated `{name}`, but its replay does not"
             ))
         })?;
-        let trace = Trace::new(
-            without.map_or(NO_RULE, |entry| entry.name),
-            &violation,
-            bounds,
-            &rerun,
-        )?;
-        let (path, steps) = (
-            dir.write(&format!("{check}.trace"), &trace.to_string())?,
-            trace.steps.len(),
-        );
-        let stream = violation.execution.stream(&trace.title, Some(property));
-        let headline = format!(
-            "{} {name} is violated: {}\n\n",
-            console.red("✗"),
-            violation.why
-        );
-        context.print(WriteOut::Table, &fit(&headline));
-        context.print(WriteOut::Table, &(draw::text(&stream, text_width()) + "\n"));
+        let rule = without.map_or(NO_RULE, |entry| entry.name);
+        let trace = Trace::new(rule, &violation, bounds, &rerun)?;
+        let path = save_and_draw(&trace, &violation, check, &dir, context)?;
+
+        let steps = trace.steps.len();
+        let unshrunk = failed.actions.len();
         lines.push(format!("trace   {}", path.display()));
         report["trace"] = json!(path.to_string_lossy());
         report["violation"] =
             json!({"property": name, "walk": number, "steps": steps, "shrunk_from": unshrunk});
-        (
-            Verdict::Violated,
-            format!("“{name}” is violated in step {steps} (shortened from {unshrunk})"),
-        )
+        verdict = Verdict::Violated;
+        format!("“{name}” is violated in step {steps} (shortened from {unshrunk})")
     } else if INTERRUPTED.load(Ordering::Relaxed) {
-        (
-            Verdict::Incomplete,
-            "no violation found before Ctrl-C".to_string(),
-        )
+        "no violation found before Ctrl-C".to_string()
     } else {
-        (
-            Verdict::Incomplete,
-            "no violation found, but random walks do not cover all states".to_string(),
-        )
+        "no violation found, but random walks do not cover all states".to_string()
     };
+
     lines.push(format!("VERDICT {}  {why}\n", paint(verdict, console)));
     if common.write_out != WriteOut::Json {
         console.print(&(fit(&lines.join("\n")) + &console::rerun(&rerun)));
     }
     context.finish(&dir, report, verdict, args.allow_incomplete)
+}
+
+/// Saves the trace of a violation, draws it, and returns the path of the file.
+fn save_and_draw(
+    trace: &Trace,
+    violation: &Violation,
+    check: &str,
+    dir: &RunDir,
+    context: &Context,
+) -> Result<PathBuf, Failure> {
+    let path = dir.write(&format!("{check}.trace"), &trace.to_string())?;
+
+    let Violation { property, why, .. } = violation;
+    let mark = context.console.red("✗");
+    let headline = format!("{mark} {} is violated: {why}\n\n", property.name);
+    let stream = violation.execution.stream(&trace.title, Some(property));
+    context.print(WriteOut::Table, &fit(&headline));
+    context.print(WriteOut::Table, &(draw::text(&stream, text_width()) + "\n"));
+    Ok(path)
+}
+
+impl Walks {
+    /// Returns a line with the figures, and one for each witness.
+    fn lines(&self, context: &Context) -> Vec<String> {
+        let Context { console, seed, .. } = context;
+        let mut lines = vec![format!(
+            "        walks: {} · steps: {} · {:.1} s · seed {seed}",
+            grouped(self.count),
+            grouped(self.steps),
+            self.seconds
+        )];
+
+        for &(name, is_reached) in &self.witnesses {
+            lines.push(if is_reached {
+                format!("  {} {name:<44}  reached", console.green("✔"))
+            } else {
+                format!("  {} {name:<44}  not reached", console.yellow("✗"))
+            });
+        }
+        lines
+    }
+
+    fn witnesses_json(&self) -> Value {
+        let witnesses = self.witnesses.iter();
+        witnesses
+            .map(|(name, reached)| json!({"name": name, "reached": reached}))
+            .collect()
+    }
 }
 
 /// Returns the world to walk through. With a disabled rule, this is the world that shows its effect. Messages that can
@@ -152,23 +182,37 @@ fn setup(args: &RandomArgs, without: Option<&Counterexample>) -> Result<Setup, F
     })
 }
 
-/// Takes the walks of this shard until one violates a property. Returns that walk, and the numbers of walks and steps.
-/// If several violate one, it is the one with the lowest number, so that the result does not depend on thread timing.
-fn walk_all(model: &RaftModel, args: &RandomArgs, context: &Context) -> (Option<Walk>, u64, u64) {
-    let (walks, steps, (shard, shards)) = (AtomicU64::new(0), AtomicU64::new(0), args.shard);
-    let numbers = (0..args.runs)
+/// Takes the walks of this shard until one violates a property.
+fn walk_all(model: &RaftModel, args: &RandomArgs, context: &Context) -> Walks {
+    let start = Instant::now();
+    let count = AtomicU64::new(0);
+    let steps = AtomicU64::new(0);
+
+    let take_walk = |number| {
+        let walk = walk::walk(model, context.seed, number, args.max_steps);
+        let steps = steps.fetch_add(walk.actions.len() as u64, Ordering::Relaxed);
+        let count = count.fetch_add(1, Ordering::Relaxed);
+        context
+            .console
+            .progress(|| format!("random {} walks · {} steps", grouped(count), grouped(steps)));
+        walk
+    };
+    let failed = (0..args.runs)
         .into_par_iter()
-        .filter(|number| number % shards == shard - 1);
-    let failed = numbers
+        .filter(|number| args.shard.contains(*number))
         .filter(|_| !INTERRUPTED.load(Ordering::Relaxed))
-        .find_map_first(|number| {
-            let walk = walk::walk(model, context.seed, number, args.max_steps);
-            let steps = steps.fetch_add(walk.actions.len() as u64, Ordering::Relaxed);
-            let walks = walks.fetch_add(1, Ordering::Relaxed);
-            context
-                .console
-                .progress(|| format!("random {} walks · {} steps", grouped(walks), grouped(steps)));
-            walk.violated.map(|_| walk)
-        });
-    (failed, walks.into_inner(), steps.into_inner())
+        .map(take_walk)
+        .find_first(|walk| walk.violated.is_some());
+
+    let witnesses = model.setup().witnesses.iter().enumerate();
+    let witnesses = witnesses
+        .map(|(index, witness)| (witness.name, model.counters().seen_at(index).is_some()))
+        .collect();
+    Walks {
+        count: count.into_inner(),
+        steps: steps.into_inner(),
+        seconds: start.elapsed().as_secs_f64(),
+        failed,
+        witnesses,
+    }
 }

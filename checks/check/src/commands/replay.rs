@@ -3,13 +3,15 @@
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
-use raftlab_checker::trace::Trace;
+use raftlab_checker::execution::Execution;
+use raftlab_checker::trace::{Trace, TraceError};
 use raftlab_checker::walk;
 use raftlab_cli::WriteOut;
 use raftlab_cli::console::text_width;
 use raftlab_model::RaftModel;
 use raftlab_units::{Failure, exit};
 use raftlab_viewer::draw::{self, Selection};
+use raftlab_viewer::stream::Stream;
 use raftlab_viewer::{BYTES_MAX, page_within};
 use serde_json::json;
 
@@ -17,67 +19,32 @@ use super::{Context, invalid};
 use crate::cli::{FormatArgs, ReplayArgs};
 
 /// Replays a trace and draws it.
-pub(super) fn replay(
-    args: &ReplayArgs,
-    Context {
-        common,
-        console,
-        seed,
-        ..
-    }: &Context,
-) -> Result<u8, Failure> {
-    let replayed =
-        Trace::parse(&super::read(&args.file)?).and_then(|trace| Ok((trace.replay()?, trace)));
+pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure> {
+    let Context {
+        common, console, ..
+    } = context;
+    let replayed = parse_and_replay(&super::read(&args.file)?);
     let is_text = args.format == FormatArgs::default();
     if is_text && common.write_out == WriteOut::Json {
-        let mut report = match &replayed {
-            Ok((_, trace)) => {
-                json!({"rule": trace.name("rule"), "property": trace.name("violates"), "steps": trace.steps.len()})
-            }
-            Err(error) => json!({"error": error.to_string()}),
-        };
-        (report["schema"], report["reproduced"]) =
-            ("raftlab-replay/1".into(), replayed.is_ok().into());
-        console.print(&format!("{report:#}\n"));
-        return Ok(if replayed.is_ok() {
-            exit::OK
-        } else {
-            exit::DATA
-        });
+        return Ok(report_json(replayed.map(|(trace, _)| trace), context));
     }
-    let (mut execution, trace) = replayed.map_err(|error| invalid(&args.file, error))?;
+
+    let (trace, execution) = replayed.map_err(|error| invalid(&args.file, error))?;
     let steps = trace.steps.len();
-    if let Some(to) = args.to.filter(|to| *to > steps) {
+    if let Some(to) = args.to
+        && to > steps
+    {
         return Err(Failure::usage(format!(
             "--to {to}: the trace has only {steps} steps"
         )));
     }
-    if let Some(more) = args.continue_for {
-        console.note(&format!("continues at random with --seed {seed}"));
-        let model = RaftModel::new(trace.setup().map_err(|error| invalid(&args.file, error))?);
-        if !walk::extend(&model, &mut execution, *seed, more) {
-            console.note("no further step is possible within these bounds");
-        }
-    }
-    let mut stream = if args.continue_for.is_some() {
-        execution.stream(&trace.title, None)
-    } else {
-        trace.stream(&execution)
+
+    let mut stream = match args.continue_for {
+        Some(more) => continued(&trace, execution, more, args, context)?,
+        None => trace.stream(&execution),
     };
-    if let Some(name) = args.hide.iter().find(|name| !stream.servers.contains(name)) {
-        return Err(Failure::usage(format!(
-            "--hide {name}: the servers are {}",
-            stream.servers.join(", ")
-        )));
-    }
-    draw::select(
-        &mut stream,
-        &Selection {
-            to: args.to,
-            hide: args.hide.clone(),
-            only: args.only.clone(),
-        },
-    );
+    select(&mut stream, args)?;
+
     let (drawn, extension) = match args.format {
         FormatArgs { svg: true, .. } => (draw::svg(&stream), Some("svg")),
         FormatArgs { html: true, .. } => (page_within(stream, BYTES_MAX), Some("html")),
@@ -92,13 +59,72 @@ pub(super) fn replay(
         }
         None => console.print(&drawn),
     }
+
     if is_text && common.write_out == WriteOut::Table {
-        console.note(&format!(
-            "{}: all {steps} steps match the trace",
-            console.green("reproduced")
-        ));
+        let reproduced = console.green("reproduced");
+        console.note(&format!("{reproduced}: all {steps} steps match the trace"));
     }
     Ok(exit::OK)
+}
+
+fn parse_and_replay(text: &str) -> Result<(Trace, Execution), TraceError> {
+    let trace = Trace::parse(text)?;
+    let execution = trace.replay()?;
+    Ok((trace, execution))
+}
+
+/// Prints as JSON whether a trace was reproduced, and returns the exit code.
+fn report_json(replayed: Result<Trace, TraceError>, context: &Context) -> u8 {
+    let is_reproduced = replayed.is_ok();
+    let mut report = match replayed {
+        Ok(trace) => json!({
+            "rule": trace.name("rule"),
+            "property": trace.name("violates"),
+            "steps": trace.steps.len(),
+        }),
+        Err(error) => json!({"error": error.to_string()}),
+    };
+    report["schema"] = "raftlab-replay/1".into();
+    report["reproduced"] = is_reproduced.into();
+
+    context.console.print(&format!("{report:#}\n"));
+    if is_reproduced { exit::OK } else { exit::DATA }
+}
+
+/// Returns the execution of a trace, followed by up to `more` random steps.
+fn continued(
+    trace: &Trace,
+    mut execution: Execution,
+    more: usize,
+    args: &ReplayArgs,
+    context: &Context,
+) -> Result<Stream, Failure> {
+    let Context { console, seed, .. } = context;
+    console.note(&format!("continues at random with --seed {seed}"));
+
+    let setup = trace.setup().map_err(|error| invalid(&args.file, error))?;
+    if !walk::extend(&RaftModel::new(setup), &mut execution, *seed, more) {
+        console.note("no further step is possible within these bounds");
+    }
+    Ok(execution.stream(&trace.title, None))
+}
+
+/// Removes from the stream what `--to`, `--hide` and `--only` leave out.
+fn select(stream: &mut Stream, args: &ReplayArgs) -> Result<(), Failure> {
+    if let Some(name) = args.hide.iter().find(|name| !stream.servers.contains(name)) {
+        let servers = stream.servers.join(", ");
+        return Err(Failure::usage(format!(
+            "--hide {name}: the servers are {servers}"
+        )));
+    }
+
+    let selection = Selection {
+        to: args.to,
+        hide: args.hide.clone(),
+        only: args.only.clone(),
+    };
+    draw::select(stream, &selection);
+    Ok(())
 }
 
 /// Returns the file to write, or `None` for stdout. Pages and pictures, which have an `extension`, are never written to

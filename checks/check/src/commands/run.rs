@@ -1,15 +1,16 @@
 //! `check` and `check run`: explores the worlds of the catalogue.
 
+use std::path::PathBuf;
 use std::sync::atomic::Ordering;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use raftlab_checker::catalogue::{self, CHECKS, Check, Tier};
-use raftlab_checker::search::{Engine, INTERRUPTED, Plan, search};
+use raftlab_checker::search::{Engine, INTERRUPTED, Plan, Violation, search};
 use raftlab_checker::trace::{NO_RULE, Trace};
 use raftlab_cli::WriteOut;
 use raftlab_cli::console::fit;
 use raftlab_cli::rundir::RunDir;
-use raftlab_explorer::Mode;
+use raftlab_explorer::{Mode, Progress};
 use raftlab_model::Setup;
 use raftlab_units::format::{float, grouped};
 use raftlab_units::{Failure, exit};
@@ -47,23 +48,21 @@ struct Run<'a> {
 
 /// Runs all checks in their quick worlds.
 pub(super) fn suite(context: &Context) -> Result<u8, Failure> {
-    let (checks, worlds) = (
-        CHECKS.len(),
-        CHECKS.iter().flat_map(|check| check.quick).count(),
-    );
+    let checks = CHECKS.len();
+    let worlds = CHECKS.iter().flat_map(|check| check.quick).count();
     let welcome = format!(
         "Exploring every state that small Raft clusters can reach: {checks} checks, {worlds} worlds.\n\
          A world is a cluster with limits, such as 3 servers, 2 terms and 1 crash.\n\
          This takes two to three minutes. Ctrl-C stops and shows the results so far.\n\n"
     );
     context.print(WriteOut::Table, &welcome);
-    let exit = run(
-        &RunArgs {
-            check: "all".into(),
-            ..RunArgs::default()
-        },
-        context,
-    )?;
+
+    let args = RunArgs {
+        check: "all".into(),
+        ..RunArgs::default()
+    };
+    let exit = run(&args, context)?;
+
     context
         .console
         .note("next    `check weaken persist-vote` disables a rule, and shows what breaks");
@@ -72,25 +71,15 @@ pub(super) fn suite(context: &Context) -> Result<u8, Failure> {
 
 /// Runs one check or all of them, optionally with other bounds.
 pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
-    let (
-        Context {
-            common, console, ..
-        },
-        tasks,
-    ) = (context, tasks(args)?);
+    let Context {
+        common, console, ..
+    } = context;
+    let tasks = tasks(args)?;
     for task in &tasks {
         context.warn_if_trivial(&task.setup.bounds);
     }
-    if args.bounds.unreduced && args.search.common.symmetry == Some(true) {
-        return Err(Failure::usage(
-            "--unreduced turns off symmetry reduction: remove it, or --symmetry on",
-        ));
-    }
-    let mut plan = args.search.plan(context.seed, tasks.len())?;
-    // With whole states, the largest deep world needs 4.5 GiB.
-    if args.tier != Tier::Quick && !args.search.common.exact && plan.mode == Mode::Exact {
-        plan.mode = Mode::Fingerprints { seed: 0 };
-    }
+    let plan = plan(args, context.seed, tasks.len())?;
+
     // stateright's engines search several worlds at once, which would mix up the lines of a brief output.
     let is_brief = tasks.len() > 1 && common.verbose == 0 && plan.engine == Engine::Explorer;
     let overlaps =
@@ -104,7 +93,7 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     };
     let start = Instant::now();
 
-    // The rows of one server have bounds of their own.
+    // `check steps` has bounds of its own, so it joins only a run of everything with the default bounds.
     let is_whole =
         args.check == "all" && args.world.is_none() && args.bounds == BoundsArgs::default();
     let has_rows = is_whole && args.tier != Tier::Long && run.plan.engine == Engine::Explorer;
@@ -137,6 +126,22 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     )
 }
 
+/// Returns the plan for searching this number of worlds.
+fn plan(args: &RunArgs, seed: u64, worlds: usize) -> Result<Plan, Failure> {
+    if args.bounds.unreduced && args.search.common.symmetry == Some(true) {
+        return Err(Failure::usage(
+            "--unreduced turns off symmetry reduction: remove it, or --symmetry on",
+        ));
+    }
+
+    let mut plan = args.search.plan(seed, worlds)?;
+    // With whole states, the largest deep world needs 4.5 GiB.
+    if args.tier != Tier::Quick && !args.search.common.exact && plan.mode == Mode::Exact {
+        plan.mode = Mode::Fingerprints { seed: 0 };
+    }
+    Ok(plan)
+}
+
 /// Returns the worlds to explore, with the given bounds applied. Worlds that become equal are explored only once.
 fn tasks(args: &RunArgs) -> Result<Vec<Task>, Failure> {
     let checks = if args.check == "all" {
@@ -144,35 +149,51 @@ fn tasks(args: &RunArgs) -> Result<Vec<Task>, Failure> {
     } else {
         std::slice::from_ref(catalogue::named(&args.check)?)
     };
+
     let mut tasks = Vec::new();
     for check in checks {
-        let (scopes, mut known) = (check.scopes(args.tier), Vec::new());
-        let is_small = args.tier == Tier::Quick || args.tier == Tier::Deep && check.is_generated();
-        let is_small = is_small && args.bounds == BoundsArgs::default();
-        let needed = args.world.or((checks.len() == 1).then_some(1));
-        needed
-            .map(|world| check.world(args.tier, world))
-            .transpose()?;
-        for (world, scope) in (1..)
-            .zip(scopes)
-            .filter(|(world, _)| args.world.is_none_or(|wanted| wanted == *world))
-        {
-            let bounds = args.bounds.over(&scope.bounds())?;
-            if !known.contains(&(bounds.clone(), scope.liveness)) {
-                known.push((bounds.clone(), scope.liveness));
-                tasks.push(Task {
-                    check,
-                    world,
-                    setup: Setup {
-                        bounds,
-                        ..scope.setup()
-                    },
-                    is_small,
-                });
+        // Fail if the world that was asked for does not exist, or if the only check has none in this tier.
+        if args.world.is_some() || checks.len() == 1 {
+            check.world(args.tier, args.world.unwrap_or(1))?;
+        }
+
+        let has_small_worlds =
+            args.tier == Tier::Quick || (args.tier == Tier::Deep && check.is_generated());
+        let is_small = has_small_worlds && args.bounds == BoundsArgs::default();
+
+        let mut seen = Vec::new();
+        for (world, scope) in (1..).zip(check.scopes(args.tier)) {
+            if args.world.is_some_and(|wanted| wanted != world) {
+                continue;
             }
+            let bounds = args.bounds.over(&scope.bounds())?;
+            let key = (bounds.clone(), scope.liveness);
+            if seen.contains(&key) {
+                continue;
+            }
+
+            seen.push(key);
+            tasks.push(Task {
+                check,
+                world,
+                setup: Setup {
+                    bounds,
+                    ..scope.setup()
+                },
+                is_small,
+            });
         }
     }
     Ok(tasks)
+}
+
+/// Returns the end of a progress line, with an estimate from the time that the worlds so far took.
+fn time_left(elapsed: Duration, done: u64, all: u64) -> String {
+    if done < 5 {
+        return String::new();
+    }
+    let seconds = elapsed.as_secs_f64() / float(done) * float(all - done);
+    format!(" · about {seconds:.0} s left")
 }
 
 impl Run<'_> {
@@ -194,11 +215,7 @@ impl Run<'_> {
             (worlds, steps::search(tier, None, &self.plan, output)?)
         };
 
-        let mark = mark(RowReport::worst(&rows), &self.context.console);
-        self.context.print(
-            WriteOut::Table,
-            &fit(&format!("{mark} {:13}  {ONE_SERVER}\n", "steps")),
-        );
+        self.print_check("steps", ONE_SERVER, RowReport::worst(&rows));
         Ok((worlds, rows))
     }
 
@@ -231,34 +248,36 @@ impl Run<'_> {
         if self.plan.engine == Engine::Explorer {
             return self.explore_in_order(tasks);
         }
+
         let explore = |task: &Task| {
-            self.explore(task, task.check.name)
-                .inspect(|report| self.print(report))
+            let report = self.explore(task, task.check.name)?;
+            self.print(&report);
+            Ok(report)
         };
         tasks.par_iter().map(explore).collect()
     }
 
     /// Explores one check after another, and prints the results in order.
     fn explore_in_order(&self, tasks: &[Task]) -> Result<Vec<WorldReport>, Failure> {
-        let (start, mut reports) = (Instant::now(), Vec::new());
-        for worlds in tasks.chunk_by(|one, next| one.check.name == next.check.name) {
+        let start = Instant::now();
+        let all = tasks.len() as u64;
+        let mut reports = Vec::new();
+
+        for worlds in tasks.chunk_by(|task, next| task.check.name == next.check.name) {
             let Check { name, explores, .. } = worlds[0].check;
+            let first_report = reports.len();
+
             // Each search may use all memory, so only small ones overlap.
-            for part in worlds.chunks(if self.overlaps && worlds[0].is_small {
+            let at_once = if self.overlaps && worlds[0].is_small {
                 OVERLAP_MAX
             } else {
                 1
-            }) {
-                let (done, all) = (reports.len() as u64, tasks.len() as u64);
-                // An estimate from the time that the other worlds took.
-                let left = start.elapsed().as_secs_f64() / float(done) * float(all - done);
-                let left = if done < 5 {
-                    String::new()
-                } else {
-                    format!(" · about {left:.0} s left")
-                };
-                let label = format!("{} of {all} · {name}{left} ·", done + 1);
-                let explored = part
+            };
+            for batch in worlds.chunks(at_once) {
+                let done = reports.len() as u64;
+                let estimate = time_left(start.elapsed(), done, all);
+                let label = format!("{} of {all} · {name}{estimate} ·", done + 1);
+                let explored = batch
                     .par_iter()
                     .with_max_len(1)
                     .map(|task| self.explore(task, &label));
@@ -267,80 +286,71 @@ impl Run<'_> {
                     reports.push(report);
                 }
             }
+
             if self.is_brief {
-                let mark = mark(
-                    WorldReport::worst(&reports[reports.len() - worlds.len()..]),
-                    &self.context.console,
-                );
-                self.context.print(
-                    WriteOut::Table,
-                    &fit(&format!("{mark} {name:13}  {explores}\n")),
-                );
+                self.print_check(name, explores, WorldReport::worst(&reports[first_report..]));
             }
         }
         Ok(reports)
     }
 
     /// Explores one world. `label` starts its progress line.
-    fn explore(
-        &self,
-        Task {
-            check,
-            world,
-            setup,
-            ..
-        }: &Task,
-        label: &str,
-    ) -> Result<WorldReport, Failure> {
-        let Context { console, flags, .. } = self.context;
+    fn explore(&self, task: &Task, label: &str) -> Result<WorldReport, Failure> {
+        let Task { check, setup, .. } = task;
         let result = search(check.name, setup.clone(), &self.plan, &|progress| {
-            let states = || format!("{} states", grouped(progress.states));
-            console.progress(|| {
-                format!(
-                    "{label} {}",
-                    if self.is_brief {
-                        states()
-                    } else {
-                        describe(progress)
-                    }
-                )
-            });
+            self.show_progress(label, progress);
         });
+
         // A bug is a verdict about this world. Any other failure would also end the next search.
-        if let Some(failure) = result
-            .as_ref()
-            .err()
-            .filter(|failure| failure.exit != exit::INTERNAL)
+        if let Err(failure) = &result
+            && failure.exit != exit::INTERNAL
         {
             return Err(failure.clone());
         }
-        let rerun = format!("check run {} --world {world}{flags}", check.name);
-        let mut report = WorldReport {
+
+        let flags = &self.context.flags;
+        let rerun = format!("check run {} --world {}{flags}", check.name, task.world);
+        let mut trace = None;
+        if let Ok(result) = &result
+            && let Some(violation) = &result.violation
+        {
+            trace = Some(self.save(task, violation, &rerun)?);
+        }
+
+        Ok(WorldReport {
             check,
             bounds: setup.bounds.to_string(),
             result,
-            trace: None,
+            trace,
             rerun,
-        };
-        if let Some(violation) = report
-            .result
-            .iter()
-            .find_map(|result| result.violation.as_ref())
-        {
-            let (name, trace) = (
-                check.name,
-                Trace::new(NO_RULE, violation, &setup.bounds, &report.rerun)?,
-            );
-            self.dir.write(
-                &format!("{name}-{world}.html"),
-                &page_within(trace.stream(&violation.execution), BYTES_MAX),
-            )?;
-            report.trace = Some(
-                self.dir
-                    .write(&format!("{name}-{world}.trace"), &trace.to_string())?,
-            );
-        }
-        Ok(report)
+        })
+    }
+
+    /// Saves a counterexample as a page and as a trace, and returns the path of the trace.
+    fn save(&self, task: &Task, violation: &Violation, rerun: &str) -> Result<PathBuf, Failure> {
+        let trace = Trace::new(NO_RULE, violation, &task.setup.bounds, rerun)?;
+        let page = page_within(trace.stream(&violation.execution), BYTES_MAX);
+
+        let stem = format!("{}-{}", task.check.name, task.world);
+        self.dir.write(&format!("{stem}.html"), &page)?;
+        self.dir.write(&format!("{stem}.trace"), &trace.to_string())
+    }
+
+    fn show_progress(&self, label: &str, progress: &Progress) {
+        self.context.console.progress(|| {
+            if self.is_brief {
+                format!("{label} {} states", grouped(progress.states))
+            } else {
+                format!("{label} {}", describe(progress))
+            }
+        });
+    }
+
+    /// Prints the line that sums up a check.
+    fn print_check(&self, name: &str, explores: &str, verdict: Verdict) {
+        let mark = mark(verdict, &self.context.console);
+        let line = format!("{mark} {name:13}  {explores}\n");
+        self.context.print(WriteOut::Table, &fit(&line));
     }
 
     fn print(&self, report: &WorldReport) {
@@ -355,10 +365,9 @@ impl Run<'_> {
             } else {
                 String::new()
             };
-            self.context.print(
-                WriteOut::Table,
-                &(report.text(&self.plan, self.is_brief, console) + &tables + "\n"),
-            );
+            let text = report.text(&self.plan, self.is_brief, console);
+            self.context
+                .print(WriteOut::Table, &format!("{text}{tables}\n"));
         }
         self.context.print(WriteOut::Simple, &report.line());
     }

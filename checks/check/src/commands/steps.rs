@@ -1,4 +1,4 @@
-//! `check steps`: holds one real server to the rules of a step, under every input.
+//! `check steps`: gives one real server every input within some bounds, and tests each step against the rules of a step.
 
 use std::fmt::Write;
 use std::sync::atomic::Ordering;
@@ -10,7 +10,6 @@ use raftlab_cli::WriteOut;
 use raftlab_cli::console::fit;
 use raftlab_cli::rundir::RunDir;
 use raftlab_core::Rule;
-use raftlab_explorer::Explorer;
 use raftlab_spec::one_server::bursts::{self, BurstViolation, INPUTS_MAX, VOTERS_MAX};
 use raftlab_spec::one_server::{Broken, DEEP, Event, Host, OneServer, QUICK, Row};
 use raftlab_units::Failure;
@@ -34,7 +33,7 @@ const WALKS: u64 = 24;
 /// Longest description of an event in a burst, in characters. A message can have thousands of entries.
 const EVENT_CHARS_MAX: usize = 160;
 
-/// Result of one row.
+/// Result of one row: one set of bounds for the server.
 #[derive(Serialize)]
 pub(crate) struct RowReport {
     pub bounds: String,
@@ -101,24 +100,14 @@ impl RowReport {
 
 /// Searches the rows of a tier, and prints the verdict.
 pub(super) fn steps(args: &StepsArgs, context: &Context) -> Result<u8, Failure> {
-    let unknown = |name| {
-        unknown_rule(
-            "rule of the core",
-            name,
-            Rule::ALL.iter().map(|rule| rule.name()),
-        )
-    };
-    let without = args
-        .without
-        .as_deref()
-        .map(|name| Rule::named(name).ok_or_else(|| unknown(name)))
-        .transpose()?;
+    let without = args.without.as_deref().map(core_rule).transpose()?;
     let dir = RunDir::create(context.common.out.as_deref(), "steps")?;
     let plan = Plan {
         threads: rayon::current_num_threads(),
         ..Plan::default()
     };
     let rows = search(args.tier, without, &plan, Output::Full(context))?;
+
     let verdict = RowReport::worst(&rows);
     let meaning = match verdict {
         Verdict::Verified if without.is_some() => {
@@ -135,19 +124,20 @@ pub(super) fn steps(args: &StepsArgs, context: &Context) -> Result<u8, Failure> 
         }
         _ => verdict.explanation(),
     };
+    let painted = paint(verdict, &context.console);
     context.print(
         WriteOut::Table,
-        &fit(&format!(
-            "VERDICT {}  {meaning}\n",
-            paint(verdict, &context.console)
-        )),
+        &fit(&format!("VERDICT {painted}  {meaning}\n")),
     );
-    context.finish(
-        &dir,
-        json!({"schema": "raftlab-steps/1", "rows": rows}),
-        verdict,
-        false,
-    )
+
+    let report = json!({"schema": "raftlab-steps/1", "rows": rows});
+    context.finish(&dir, report, verdict, false)
+}
+
+/// Returns the rule of the core with this name.
+fn core_rule(name: &str) -> Result<Rule, Failure> {
+    let known = Rule::ALL.iter().map(|rule| rule.name());
+    Rule::named(name).ok_or_else(|| unknown_rule("rule of the core", name, known))
 }
 
 /// Searches the rows of a tier, up to the first violation. Prints its progress and each row, unless `output` is silent.
@@ -185,21 +175,22 @@ fn search_row(
     output: Output,
 ) -> Result<RowReport, Failure> {
     let model = OneServer::new(*row, without);
-    let explorer = model
+    let mut explorer = model
         .explorer()
         .threads(plan.threads)
         .interrupt(&INTERRUPTED);
-    let explorer = plan
-        .max_states
-        .into_iter()
-        .fold(explorer, Explorer::max_states);
-    let explorer = plan
-        .max_depth
-        .into_iter()
-        .fold(explorer, Explorer::max_depth);
-    let explorer = plan.timeout.into_iter().fold(explorer, Explorer::timeout);
+    if let Some(states) = plan.max_states {
+        explorer = explorer.max_states(states);
+    }
+    if let Some(depth) = plan.max_depth {
+        explorer = explorer.max_depth(depth);
+    }
+    if let Some(timeout) = plan.timeout {
+        explorer = explorer.timeout(timeout);
+    }
+
     let explorer = explorer.on_progress(|so_far| {
-        output.progress(|| format!("{row} · {} states", grouped(so_far.states)))
+        output.progress(|| format!("{row} · {} states", grouped(so_far.states)));
     });
     let report = explorer
         .run()
@@ -210,9 +201,9 @@ fn search_row(
     let mut problem = None;
     if let Some(violation) = report.violations().next() {
         let path = model.replay(&violation.path);
-        broken = path
-            .last()
-            .map_or(Vec::new(), |(_, host)| host.broken.clone());
+        if let Some((_, host)) = path.last() {
+            broken.clone_from(&host.broken);
+        }
         problem = Some(describe_violation(
             &bounds,
             &path,

@@ -8,7 +8,7 @@ use raftlab_checker::gallery::{self, Counterexample, Experiment};
 use raftlab_checker::search::{Plan, SearchResult, search};
 use raftlab_checker::trace::{NO_RULE, Trace};
 use raftlab_cli::WriteOut;
-use raftlab_cli::console::{rerun, text_width};
+use raftlab_cli::console::{Console, rerun, text_width};
 use raftlab_cli::rundir::RunDir;
 use raftlab_model::Setup;
 use raftlab_units::Failure;
@@ -20,6 +20,35 @@ use serde_json::{Value, json};
 use super::Context;
 use crate::cli::WeakenArgs;
 use crate::report::{describe, mark};
+
+/// The bounds and liveness properties of a rule's world. Rules for which they are equal share the search with all rules
+/// enabled.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct WorldKey {
+    bounds: String,
+    liveness: Vec<&'static str>,
+}
+
+impl WorldKey {
+    fn of(entry: &Counterexample) -> WorldKey {
+        let setup = entry.with_rule();
+        WorldKey {
+            bounds: setup.bounds.to_string(),
+            liveness: setup
+                .liveness
+                .iter()
+                .map(|property| property.name)
+                .collect(),
+        }
+    }
+}
+
+/// The result of the experiment with one rule.
+struct RuleResult {
+    verdict: Verdict,
+    json: Value,
+    trace: Option<Trace>,
+}
 
 /// Disables the given rule, and shows what breaks. With `all`, does this for every rule separately.
 pub(super) fn weaken(args: &WeakenArgs, context: &Context) -> Result<u8, Failure> {
@@ -42,89 +71,87 @@ pub(super) fn weaken(args: &WeakenArgs, context: &Context) -> Result<u8, Failure
         )));
     }
     let dir = RunDir::create(common.out.as_deref(), "weaken")?;
-    // Each thread searches the world of one rule. All threads share the memory.
-    let mut plan = args.engine.plan();
-    plan.max_memory = plan
-        .max_memory
-        .map(|bytes| bytes / rayon::current_num_threads() as u64);
-    let with_rules: BTreeMap<_, _> = entries
-        .iter()
-        .map(|entry| (world(entry), entry.with_rule()))
-        .collect();
-    let with_rules = with_rules
-        .into_par_iter()
-        .map(|(world, setup)| Ok((world, searched("all rules enabled", setup, &plan, context)?)));
-    let with_rules = with_rules.collect::<Result<BTreeMap<_, _>, Failure>>()?;
-    let results = entries.par_iter().map(|&entry| {
-        let without_rule = searched(entry.name, entry.setup(), &plan, context)?;
-        let experiment = Experiment {
-            entry,
-            without_rule,
-            with_rule: &with_rules[&world(entry)],
-        };
-        Ok((
-            experiment.verdict(),
-            (
-                report(&experiment, entries.len() == 1, &dir, context)?,
-                experiment.trace(),
-            ),
-        ))
-    });
-    let (verdicts, (rules, traces)): (Vec<_>, (Vec<_>, Vec<_>)) =
-        results.collect::<Result<_, Failure>>()?;
-    let proven = traces
-        .into_iter()
-        .zip(&verdicts)
-        .filter(|(_, verdict)| **verdict == Verdict::ViolatedAsExpected);
-    let proven: Vec<_> = proven.filter_map(|(trace, _)| trace).collect();
+
+    let results = run_experiments(&entries, args, &dir, context)?;
+    let mut verdict = Verdict::Verified;
+    let mut rules = Vec::new();
+    let mut proven = Vec::new();
+    for result in results {
+        verdict = verdict.worse(result.verdict);
+        rules.push(result.json);
+        if result.verdict == Verdict::ViolatedAsExpected {
+            proven.extend(result.trace);
+        }
+    }
+
+    let share = format!("{} of {}", proven.len(), entries.len());
     if args.write {
         write_gallery(&args.gallery, &proven)?;
         console.note(&format!(
-            "wrote   {} of {} traces to {}",
-            proven.len(),
-            entries.len(),
+            "wrote   {share} traces to {}",
             args.gallery.display()
         ));
     }
     if entries.len() > 1 {
-        let necessary = format!("{} of {} rules are necessary", proven.len(), entries.len());
-        context.print(
-            WriteOut::Table,
-            &(necessary + ": without them, the property is violated\n"),
-        );
+        let summary =
+            format!("{share} rules are necessary: without them, the property is violated\n");
+        context.print(WriteOut::Table, &summary);
     }
     console.note(&format!("report  {}", dir.path().display()));
     console.note(rerun(&format!("check weaken {}{flags}", args.rule)).trim_end());
-    let verdict = verdicts.into_iter().fold(Verdict::Verified, Verdict::worse);
-    context.finish(
-        &dir,
-        json!({"schema": "raftlab-weaken/1", "rules": rules}),
-        verdict,
-        false,
-    )
+
+    let report = json!({"schema": "raftlab-weaken/1", "rules": rules});
+    context.finish(&dir, report, verdict, false)
 }
 
-/// Returns the bounds and liveness properties with the rule enabled. Entries in which they are equal share one search.
-fn world(entry: &Counterexample) -> (String, Vec<&'static str>) {
-    let setup = entry.with_rule();
-    (
-        setup.bounds.to_string(),
-        setup
-            .liveness
-            .iter()
-            .map(|property| property.name)
-            .collect(),
-    )
+/// Searches the world of each rule with and without that rule, and prints the results as they come.
+fn run_experiments(
+    entries: &[&'static Counterexample],
+    args: &WeakenArgs,
+    dir: &RunDir,
+    context: &Context,
+) -> Result<Vec<RuleResult>, Failure> {
+    // Each thread searches the world of one rule. All threads share the memory.
+    let mut plan = args.engine.plan();
+    if let Some(bytes) = &mut plan.max_memory {
+        *bytes /= rayon::current_num_threads() as u64;
+    }
+
+    let worlds: BTreeMap<_, _> = entries
+        .iter()
+        .map(|entry| (WorldKey::of(entry), entry.with_rule()))
+        .collect();
+    let with_rules: BTreeMap<_, _> = worlds
+        .into_par_iter()
+        .map(|(key, setup)| Ok((key, searched("all rules enabled", setup, &plan, context)?)))
+        .collect::<Result<_, Failure>>()?;
+
+    let has_details = entries.len() == 1;
+    let run = |&entry: &&'static Counterexample| {
+        let experiment = Experiment {
+            entry,
+            without_rule: searched(entry.name, entry.setup(), &plan, context)?,
+            with_rule: &with_rules[&WorldKey::of(entry)],
+        };
+        Ok(RuleResult {
+            verdict: experiment.verdict(),
+            json: report(&experiment, has_details, dir, context)?,
+            trace: experiment.trace(),
+        })
+    };
+    entries.par_iter().map(run).collect()
 }
 
+/// Searches a world, and shows the progress under this name.
 fn searched(
     name: &str,
     setup: Setup,
     plan: &Plan,
-    Context { console, .. }: &Context,
+    context: &Context,
 ) -> Result<SearchResult, Failure> {
+    let console = &context.console;
     search(name, setup, plan, &|progress| {
-        console.progress(|| format!("{name} {}", describe(progress)))
+        console.progress(|| format!("{name} {}", describe(progress)));
     })
 }
 
@@ -135,81 +162,115 @@ fn report(
     dir: &RunDir,
     context: &Context,
 ) -> Result<Value, Failure> {
-    let (
-        Experiment {
-            entry,
-            without_rule,
-            with_rule,
-        },
-        console,
-    ) = (experiment, &context.console);
-    let Counterexample { name, property, .. } = entry;
-    if let Some(violation) = &with_rule.violation {
-        let trace = Trace::new(
-            NO_RULE,
-            violation,
-            &with_rule.setup.bounds,
-            &format!("check weaken {name}"),
-        )?;
-        let (path, violated) = (
-            dir.write(&format!("{name}-rule-on.trace"), &trace.to_string())?,
+    let name = experiment.entry.name;
+    if let Some(violation) = &experiment.with_rule.violation {
+        let bounds = &experiment.with_rule.setup.bounds;
+        let trace = Trace::new(NO_RULE, violation, bounds, &format!("check weaken {name}"))?;
+        let path = dir.write(&format!("{name}-rule-on.trace"), &trace.to_string())?;
+        context.console.note(&format!(
+            "with all rules enabled, {} is violated too: {}",
             violation.property.name,
-        );
-        console.note(&format!(
-            "with all rules enabled, {violated} is violated too: {}",
             path.display()
         ));
     }
-    let path = experiment
-        .trace()
-        .map(|trace| dir.write(&format!("{name}.trace"), &trace.to_string()));
-    let path = path.transpose()?.map(|path| path.display().to_string());
-    let (violation, holds) = (without_rule.violation.as_ref(), with_rule.is_complete());
-    let (steps, mark) = (
-        violation.map(|violation| violation.execution.steps.len()),
-        mark(experiment.verdict(), console),
-    );
-    if has_details && context.common.write_out == WriteOut::Table {
-        let without = match steps {
-            Some(steps) => format!("without this rule, {property} is violated after {steps} steps"),
-            None => format!(
-                "{property} holds without this rule, too ({})",
-                without_rule.ending()
-            ),
-        };
-        let (with, ending) = if holds {
-            ("holds", "explored completely")
-        } else {
-            ("was not shown to hold", with_rule.ending())
-        };
-        let states = grouped(with_rule.report.progress.states);
-        console.print(&format!("{mark} {name}: {without}\n  With the rule, it {with} in the same world ({states} states, {ending}).\n"));
-        if let Some((violation, path)) = violation.zip(path.as_ref()) {
-            console.print(&format!(
-                "\n{}\n",
-                draw::text(&entry.stream(&violation.execution), text_width())
-            ));
-            console.note(&format!("trace   {path}"));
-        }
-    } else if context.common.write_out != WriteOut::Json {
-        let steps = steps.map_or("no violation".to_string(), |steps| format!("{steps} steps"));
-        let doubt = if holds {
-            ""
-        } else {
-            " (not verified with the rule)"
-        };
-        console.print(&format!("{mark} {name:28} {steps:>8}  {property}{doubt}\n"));
+
+    let mut trace_path = None;
+    if let Some(trace) = experiment.trace() {
+        let path = dir.write(&format!("{name}.trace"), &trace.to_string())?;
+        trace_path = Some(path.display().to_string());
     }
+
+    match context.common.write_out {
+        WriteOut::Table if has_details => {
+            print_details(experiment, trace_path.as_deref(), &context.console);
+        }
+        WriteOut::Table | WriteOut::Simple => print_line(experiment, &context.console),
+        WriteOut::Json => {}
+    }
+    Ok(to_json(experiment, trace_path.as_deref()))
+}
+
+/// Prints what happens with and without the rule, and draws the counterexample.
+fn print_details(experiment: &Experiment, trace_path: Option<&str>, console: &Console) {
+    let Experiment {
+        entry,
+        without_rule,
+        with_rule,
+    } = experiment;
+    let Counterexample { name, property, .. } = entry;
+
+    let mark = mark(experiment.verdict(), console);
+    let without = match steps_to_violation(experiment) {
+        Some(steps) => format!("without this rule, {property} is violated after {steps} steps"),
+        None => format!(
+            "{property} holds without this rule, too ({})",
+            without_rule.ending()
+        ),
+    };
+    let (with, ending) = if with_rule.is_complete() {
+        ("holds", "explored completely")
+    } else {
+        ("was not shown to hold", with_rule.ending())
+    };
+    let states = grouped(with_rule.report.progress.states);
+    console.print(&format!(
+        "{mark} {name}: {without}\n  With the rule, it {with} in the same world ({states} states, {ending}).\n"
+    ));
+
+    if let Some(violation) = &without_rule.violation
+        && let Some(path) = trace_path
+    {
+        let picture = draw::text(&entry.stream(&violation.execution), text_width());
+        console.print(&format!("\n{picture}\n"));
+        console.note(&format!("trace   {path}"));
+    }
+}
+
+fn print_line(experiment: &Experiment, console: &Console) {
+    let Counterexample { name, property, .. } = experiment.entry;
+    let mark = mark(experiment.verdict(), console);
+    let steps = match steps_to_violation(experiment) {
+        Some(steps) => format!("{steps} steps"),
+        None => "no violation".to_string(),
+    };
+    let doubt = if experiment.with_rule.is_complete() {
+        ""
+    } else {
+        " (not verified with the rule)"
+    };
+    console.print(&format!("{mark} {name:28} {steps:>8}  {property}{doubt}\n"));
+}
+
+fn to_json(experiment: &Experiment, trace_path: Option<&str>) -> Value {
+    let entry = experiment.entry;
+    let violation = experiment.without_rule.violation.as_ref();
+    let without = &experiment.without_rule.report;
+    let with = &experiment.with_rule.report;
+
     // In `states`, symmetric states count once. In `states_full`, they count separately.
-    let (without, with) = (&without_rule.report, &with_rule.report);
-    Ok(json!({
-        "rule": name, "bug": entry.bug, "way": entry.weakening.to_string(), "property": property,
-        "verdict": experiment.verdict(), "violated": violation.is_some(), "steps": steps, "trace": path,
+    json!({
+        "rule": entry.name,
+        "bug": entry.bug,
+        "way": entry.weakening.to_string(),
+        "property": entry.property,
+        "verdict": experiment.verdict(),
+        "violated": violation.is_some(),
+        "steps": steps_to_violation(experiment),
+        "trace": trace_path,
         "shortest": violation.is_some_and(|violation| violation.shortest),
-        "states": without.progress.states, "states_full": without.full_states,
+        "states": without.progress.states,
+        "states_full": without.full_states,
         "seconds": without.progress.elapsed.as_secs_f64(),
-        "holds_with_rule": holds, "states_with_rule": with.progress.states, "states_with_rule_full": with.full_states,
-    }))
+        "holds_with_rule": experiment.with_rule.is_complete(),
+        "states_with_rule": with.progress.states,
+        "states_with_rule_full": with.full_states,
+    })
+}
+
+/// Returns the length of the counterexample without the rule, if there is one.
+fn steps_to_violation(experiment: &Experiment) -> Option<usize> {
+    let violation = experiment.without_rule.violation.as_ref()?;
+    Some(violation.execution.steps.len())
 }
 
 /// Writes traces into the directory of the gallery, and updates its index.
@@ -221,9 +282,8 @@ fn write_gallery(dir: &Path, traces: &[Trace]) -> Result<(), Failure> {
             super::write(&path, &trace.to_string())?;
         } else if path.exists() {
             // An earlier command may have written this trace since the program was built.
-            all.push(
-                Trace::parse(&super::read(&path)?).map_err(|error| super::invalid(&path, error))?,
-            );
+            let text = super::read(&path)?;
+            all.push(Trace::parse(&text).map_err(|error| super::invalid(&path, error))?);
         }
     }
     super::write(&dir.join("README.md"), &gallery::index(&all))

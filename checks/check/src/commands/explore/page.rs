@@ -32,34 +32,43 @@ const STYLE: &str = "
 pub fn files() -> io::Result<BTreeMap<&'static str, String>> {
     let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
     spawn(move || catch_panic(|| drop(Empty.checker().serve(address))));
-    let listens = |_| {
-        TcpStream::connect(address)
-            .inspect_err(|_| sleep(Duration::from_millis(10)))
-            .is_ok()
-    };
-    if !(0..1000).any(listens) {
-        return Err(io::ErrorKind::TimedOut.into());
-    }
-    let styled = |path, file: String| {
-        if path == "/app.css" {
-            file + STYLE
-        } else {
-            file
-        }
-    };
-    let files = FILES
-        .into_iter()
-        .map(|path| Ok((path, styled(path, get(address, path)?))))
-        .collect();
+    wait_for(address)?;
+
+    let files = download(address);
     // This request ends the server, so it may get no response.
     let _ = get(address, "/.states");
     files
 }
 
+/// Waits for up to ten seconds until the server listens.
+fn wait_for(address: SocketAddr) -> io::Result<()> {
+    for _ in 0..1000 {
+        if TcpStream::connect(address).is_ok() {
+            return Ok(());
+        }
+        sleep(Duration::from_millis(10));
+    }
+    Err(io::ErrorKind::TimedOut.into())
+}
+
+fn download(address: SocketAddr) -> io::Result<BTreeMap<&'static str, String>> {
+    let mut files = BTreeMap::new();
+    for path in FILES {
+        let mut file = get(address, path)?;
+        if path == "/app.css" {
+            file += STYLE;
+        }
+        files.insert(path, file);
+    }
+    Ok(files)
+}
+
 fn get(address: SocketAddr, path: &str) -> io::Result<String> {
-    let (mut server, mut response) = (TcpStream::connect(address)?, String::new());
+    let mut server = TcpStream::connect(address)?;
     // In HTTP/1.0, the body has no chunks, and ends with the connection.
     write!(server, "GET {path} HTTP/1.0\r\n\r\n")?;
+
+    let mut response = String::new();
     server.read_to_string(&mut response)?;
     let (_, body) = response
         .split_once("\r\n\r\n")

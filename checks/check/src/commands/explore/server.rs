@@ -70,6 +70,23 @@ struct Status {
     is_searching: bool,
 }
 
+impl Status {
+    /// Returns the status before any search.
+    fn new(model: &RaftModel) -> Status {
+        // A line for each property would fill the screen. Those that are violated get their own.
+        let properties: Vec<_> = model.setup().judged().collect();
+        let name = match properties[..] {
+            [only] => only.name.to_string(),
+            _ => format!("all {} properties", properties.len()),
+        };
+        Status {
+            model: model.setup().bounds.to_string(),
+            properties: vec![(Expectation::Always, name, None)],
+            ..Status::default()
+        }
+    }
+}
+
 impl Explorer {
     /// Listens on an address, such as `127.0.0.1:3000`.
     ///
@@ -85,12 +102,10 @@ impl Explorer {
                 "cannot listen on {address}: {error}; try another port, such as --addr 127.0.0.1:3001"
             ))
         })?;
+
+        let host = address.rsplit_once(':').map(|(host, _)| host.to_string());
         Ok(Explorer {
-            hosts: address
-                .rsplit_once(':')
-                .map(|(host, _)| host.to_string())
-                .into_iter()
-                .collect(),
+            hosts: Vec::from_iter(host),
             address: listener.local_addr().map_err(|error| failed(&error))?,
             server: Server::from_listener(listener, None).map_err(|error| failed(&error))?,
             commands: None,
@@ -105,77 +120,66 @@ impl Explorer {
 
     /// Answers requests until `stop` is set. Without requests, it notices that after [`Limits::absence`].
     pub fn serve(&self, model: &RaftModel, limits: Limits, stop: &AtomicBool) {
-        // A line for each property would fill the screen. Those that are violated get their own.
-        let names: Vec<_> = model
-            .setup()
-            .judged()
-            .map(|property| property.name)
-            .collect();
-        let all = if let [name] = names[..] {
-            name.to_string()
-        } else {
-            format!("all {} properties", names.len())
-        };
-        let status = Status {
-            model: model.setup().bounds.to_string(),
-            properties: vec![(Expectation::Always, all, None)],
-            ..Status::default()
-        };
-        let (status, is_closed) = (&Mutex::new(status), &AtomicBool::new(false));
+        let status = &Mutex::new(Status::new(model));
+        let is_closed = &AtomicBool::new(false);
+
         std::thread::scope(|scope| {
             while let Ok(request) = self.server.recv_timeout(limits.absence) {
+                // A search that is running ends when no page waits for it any more.
                 let stops = stop.load(Ordering::Relaxed);
                 is_closed.store(stops || request.is_none(), Ordering::Relaxed);
                 if stops {
                     break;
                 }
                 let Some(request) = request else { continue };
+
                 let (code, body) = match (request.method(), request.url()) {
                     _ if self.is_foreign(&request) => {
                         (403, "use the address that the Explorer printed".to_string())
                     }
                     (Method::Get, "/.status") => (200, json!(*status.lock()).to_string()),
                     (Method::Post, "/.runtocompletion") => {
-                        if !std::mem::replace(&mut status.lock().is_searching, true) {
+                        let was_searching =
+                            std::mem::replace(&mut status.lock().is_searching, true);
+                        if !was_searching {
                             scope.spawn(move || search(model, limits, is_closed, status));
                         }
                         (200, String::new())
                     }
-                    (_, url) => {
-                        let properties = json!(status.lock().properties);
-                        let successors = url
-                            .strip_prefix("/.states")
-                            .and_then(|path| steps(model, path, &properties, self.commands));
-                        let body = successors
-                            .map(|json| json.to_string())
-                            .or_else(|| self.files.get(url).cloned());
-                        body.map_or((404, String::new()), |body| (200, body))
-                    }
+                    (_, url) => match self.content(model, url, status) {
+                        Some(body) => (200, body),
+                        None => (404, String::new()),
+                    },
                 };
+
                 // The client may have gone.
                 let _ = request.respond(Response::from_data(body).with_status_code(code));
             }
         });
     }
 
+    /// Returns what a URL names: the steps that are possible in a state, or a file of the page.
+    fn content(&self, model: &RaftModel, url: &str, status: &Mutex<Status>) -> Option<String> {
+        let Some(path) = url.strip_prefix("/.states") else {
+            return self.files.get(url).cloned();
+        };
+        let properties = json!(status.lock().properties);
+        steps(model, path, &properties, self.commands).map(|json| json.to_string())
+    }
+
+    /// Returns whether a request may come from another web site.
     fn is_foreign(&self, request: &Request) -> bool {
         let header = |name: &str| {
-            request
-                .headers()
-                .iter()
-                .find(|header| header.field.as_str().as_str().eq_ignore_ascii_case(name))
+            // The web lab opens the page from another port. The page alone reveals nothing, and starts nothing.
+            if request.url() == "/" && name == "sec-fetch-site" {
+                return None;
+            }
+            let mut headers = request.headers().iter();
+            let found =
+                headers.find(|header| header.field.as_str().as_str().eq_ignore_ascii_case(name))?;
+            Some(found.value.as_str())
         };
-        // The web lab opens the page from another port. The page alone reveals nothing, and starts nothing.
-        let opens_page = |name: &str| request.url() == "/" && name == "sec-fetch-site";
-        foreign(
-            |name| {
-                header(name)
-                    .filter(|_| !opens_page(name))
-                    .map(|header| header.value.as_str())
-            },
-            &self.hosts,
-        )
-        .is_some()
+        foreign(header, &self.hosts).is_some()
     }
 }
 
@@ -192,69 +196,79 @@ fn steps(
         text: |text| text,
     };
     let Commands { stream, text } = commands.unwrap_or(plain);
-    let option = |place: usize, execution: &Execution| {
+
+    // Describes the last state of an execution, as the page expects it.
+    let describe = |index: usize, execution: &Execution| {
         let mut safety = Property::all().filter(|property| !property.is_liveness());
-        let svg = draw::svg(&stream(
-            execution,
-            safety.find(|property| execution.violation(property).is_some()),
-        ));
-        json!({"actionIndex": place, "state": text(format!("{:#?}", execution.last())), "svg": svg, "properties": properties})
+        let violated = safety.find(|property| execution.violation(property).is_some());
+        json!({
+            "actionIndex": index,
+            "state": text(format!("{:#?}", execution.last())),
+            "svg": draw::svg(&stream(execution, violated)),
+            "properties": properties,
+        })
     };
+
+    // An empty path asks for the initial states.
     if path.split('/').all(str::is_empty) {
-        return Some(json!([option(0, &execution)]));
+        return Some(json!([describe(0, &execution)]));
     }
-    let steps = model
-        .next_steps(execution.last())
-        .into_iter()
-        .enumerate()
-        .map(|(place, (action, _))| {
-            let mut next = execution.clone();
-            let label = next.push(model, action)?.label.clone();
-            let mut step = option(place, &next);
-            (step["action"], step["outcome"]) = (
-                text(label).into(),
-                text(next.record(execution.steps.len()).join("\n")).into(),
-            );
-            Some(step)
-        });
-    steps.collect()
+
+    let mut steps = Vec::new();
+    for (index, (action, _)) in model.next_steps(execution.last()).into_iter().enumerate() {
+        let mut next = execution.clone();
+        let label = next.push(model, action)?.label.clone();
+        let outcome = next.record(execution.steps.len()).join("\n");
+
+        let mut step = describe(index, &next);
+        step["action"] = text(label).into();
+        step["outcome"] = text(outcome).into();
+        steps.push(step);
+    }
+    Some(steps.into())
 }
 
 /// Searches until the first violation or a limit, and keeps `status` up to date.
 fn search(model: &RaftModel, limits: Limits, is_closed: &AtomicBool, status: &Mutex<Status>) {
     let show = |progress: &Progress| {
         let mut status = status.lock();
-        (status.state_count, status.unique_state_count) = (progress.generated, progress.states);
-        (status.max_depth, status.recent_path) = (progress.depth, "searching".into());
+        status.state_count = progress.generated;
+        status.unique_state_count = progress.states;
+        status.max_depth = progress.depth;
+        status.recent_path = "searching".into();
     };
-    let explorer = explore(model)
+    let result = explore(model)
         .threads(1)
         .symmetry(false)
         .interrupt(is_closed)
-        .on_progress(show);
-    let result = explorer
+        .on_progress(show)
         .timeout(limits.time)
         .max_memory(limits.bytes.try_into().unwrap_or(usize::MAX))
         .run();
-    let result = result.inspect(|report| show(&report.progress));
+    if let Ok(report) = &result {
+        show(&report.progress);
+    }
+
     let mut status = status.lock();
     status.is_searching = false;
     let report = match result {
         Ok(report) => report,
-        Err(error) => return status.recent_path = format!("the search failed: {error}"),
+        Err(error) => {
+            status.recent_path = format!("the search failed: {error}");
+            return;
+        }
     };
+
     let line = |violation: &Discovery<RaftModel>| {
         let path = browse::path(model, violation.path.iter().map(label)).ok();
-        (
-            Expectation::Always,
-            violation.property.to_string(),
-            path.map(|path| path.trim_start_matches('/').to_string()),
-        )
+        let path = path.map(|path| path.trim_start_matches('/').to_string());
+        (Expectation::Always, violation.property.to_string(), path)
     };
     let is_violated = report.violations().next().is_some();
     if is_violated {
         status.properties = report.violations().map(line).collect();
     }
+
     status.done = report.is_complete() && !is_violated;
     status.recent_path = match report.limit {
         _ if is_violated => "stopped at the first violation",

@@ -19,9 +19,20 @@ pub enum Fault {
     Fatal(String),
 }
 
+/// A line that the program has printed.
 enum Line {
     Answer(String),
     Debug(String),
+}
+
+impl Line {
+    /// Classifies a line of stdout. It is an answer if it starts like a JSON object.
+    fn from_stdout(line: String) -> Line {
+        match line.trim_start().strip_prefix('{') {
+            Some(rest) if rest.trim_start().starts_with(['"', '}']) => Line::Answer(line),
+            _ => Line::Debug(line),
+        }
+    }
 }
 
 /// A running program. It is killed when this value is dropped.
@@ -44,20 +55,14 @@ impl Process {
         // Otherwise Ctrl-C would reach the program, and look like a crash.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
-        let (mut child, (sender, lines)) = (command.spawn()?, sync_channel(QUEUED_LINES_MAX));
-        forward(
-            child.stderr.take().expect("a pipe"),
-            sender.clone(),
-            Line::Debug,
-        );
-        forward(
-            child.stdout.take().expect("a pipe"),
-            sender,
-            |line| match line.trim_start().strip_prefix('{') {
-                Some(rest) if rest.trim_start().starts_with(['"', '}']) => Line::Answer(line),
-                _ => Line::Debug(line),
-            },
-        );
+        let mut child = command.spawn()?;
+
+        let (sender, lines) = sync_channel(QUEUED_LINES_MAX);
+        let stderr = child.stderr.take().expect("a pipe");
+        let stdout = child.stdout.take().expect("a pipe");
+        forward(stderr, sender.clone(), Line::Debug);
+        forward(stdout, sender, Line::from_stdout);
+
         Ok(Process {
             child,
             lines,
@@ -68,22 +73,19 @@ impl Process {
     /// Sends requests. If the program has ended, [`Process::answer`] reports it.
     pub fn send(&mut self, lines: &str) {
         self.printed.clear();
-        let _ = self
-            .child
-            .stdin
-            .as_mut()
-            .expect("a pipe")
-            .write_all(lines.as_bytes());
+        let stdin = self.child.stdin.as_mut().expect("a pipe");
+        let _ = stdin.write_all(lines.as_bytes());
     }
 
     /// Returns the next answer.
     pub fn answer(&mut self, timeout: Duration) -> Result<String, Fault> {
         let began = Instant::now();
-        while let Some(left) = timeout.checked_sub(began.elapsed()) {
-            match self.lines.recv_timeout(left) {
+        while let Some(remaining) = timeout.checked_sub(began.elapsed()) {
+            match self.lines.recv_timeout(remaining) {
                 Ok(Line::Answer(line)) => return Ok(line),
                 Ok(Line::Debug(line)) => self.printed.push_back(format!("\n  | {line}")),
                 Err(RecvTimeoutError::Timeout) => {}
+                // The pipes close a moment before the exit status is known.
                 Err(RecvTimeoutError::Disconnected) => match self.child.try_wait() {
                     Ok(Some(status)) => {
                         return Err(Fault::Exit(format!("ended ({status}){}", self.printed())));
@@ -91,9 +93,11 @@ impl Process {
                     _ => std::thread::sleep(Duration::from_millis(1)),
                 },
             }
-            self.printed
-                .drain(..self.printed.len().saturating_sub(PRINTED_LINES_MAX));
+            if self.printed.len() > PRINTED_LINES_MAX {
+                self.printed.pop_front();
+            }
         }
+
         // The code that hangs may run in a child of the program, as with `go run`.
         let _ = Command::new("kill")
             .args(["-KILL", "--", &format!("-{}", self.child.id())])

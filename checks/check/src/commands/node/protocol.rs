@@ -122,12 +122,13 @@ impl View {
 impl Debug for Message {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         f.write_str(&self.kind)?;
-        self.term
-            .iter()
-            .try_for_each(|term| write!(f, " term={term}"))?;
-        self.fields
-            .iter()
-            .try_for_each(|(name, value)| write!(f, " {name}={value}"))
+        if let Some(term) = self.term {
+            write!(f, " term={term}")?;
+        }
+        for (name, value) in &self.fields {
+            write!(f, " {name}={value}")?;
+        }
+        Ok(())
     }
 }
 

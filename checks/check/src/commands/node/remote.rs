@@ -1,7 +1,7 @@
 //! A [`Node`] whose code runs in another process.
 //!
 //! The explorer restores a node by repeating its past, and asks for the messages after each event. A round trip for
-//! each of them would be slow. So all answers are kept in a tree of [`Step`]s, and only a new step reaches the process,
+//! each of them would be slow. So all answers are kept in a tree of [`Transition`]s, and only a new step reaches the process,
 //! in one batch with the steps before it. Their answers must be the same as the first time.
 //!
 //! Steps are looked up by their whole past, and never by a view. Otherwise the audit could not test the view.
@@ -35,15 +35,15 @@ struct Session {
     /// The process, and the number of the step that it has taken last.
     running: Option<(Process, usize)>,
     /// Steps by the number of their parent and by their request. An error has the text of a fault.
-    steps: HashMap<(Option<usize>, Request), Result<Arc<Step>, String>>,
+    steps: HashMap<(Option<usize>, Request), Result<Arc<Transition>, String>>,
     /// Views by their line. Many steps lead to the same one.
     views: HashMap<String, Arc<View>>,
 }
 
 /// A request that changes a node, and its result.
-struct Step {
+struct Transition {
     number: usize,
-    parent: Option<Arc<Step>>,
+    parent: Option<Arc<Transition>>,
     request: String,
     answer: String,
     sent: Sent,
@@ -54,7 +54,7 @@ struct Step {
 pub struct Remote {
     program: Arc<Program>,
     id: u64,
-    last: Arc<Step>,
+    last: Arc<Transition>,
 }
 
 impl Program {
@@ -70,18 +70,11 @@ impl Program {
 
     /// Starts the node with this id.
     pub fn start(self: &Arc<Self>, id: u64) -> Remote {
-        let last = self.step(
-            id,
-            None,
-            Request::Start {
-                id,
-                nodes: (1..=self.args.servers).collect(),
-            },
-        );
+        let nodes = (1..=self.args.servers).collect();
         Remote {
             program: Arc::clone(self),
             id,
-            last,
+            last: self.step(id, None, Request::Start { id, nodes }),
         }
     }
 
@@ -89,49 +82,60 @@ impl Program {
     pub fn inputs(&self) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
         for session in self.sessions.iter().map(Mutex::lock) {
-            names.extend(
-                session
-                    .views
-                    .values()
-                    .flat_map(|view| &view.inputs)
-                    .map(|input| input.name().into()),
-            );
+            for input in session.views.values().flat_map(|view| &view.inputs) {
+                names.insert(input.name().to_string());
+            }
         }
         names
     }
 
     /// Returns the step that follows `parent`. A fault becomes a silent panic, which the explorer catches.
-    fn step(&self, id: u64, parent: Option<&Arc<Step>>, request: Request) -> Arc<Step> {
+    fn step(&self, id: u64, parent: Option<&Arc<Transition>>, request: Request) -> Arc<Transition> {
         let mut session = self.sessions[usize::try_from(id - 1).expect("at most 15")].lock();
         let key = (parent.map(|parent| parent.number), request);
-        let known = session
-            .steps
-            .get(&key)
-            .cloned()
-            .or_else(|| self.failure.get().cloned().map(Err));
-        let step = known.unwrap_or_else(|| {
-            let mut past: Vec<_> =
-                std::iter::successors(parent, |step| step.parent.as_ref()).collect();
-            past.reverse();
-            let mut exchange = Exchange {
-                args: &self.args,
-                past,
-                request: line(&key.1),
-                at: 0,
-            };
-            let step = exchange.run(&mut session).map_err(|fault| match fault {
-                Fault::Exit(why) if parent.is_some() && exchange.at == exchange.past.len() => {
-                    format!("the program {why}")
-                }
-                Fault::Exit(why) | Fault::Fatal(why) => self
-                    .failure
-                    .get_or_init(|| exchange.explain(id, &why))
-                    .clone(),
-            });
+
+        let step = if let Some(known) = session.steps.get(&key) {
+            known.clone()
+        } else if let Some(failure) = self.failure.get() {
+            Err(failure.clone())
+        } else {
+            let step = self.take_new_step(id, parent, &key.1, &mut session);
             session.steps.insert(key, step.clone());
             step
-        });
+        };
         step.unwrap_or_else(|why| std::panic::resume_unwind(Box::new(why)))
+    }
+
+    /// Asks the process for a step that is not known yet. An error has the text of a fault.
+    fn take_new_step(
+        &self,
+        id: u64,
+        parent: Option<&Arc<Transition>>,
+        request: &Request,
+        session: &mut Session,
+    ) -> Result<Arc<Transition>, String> {
+        let mut past: Vec<_> = std::iter::successors(parent, |step| step.parent.as_ref()).collect();
+        past.reverse();
+        let mut exchange = Exchange {
+            args: &self.args,
+            past,
+            request: line(request),
+            current: 0,
+        };
+
+        match exchange.run(session) {
+            Ok(step) => Ok(step),
+            // An exit in the new step is a finding. At the start, or in a step that has worked before, it is fatal.
+            Err(Fault::Exit(why))
+                if parent.is_some() && exchange.current == exchange.past.len() =>
+            {
+                Err(format!("the program {why}"))
+            }
+            Err(Fault::Exit(why) | Fault::Fatal(why)) => {
+                let first_failure = self.failure.get_or_init(|| exchange.explain(id, &why));
+                Err(first_failure.clone())
+            }
+        }
     }
 }
 
@@ -139,21 +143,18 @@ impl Program {
 struct Exchange<'a> {
     args: &'a NodeArgs,
     /// Earlier steps of the node, oldest first.
-    past: Vec<&'a Arc<Step>>,
+    past: Vec<&'a Arc<Transition>>,
     request: String,
     /// Index of the step whose answer is being read. The new one follows those of `past`.
-    at: usize,
+    current: usize,
 }
 
 impl Exchange<'_> {
     /// Takes the step. If the view changes, takes it twice and compares the results.
-    fn run(&mut self, session: &mut Session) -> Result<Arc<Step>, Fault> {
+    fn run(&mut self, session: &mut Session) -> Result<Arc<Transition>, Fault> {
         let step = self.run_once(session)?;
-        if step
-            .parent
-            .as_ref()
-            .is_none_or(|parent| parent.view != step.view)
-        {
+        let parent_view = step.parent.as_ref().map(|parent| &parent.view);
+        if parent_view != Some(&step.view) {
             let again = self.run_once(session)?;
             self.compare(&step, &again.answer)?;
             if again.view != step.view {
@@ -166,52 +167,27 @@ impl Exchange<'_> {
         Ok(Arc::new(step))
     }
 
-    fn run_once(&mut self, session: &mut Session) -> Result<Step, Fault> {
-        let (
-            NodeArgs {
-                program,
-                servers,
-                answer_timeout,
-                ..
-            },
-            parent,
-        ) = (self.args, self.past.last().copied());
-        let not_started =
-            |error| Fault::Fatal(format!("`{}` cannot be started: {error}", program[0]));
+    fn run_once(&mut self, session: &mut Session) -> Result<Transition, Fault> {
+        let args = self.args;
+        let parent = self.past.last().copied();
+
+        // A process that is in the state of the parent goes on from there. Any other repeats the whole past.
         let (mut process, first) = match session.running.take() {
             Some((process, last)) if parent.is_some_and(|step| step.number == last) => {
                 (process, self.past.len())
             }
             Some((process, _)) => (process, 0),
-            None => (Process::spawn(program).map_err(not_started)?, 0),
+            None => (spawn(&args.program)?, 0),
         };
-        let new = self.request.clone() + &line(&Request::View);
-        let requests: Vec<&str> = self
-            .past
-            .iter()
-            .map(|step| &*step.request)
-            .chain([&*new])
-            .collect();
-        let mut answer = String::new();
-        for at in first..requests.len() {
-            self.at = at;
-            if (at - first) % BATCH_MAX == 0 {
-                process.send(&requests[at..requests.len().min(at + BATCH_MAX)].concat());
-            }
-            answer = process.answer(*answer_timeout)?;
-            self.past
-                .get(at)
-                .map_or(Ok(()), |step| self.compare(step, &answer))?;
-        }
-        let sent = Sent::parse(&answer, *servers).map_err(|why| invalid("answer", &answer, why))?;
-        let text = process.answer(*answer_timeout)?;
-        if !session.views.contains_key(&text) {
-            let view = View::parse(&text).map_err(|why| invalid("view", &text, why))?;
-            session.views.insert(text.clone(), Arc::new(view));
-        }
-        let (number, view) = (session.steps.len(), Arc::clone(&session.views[&text]));
+
+        let answer = self.send_from(first, &mut process)?;
+        let sent =
+            Sent::parse(&answer, args.servers).map_err(|why| invalid("answer", &answer, why))?;
+        let view = session.view(process.answer(args.answer_timeout)?)?;
+
+        let number = session.steps.len();
         session.running = Some((process, number));
-        Ok(Step {
+        Ok(Transition {
             number,
             parent: parent.cloned(),
             request: self.request.clone(),
@@ -221,8 +197,31 @@ impl Exchange<'_> {
         })
     }
 
+    /// Repeats the past from step `first` on, then sends the new request and asks for the view. Returns the answer to
+    /// the new request, and leaves the view to be read.
+    fn send_from(&mut self, first: usize, process: &mut Process) -> Result<String, Fault> {
+        let new = self.request.clone() + &line(&Request::View);
+        let mut requests: Vec<&str> = self.past.iter().map(|step| &*step.request).collect();
+        requests.push(&new);
+
+        let mut answer = String::new();
+        for index in first..requests.len() {
+            self.current = index;
+            if (index - first).is_multiple_of(BATCH_MAX) {
+                let end = requests.len().min(index + BATCH_MAX);
+                process.send(&requests[index..end].concat());
+            }
+
+            answer = process.answer(self.args.answer_timeout)?;
+            if let Some(step) = self.past.get(index) {
+                self.compare(step, &answer)?;
+            }
+        }
+        Ok(answer)
+    }
+
     /// Fails if an answer has other messages than the step had the first time.
-    fn compare(&self, step: &Step, answer: &str) -> Result<(), Fault> {
+    fn compare(&self, step: &Transition, answer: &str) -> Result<(), Fault> {
         let is_same = answer == step.answer
             || Sent::parse(answer, self.args.servers).as_ref() == Ok(&step.sent);
         if is_same {
@@ -236,18 +235,35 @@ impl Exchange<'_> {
     fn explain(&self, id: u64, why: &str) -> String {
         let mut text = format!(
             "in step {} of n{id}, the program {why}\nThe requests to n{id} were:",
-            self.at + 1
+            self.current + 1
         );
         let requests = self
             .past
             .iter()
             .map(|step| &step.request)
             .chain([&self.request]);
-        for (number, request) in (1..=self.at + 1).zip(requests) {
+        for (number, request) in (1..=self.current + 1).zip(requests) {
             let _ = write!(text, "\n{number:4}  {}", request.trim_end());
         }
         text
     }
+}
+
+impl Session {
+    /// Parses the answer to `view`, unless the same line was seen before.
+    fn view(&mut self, text: String) -> Result<Arc<View>, Fault> {
+        if let Some(known) = self.views.get(&text) {
+            return Ok(Arc::clone(known));
+        }
+        let view = Arc::new(View::parse(&text).map_err(|why| invalid("view", &text, why))?);
+        self.views.insert(text, Arc::clone(&view));
+        Ok(view)
+    }
+}
+
+fn spawn(program: &[String]) -> Result<Process, Fault> {
+    Process::spawn(program)
+        .map_err(|error| Fault::Fatal(format!("`{}` cannot be started: {error}", program[0])))
 }
 
 fn line(request: &Request) -> String {

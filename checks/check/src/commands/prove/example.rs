@@ -117,25 +117,20 @@ impl Values<'_> {
             .map(|server| format!("before  {server} {}", self.server(server, "")))
             .to_vec();
 
-        lines.extend(
-            self.message("INPUT")
-                .map(|message| format!("input   {message}")),
-        );
-        lines.extend(
-            self.events()
-                .into_iter()
-                .map(|event| format!("step    {me} {event}")),
-        );
+        if let Some(message) = self.message("INPUT") {
+            lines.push(format!("input   {message}"));
+        }
+        for event in self.events() {
+            lines.push(format!("step    {me} {event}"));
+        }
         lines.push(format!("after   {me} {}", self.server("me", "'")));
 
-        for message in MESSAGES
-            .into_iter()
-            .filter(|message| self.holds(&format!("sent({message})")))
-        {
-            lines.extend(
-                self.message(message)
-                    .map(|message| format!("sent    {message}")),
-            );
+        for name in MESSAGES {
+            if self.holds(&format!("sent({name})"))
+                && let Some(message) = self.message(name)
+            {
+                lines.push(format!("sent    {message}"));
+            }
         }
         lines.push(format!("key     {KEY}"));
         lines
@@ -156,6 +151,7 @@ impl Values<'_> {
                 "hears from its host that it has stored the snapshot {saved}"
             ));
         }
+
         if self.holds("compacts") {
             let index = self.number("takenIndex");
             events.push(format!(
@@ -174,6 +170,7 @@ impl Values<'_> {
                 self.chunk("storedChunk")
             ));
         }
+
         if self.holds("completes") {
             events.push(format!(
                 "saves its file, which contains b{}",
@@ -190,10 +187,11 @@ impl Values<'_> {
             ));
         }
 
-        for index in INDEXES
-            .into_iter()
-            .filter(|index| self.holds(&format!("applied({index})")))
-        {
+        // Applying a committed entry is no news.
+        for index in INDEXES {
+            if !self.holds(&format!("applied({index})")) {
+                continue;
+            }
             let entry = self.number(&format!("appliedEntry({index})"));
             let is_committed = index <= self.number("Commit'(me)")
                 && entry == self.number(&format!("Log'(me, {index})"));

@@ -31,29 +31,35 @@ pub(super) enum Answer {
 impl Solver {
     /// Finds the given program, or else z3 or cvc5.
     pub fn find(given: Option<&Path>, seed: u64) -> Result<Solver, Failure> {
-        let start = |program: &Path| {
-            let output = Command::new(program).arg("--version").output().ok()?;
-            let version = String::from_utf8_lossy(&output.stdout)
-                .lines()
-                .next()?
-                .replace("This is ", "");
-            Some(Solver {
-                program: program.into(),
-                version,
-                seed: seed % (1 << 24),
-            })
+        let found = match given {
+            Some(program) => Solver::probe(program, seed),
+            None => ["z3", "cvc5"]
+                .into_iter()
+                .find_map(|name| Solver::probe(Path::new(name), seed)),
         };
-        let found = given.map_or_else(
-            || ["z3", "cvc5"].map(Path::new).into_iter().find_map(start),
-            start,
-        );
-        let missing = given.map_or("neither z3 nor cvc5 is installed".into(), |path| {
-            format!("{} does not run", path.display())
-        });
+        if let Some(solver) = found {
+            return Ok(solver);
+        }
+
+        let missing = match given {
+            Some(path) => format!("{} does not run", path.display()),
+            None => "neither z3 nor cvc5 is installed".to_string(),
+        };
         let advice = "install a solver with `apt-get install z3`, `brew install z3` or `pip install z3-solver`";
-        found.ok_or_else(|| Failure {
+        Err(Failure {
             exit: exit::UNREACHABLE,
             ..Failure::usage(format!("{missing}: {advice}"))
+        })
+    }
+
+    /// Returns the solver `program` if it runs and prints a version.
+    fn probe(program: &Path, seed: u64) -> Option<Solver> {
+        let output = Command::new(program).arg("--version").output().ok()?;
+        let text = String::from_utf8_lossy(&output.stdout);
+        Some(Solver {
+            program: program.into(),
+            version: text.lines().next()?.replace("This is ", ""),
+            seed: seed % (1 << 24),
         })
     }
 
@@ -71,28 +77,28 @@ impl Solver {
         values: &str,
     ) -> Result<Answer, Failure> {
         let input = format!("(set-option :produce-models true)\n{query}(check-sat)\n{values}");
-        for (seed, seconds) in (self.seed * 8..)
-            .zip(attempts)
-            .take_while(|_| !INTERRUPTED.load(Ordering::Relaxed))
-        {
+        for (seed, seconds) in (self.seed * 8..).zip(attempts) {
+            if INTERRUPTED.load(Ordering::Relaxed) {
+                break;
+            }
             let output = self
                 .run(&input, !values.is_empty(), seed, seconds * 1000)
                 .map_err(|error| Failure::at(&self.program, &error))?;
+
             // After an error, z3 goes on without the faulty command. So only a first line is an answer.
-            match output
-                .split_once('\n')
-                .map(|(first, rest)| (first.trim(), rest))
-            {
-                Some(("unsat", _)) => return Ok(Answer::Unsatisfiable),
-                Some(("sat", model)) if read(model).len() == values.lines().count() => {
-                    return Ok(Answer::Satisfiable(read(model)));
+            let Some((answer, model)) = output.split_once('\n') else {
+                continue;
+            };
+            let model = read(model);
+            match answer.trim() {
+                "unsat" => return Ok(Answer::Unsatisfiable),
+                "sat" if model.len() == values.lines().count() => {
+                    return Ok(Answer::Satisfiable(model));
                 }
-                Some(("unknown", _)) | None => {}
-                Some(_) => {
-                    return Err(Failure::data(format!(
-                        "{} answered: {output:.300}",
-                        self.program.display()
-                    )));
+                "unknown" => {}
+                _ => {
+                    let program = self.program.display();
+                    return Err(Failure::data(format!("{program} answered: {output:.300}")));
                 }
             }
         }
@@ -116,12 +122,14 @@ impl Solver {
                  tactic.default_tactic=smt"
             )
         };
-        let mut command = Command::new(&self.program);
-        let mut child = command
+
+        let mut child = Command::new(&self.program)
             .args(flags.split(' '))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()?;
+
+        // Another thread writes the input, so that neither side blocks on a full pipe.
         let stdin = child.stdin.take();
         std::thread::scope(|scope| {
             // A solver that ends early says why in its output.

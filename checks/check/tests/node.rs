@@ -29,16 +29,15 @@ fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str
         )
         .expect("stderr");
     }
-    let source = edits
-        .iter()
-        .fold(EXAMPLE.to_string(), |source, (old, new)| {
-            assert!(source.contains(old), "not in the example: {old}");
-            source.replace(old, new)
-        });
-    let (mut check, out) = (
-        crate::check(),
-        PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name),
-    );
+
+    let mut source = EXAMPLE.to_string();
+    for (old, new) in edits {
+        assert!(source.contains(old), "not in the example: {old}");
+        source = source.replace(old, new);
+    }
+
+    let out = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
+    let mut check = crate::check();
     let _ = std::fs::remove_dir_all(&out);
     check
         .env("COLUMNS", "80")
@@ -52,6 +51,7 @@ fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str
         .expect("the program runs");
     let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("text");
     println!("{text}");
+
     assert_eq!(output.status.code(), Some(exit));
     let unwrapped = text.split_whitespace().collect::<Vec<_>>().join(" ");
     for phrase in phrases {

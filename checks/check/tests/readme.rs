@@ -82,6 +82,7 @@ fn console_blocks_match_the_output() {
         if !command.starts_with("check replay") {
             run.arg("--out").arg(&out);
         }
+
         let output = run.output().expect("check runs");
         let printed =
             without_measurements(&String::from_utf8(output.stdout).expect("stdout is text"));
@@ -120,7 +121,8 @@ fn all_links_work() {
 
 /// Checks that all links in a document lead to existing files and headings.
 fn check_links(document: &str) {
-    let (page, here) = (read(document), repository().join(document));
+    let page = read(document);
+    let here = repository().join(document);
     let links = page
         .split("](")
         .skip(1)
@@ -134,6 +136,7 @@ fn check_links(document: &str) {
         };
         let text = fs::read_to_string(&path);
         assert!(path.exists(), "{document}: {link}");
+
         // An anchor is the text of a heading, in lower case and with dashes.
         let anchor_of = |line: &str| {
             line.trim_start_matches('#')

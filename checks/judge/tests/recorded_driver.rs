@@ -45,7 +45,7 @@ impl RecordedDriver {
     pub fn step(&mut self, now: Time, input: Input) {
         self.observer.before_step(now, &input);
         self.driver.step_observed(now, input, |raft, effects| {
-            self.observer.after_step(raft, effects)
+            self.observer.after_step(raft, effects);
         });
     }
 

@@ -610,21 +610,17 @@ impl Check {
     ///
     /// Fails with the possible numbers if there is none.
     pub fn world(&self, tier: Tier, number: usize) -> Result<&'static Scope, Failure> {
-        let (name, scopes) = (self.name, self.scopes(tier));
-        number
-            .checked_sub(1)
-            .and_then(|at| scopes.get(at))
-            .ok_or_else(|| {
-                Failure::usage(match scopes.len() {
-                    0 => format!(
-                        "`{name}` has no world in this tier: `check list -v` shows all worlds"
-                    ),
-                    1 => format!("--world {number}: `{name}` has only one world in this tier"),
-                    last => format!(
-                        "--world {number}: `{name}` has only worlds 1 to {last} in this tier"
-                    ),
-                })
-            })
+        let scopes = self.scopes(tier);
+        if (1..=scopes.len()).contains(&number) {
+            return Ok(&scopes[number - 1]);
+        }
+
+        let name = self.name;
+        Err(Failure::usage(match scopes.len() {
+            0 => format!("`{name}` has no world in this tier: `check list -v` shows all worlds"),
+            1 => format!("--world {number}: `{name}` has only one world in this tier"),
+            last => format!("--world {number}: `{name}` has only worlds 1 to {last} in this tier"),
+        }))
     }
 
     /// Returns whether the [`matrix`] has generated the worlds.

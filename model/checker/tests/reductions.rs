@@ -136,13 +136,15 @@ fn term_order_reaches_the_same_servers_apart_from_their_past(share: Share) {
         .of_many(setups().filter(|setup| setup.why_not_in_term_order().is_none()))
         .filter(is_small)
     {
-        let (bounds, (full, expected)) = (&setup.bounds, reached(&setup, Reductions::default()));
+        let bounds = &setup.bounds;
+        let (full, expected) = reached(&setup, Reductions::default());
         let (reduced, servers) = reached(&setup, Reductions::ALL);
         assert_eq!(
             (verdicts(&reduced), reduced.report.reductions),
             (verdicts(&full), Reductions::ALL),
             "{bounds}"
         );
+
         // Nothing is lost: each cluster is reached, with all its servers in its highest term.
         let mut known = HashMap::new();
         for cluster in &expected {
@@ -160,6 +162,7 @@ fn term_order_reaches_the_same_servers_apart_from_their_past(share: Share) {
             let cluster: Vec<_> = cluster.iter().map(enter).collect();
             assert!(servers.contains(&cluster), "{bounds}: {cluster:#?}");
         }
+
         // Little is added: each server is a real one, or a real one that has learned of a later term.
         let distinct = |clusters: &HashSet<Vec<Server>>| {
             clusters.iter().flatten().cloned().collect::<HashSet<_>>()
@@ -193,10 +196,8 @@ static SERVER_RECORDER: Witness = Witness {
 
 /// Returns the same hash for servers that differ only in names.
 fn nameless(model: &RaftModel, server: &Server) -> u64 {
-    let (id, hasher) = (
-        actor_id(server.raft().id()),
-        BuildHasherDefault::<DefaultHasher>::default(),
-    );
+    let id = actor_id(server.raft().id());
+    let hasher = BuildHasherDefault::<DefaultHasher>::default();
     let renamed = model
         .symmetries()
         .into_iter()
@@ -214,9 +215,11 @@ fn large_worlds_have_the_same_verdicts_and_servers(share: Share) {
     } else {
         STATES_MAX
     });
-    let (mut compared, mut in_term_order) = (0, 0);
+    let mut compared = 0;
+    let mut in_term_order = 0;
     for setup in share.of_many(setups()) {
-        let (bounds, model) = (&setup.bounds, RaftModel::new(setup.clone()));
+        let bounds = &setup.bounds;
+        let model = RaftModel::new(setup.clone());
         let plan = Plan {
             max_states,
             threads: 2,
@@ -227,12 +230,14 @@ fn large_worlds_have_the_same_verdicts_and_servers(share: Share) {
             println!("too large for the full search: {bounds}");
             continue;
         }
+
         let plan = Plan {
             reductions: Reductions::ALL,
             ..plan
         };
         let (reduced, servers) = recorded(&setup, &plan, &SERVER_RECORDER, &SERVERS);
         assert_eq!(verdicts(&reduced), verdicts(&full), "{bounds}");
+
         // Term order forgets a server's past, and may tell it of a later term than any message has.
         let has_order = reduced.report.reductions.term_order;
         let view = |servers: &HashSet<Server>, highest: u64| {
@@ -250,7 +255,9 @@ fn large_worlds_have_the_same_verdicts_and_servers(share: Share) {
                 .map(|server| nameless(&model, &server))
                 .collect::<HashSet<_>>()
         };
-        let (real, found) = (view(&expected, 0), view(&servers, 0));
+
+        let real = view(&expected, 0);
+        let found = view(&servers, 0);
         assert!(
             !real.is_empty() && real.is_subset(&found),
             "a server state is lost in {bounds}"
@@ -264,7 +271,8 @@ fn large_worlds_have_the_same_verdicts_and_servers(share: Share) {
             found.is_subset(&allowed),
             "a server state is added in {bounds}"
         );
-        (compared, in_term_order) = (compared + 1, in_term_order + usize::from(has_order));
+        compared += 1;
+        in_term_order += usize::from(has_order);
     }
     println!("{compared} worlds were compared, {in_term_order} of them in term order");
     assert!(compared > 0);
@@ -286,6 +294,7 @@ fn every_counterexample_of_the_gallery_is_found(share: Share) {
         };
         let is_ordered = setup.why_not_in_term_order().is_none();
         let model = RaftModel::new(if is_ordered { setup } else { entry.setup() });
+
         match explore(&model)
             .threads(1)
             .symmetry(false)

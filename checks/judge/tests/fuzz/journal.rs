@@ -37,11 +37,12 @@ pub fn run(input: &[u8], reached: &mut Reached) {
     let at = source.below(files.len());
     if let Some(bytes) = files.values_mut().nth(at) {
         if is_forged {
-            forge(&mut source, bytes)
+            forge(&mut source, bytes);
         } else {
-            source.mutate(bytes)
+            source.mutate(bytes);
         }
     }
+
     let directory = Directory::of(&files);
     for name in files.keys() {
         read(&directory.0.join(name), reached);
@@ -83,8 +84,9 @@ fn forge(source: &mut Source, bytes: &mut Vec<u8>) {
         }
         1 => records.truncate(source.below(records.len())),
         2 => {
-            let (one, other) = (source.below(records.len()), source.below(records.len()));
-            records.swap(one, other);
+            let first = source.below(records.len());
+            let second = source.below(records.len());
+            records.swap(first, second);
         }
         3 => _ = records.remove(source.below(records.len())),
         kind => {
@@ -97,6 +99,7 @@ fn forge(source: &mut Source, bytes: &mut Vec<u8>) {
             source.mutate(&mut records[at]);
         }
     }
+
     let check = crc32c::crc32c(&head[16..]);
     head[12..16].copy_from_slice(&check.to_le_bytes());
     let seed = crc32c::crc32c(&head);
@@ -117,7 +120,8 @@ fn forge(source: &mut Source, bytes: &mut Vec<u8>) {
 
 /// Returns the payloads of all records.
 fn payloads(journal: &[u8]) -> Vec<Vec<u8>> {
-    let (mut rest, mut payloads) = (&journal[HEAD_BYTES..], Vec::new());
+    let mut rest = &journal[HEAD_BYTES..];
+    let mut payloads = Vec::new();
     while let Some((head, after_head)) = rest.split_at_checked(RECORD_HEAD_BYTES) {
         let len = u32::from_le_bytes(head[..4].try_into().unwrap_or_default()) as usize;
         payloads.push(after_head[..len].to_vec());
@@ -210,6 +214,7 @@ fn record(directory: &Path) {
             clock,
         ));
     }
+
     let mut cluster = Cluster {
         servers,
         in_flight: Vec::new(),
@@ -237,6 +242,7 @@ fn record(directory: &Path) {
         (1, put("b")),
         (1, Input::Timeout(Timer::Retry(NodeId(1)))),
     ];
+
     for (server, input) in inputs {
         cluster.step(server, input);
     }
@@ -258,16 +264,14 @@ impl Cluster {
 
     fn process(&mut self, server: usize, input: Input) {
         self.now = Time(self.now.0 + 1000);
-        let (from, mut next) = (NodeId(server as u64 + 1), Some(input));
+        let from = NodeId(server as u64 + 1);
+        let mut next = Some(input);
         while let Some(input) = next {
             self.servers[server].step(self.now, input);
             let output = self.servers[server].output();
-            self.in_flight.extend(
-                output
-                    .messages
-                    .into_iter()
-                    .map(|(to, message)| (from, to, message)),
-            );
+            for (to, message) in output.messages {
+                self.in_flight.push((from, to, message));
+            }
             next = output
                 .batch
                 .and_then(|batch| batch.write(|_| Ok::<(), ()>(())).ok());

@@ -22,7 +22,8 @@ fn old_entries_are_compared_by_fingerprint() {
         (Index(count), Index(10))
     );
     for index in [1, 10, 11, count] {
-        let (same, other) = (entry(index, "a"), entry(index, "b"));
+        let same = entry(index, "a");
+        let other = entry(index, "b");
         assert!(
             applied_log.holds(&same) && !applied_log.holds(&other),
             "{index}"

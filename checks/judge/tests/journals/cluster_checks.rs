@@ -55,11 +55,10 @@ fn snapshot() -> Snapshot {
     for entry in entries() {
         store.apply(&entry);
     }
-    let (last, membership) = (store.applied(), initial_membership().into());
     let Summary { length, checksum } = store.summary();
     Snapshot {
-        last,
-        membership,
+        last: store.applied(),
+        membership: initial_membership().into(),
         length,
         reference: checksum.into(),
     }
@@ -70,6 +69,7 @@ fn a_snapshot_must_match_the_state_machine_and_the_configuration() {
     let mut run = run();
     run.apply(N1, &entries());
     assert_eq!(run.check_snapshot(N1, &snapshot(), true), Ok(()));
+
     let other = Membership::of(Voters::new([1, 2].map(NodeId)));
     let wrong = Snapshot {
         membership: other.into(),
@@ -77,12 +77,14 @@ fn a_snapshot_must_match_the_state_machine_and_the_configuration() {
     };
     let why = run.check_snapshot(N1, &wrong, true).unwrap_err();
     wording(&why);
+
     let early = Snapshot {
         last: LogId::new(Term(1), Index(2)),
         ..snapshot()
     };
     let why = run.check_snapshot(N1, &early, true).unwrap_err();
     wording(&why);
+
     let wrong = Snapshot {
         reference: vec![1].into(),
         ..snapshot()
@@ -129,11 +131,13 @@ fn state_machines_apply_the_same_entries_in_order_and_once() {
         [SAFETY],
         "a gap"
     );
+
     let twice = |run: &mut Run| {
         run.apply(N1, &entries()[..2]);
         run.apply(N1, &entries()[1..]);
     };
     assert_eq!(violations(twice), [SAFETY], "twice");
+
     let restarted = |run: &mut Run, again: &[Entry]| {
         run.apply(N1, &entries());
         run.servers
@@ -168,6 +172,7 @@ fn a_restored_snapshot_must_cover_applied_entries() {
         ["State Machine Safety"],
         "no server has applied these entries"
     );
+
     let broken = Snapshot {
         reference: vec![9].into(),
         ..snapshot()

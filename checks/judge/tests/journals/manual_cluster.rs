@@ -73,10 +73,10 @@ impl ManualCluster {
                 ..Limits::default()
             })
             .unwrap();
-        let config = self
-            .without
-            .iter()
-            .fold(config, |config, rule| config.without(*rule));
+        let config = match self.without {
+            Some(rule) => config.without(rule),
+            None => config,
+        };
         let timing = Timing::new(Span(10 * MS), Span(100 * MS)).unwrap();
         let settings = Settings {
             timing,
@@ -84,19 +84,20 @@ impl ManualCluster {
             disk_io: DiskIo::Parallel,
             compaction: None,
         };
+
         let identity = Identity {
             cluster: 7,
             server: NodeId(id),
         };
-        let (now, clock) = (self.tick(), Arc::clone(&self.now));
+        let now = self.tick();
+        let clock = Arc::clone(&self.now);
         let true_time = move || clock.load(Ordering::Relaxed);
         let (journal, recorder) =
             Journal::create_with_clock(&self.dir, identity, true_time).unwrap();
         let observer = Some(Box::new(recorder) as _);
-        let (disk, files) = (
-            self.disks[&id].clone(),
-            self.files.entry(id).or_default().clone(),
-        );
+
+        let disk = self.disks[&id].clone();
+        let files = self.files.entry(id).or_default().clone();
         let store = snapshots::load(&files, disk.snapshot.as_deref()).unwrap();
         let node = Node::recover(config, disk, store, settings, now, observer);
         self.processes.insert(
@@ -163,13 +164,17 @@ impl ManualCluster {
                 journal,
                 snapshots,
             } = self.processes.get_mut(&id).unwrap();
-            let (mut output, disk) = (node.output(), self.disks.get_mut(&id).unwrap());
+            let mut output = node.output();
             journal.flush().unwrap();
-            let written = output.batch.map(|batch| {
-                batch.writes().iter().for_each(|write| disk.apply(write));
-                NodeInput::Core(batch.write(|_| Ok::<(), ()>(())).unwrap())
-            });
-            let mut inputs = Vec::from_iter(written);
+
+            let mut inputs = Vec::new();
+            if let Some(batch) = output.batch {
+                let disk = self.disks.get_mut(&id).unwrap();
+                for write in batch.writes() {
+                    disk.apply(write);
+                }
+                inputs.push(NodeInput::Core(batch.write(|_| Ok::<(), ()>(())).unwrap()));
+            }
             for job in output.jobs {
                 match snapshots.run(job).unwrap() {
                     Done::Message(to, message) => output.messages.push((to, message)),
@@ -177,12 +182,10 @@ impl ManualCluster {
                     Done::Nothing => {}
                 }
             }
-            self.messages.extend(
-                output
-                    .messages
-                    .into_iter()
-                    .map(|(to, message)| (id, to.0, message)),
-            );
+            for (to, message) in output.messages {
+                self.messages.push((id, to.0, message));
+            }
+
             if inputs.is_empty() {
                 return;
             }

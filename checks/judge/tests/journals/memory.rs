@@ -83,11 +83,13 @@ fn journals_in_memory_give_the_same_report_as_files() {
     ] {
         let mut cluster = run(name, rule);
         cluster.stop();
-        let (files, journals) = (cluster.validate(rule), read(&cluster.dir));
+        let files = cluster.validate(rule);
+        let journals = read(&cluster.dir);
         let options = Options {
             without: rule,
             ..Options::default()
         };
+
         assert_eq!(
             comparable(&replay(journals.clone(), &options)),
             comparable(&files),
@@ -115,10 +117,12 @@ fn saved_journals_have_the_outcomes_that_the_servers_recorded() {
     ] {
         let mut cluster = run(name, rule);
         cluster.stop();
-        let (recorded, dir) = (read(&cluster.dir), scratch(&format!("{name}-again")));
+        let recorded = read(&cluster.dir);
+        let dir = scratch(&format!("{name}-again"));
         journals::Journals::Records(without_outcomes(recorded.clone()))
             .save(&dir, 7, rule)
             .unwrap();
+
         let steps = |mut journals: Journals| {
             journals
                 .values_mut()
@@ -157,6 +161,7 @@ fn outcomes_reveal_a_different_core_one_step_earlier_than_its_disk() {
         "{}",
         findings(&report)
     );
+
     let report = replay(without_outcomes(journals), &Options::default());
     assert_eq!(
         (
@@ -197,6 +202,7 @@ fn a_recorder_keeps_the_input_on_which_the_core_panicked() {
         raftlab_core::Raft::recover(config, Durable::default())
     };
     observer.after_step(&raft, &effects);
+
     let mut step = |input: Input| {
         observer.before_step(Time(0), &input);
         let effects = raft.step(Time(0), input);
@@ -205,6 +211,7 @@ fn a_recorder_keeps_the_input_on_which_the_core_panicked() {
     };
     drop(step(Input::Timeout(Timer::Election)));
     observer.before_step(Time(0), &Input::Timeout(Timer::Heartbeat));
+
     let journals::Journals::Records(kept) = recorder.take() else {
         panic!("the records are in memory")
     };

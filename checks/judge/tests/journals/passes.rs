@@ -24,6 +24,7 @@ fn correct_servers_pass_and_every_property_is_checked(share: Share) {
                 DiskIo::Parallel
             },
         );
+
         // The random faults do not always hit the leader.
         let successor =
             raftlab_core::NodeId(if world.leader().is_some_and(|leader| leader.0 == 4) {
@@ -34,6 +35,7 @@ fn correct_servers_pass_and_every_property_is_checked(share: Share) {
         world.send(raftlab_node::node::Request::Transfer(successor));
         world.run(500);
         world.stop();
+
         let report = validate(&dir, &world.options());
         assert_eq!(
             grade(&report),
@@ -93,6 +95,7 @@ fn a_disk_may_contain_an_unconfirmed_write() {
         Some(NodeId(2)),
         "the vote is on disk, but the server never got the confirmation"
     );
+
     cluster.start(1);
     cluster.election_timeout(1);
     cluster.deliver_all(1, 2);

@@ -62,9 +62,12 @@ fn a_leader_that_truncates_its_log_is_found() {
         (true, Index(2))
     );
     server.before = server.raft().clone();
-    let (mut checks, applied_log) = (PropertyChecks::default(), AppliedLog::default());
+
+    let mut checks = PropertyChecks::default();
+    let applied_log = AppliedLog::default();
     checks.check_step(&server, None, false, &applied_log);
     assert_eq!(checks.new_violations(), []);
+
     server.driver.raft_mut().forget_after(Index(1));
     checks.check_step(&server, Some(Index(1)), false, &applied_log);
     let violations = checks.new_violations();

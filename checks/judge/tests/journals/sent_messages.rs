@@ -13,14 +13,13 @@ fn entry(index: u64, value: &str) -> Entry {
 
 #[test]
 fn a_sent_append_entries_neither_loses_nor_gains_entries() {
-    let (n1, n2) = (NodeId(1), NodeId(2));
+    let [n1, n2] = [1, 2].map(NodeId);
     let append = |entries: &[Entry], commit| {
-        let (prev, round) = (LogId::ZERO, raftlab_core::Round(0));
         let body = Body::AppendEntries {
-            prev,
+            prev: LogId::ZERO,
             entries: entries.to_vec(),
             commit: Index(commit),
-            round,
+            round: raftlab_core::Round(0),
         };
         Message {
             term: Term(1),
@@ -30,6 +29,7 @@ fn a_sent_append_entries_neither_loses_nor_gains_entries() {
     let entries = [entry(1, "a"), entry(2, "b"), entry(3, "c")];
     let mut sent = SentMessages::default();
     sent.record(n1, n2, &append(&entries[..2], 0));
+
     assert!(
         sent.has(n1, n2, &append(&entries[..2], 0)) && !sent.has(n1, n2, &append(&entries[..1], 0))
     );

@@ -78,6 +78,7 @@ fn the_journal_of_a_killed_process_may_be_truncated() {
         last = report.totals.steps;
     }
     assert_eq!(last, original);
+
     fs::write(&path, b"").unwrap();
     assert_finding(&killed(&cluster.dir), REFUSED, "is empty");
 }
@@ -110,28 +111,27 @@ fn a_removed_or_duplicated_record_is_found() {
         .iter()
         .map(|payload| 12 + payload.len())
         .collect();
-    let mut at = 72;
+    let mut offset = 72;
     for (number, len) in lens.iter().enumerate() {
-        let (record, is_last) = (&bytes[at..at + len], number + 1 == lens.len());
-        let without = [&bytes[..at], &bytes[at + len..]].concat();
-        fs::write(&path, without).unwrap();
-        assert_finding(
-            &cluster.validate(None),
-            REFUSED,
-            if is_last {
-                "has no end record"
-            } else {
-                "is damaged"
-            },
-        );
-        let doubled = [&bytes[..at + len], record, &bytes[at + len..]].concat();
-        fs::write(&path, doubled).unwrap();
+        let (head, rest) = bytes.split_at(offset);
+        let (record, tail) = rest.split_at(*len);
+
+        let is_last = number + 1 == lens.len();
+        let words = if is_last {
+            "has no end record"
+        } else {
+            "is damaged"
+        };
+        fs::write(&path, [head, tail].concat()).unwrap();
+        assert_finding(&cluster.validate(None), REFUSED, words);
+
+        fs::write(&path, [head, record, record, tail].concat()).unwrap();
         assert_finding(
             &cluster.validate(None),
             REFUSED,
             "does not match its checksum, its position",
         );
-        at += len;
+        offset += len;
     }
 }
 
@@ -146,6 +146,7 @@ fn a_removed_step_is_found_despite_valid_checksums() {
         panic!("no steps")
     };
     assert!(steps.len() >= 3, "{steps:?}");
+
     for (record, step) in steps {
         let mut forged = Forged::read(&path);
         forged.payloads.remove(*record);
@@ -156,6 +157,7 @@ fn a_removed_step_is_found_despite_valid_checksums() {
             "without {:?}",
             step.input
         );
+
         *forged.payloads.last_mut().unwrap() = postcard::to_extend(&steps, vec![4]).unwrap();
         forged.write(&path);
         let report = cluster.validate(None);
@@ -183,6 +185,7 @@ fn a_changed_outcome_is_reported_with_its_step_and_part() {
     let original = Forged::read(&path);
     let (record, step) = original.steps().swap_remove(1);
     let event = format!("(on {:?})", step.input);
+
     for part in Part::ALL {
         let mut forged = Forged::read(&path);
         forged.edit_step(record, |_, outcome| outcome.parts[part as usize] ^= 1);
@@ -197,6 +200,7 @@ fn a_changed_outcome_is_reported_with_its_step_and_part() {
         assert_finding(&report, DIVERGED, &event);
         original.write(&path);
     }
+
     let mut forged = Forged::read(&path);
     forged.edit_step(record, |_, outcome| outcome.term = Term(9));
     forged.write(&path);
@@ -213,6 +217,7 @@ fn a_write_that_never_started_cannot_finish() {
     let dir = scratch("persisted");
     let mut cluster = three_servers(&dir);
     assert_eq!(grade(&cluster.end()), VERIFIED);
+
     let path = dir.join("n3-1.journal");
     let mut forged = Forged::read(&path);
     let is_disk = |input: &Input| matches!(input, Input::Persisted(_));
@@ -231,6 +236,7 @@ fn a_write_that_never_started_cannot_finish() {
         DIVERGED,
         "the disk finished another write than the one in progress",
     );
+
     let mut forged = Forged::read(&path);
     forged.payloads.retain(|payload| payload[0] != 3);
     forged.write(&path);
@@ -290,6 +296,7 @@ fn swapped_files_are_found() {
     cluster.kill(3);
     cluster.start(3);
     assert_eq!(grade(&cluster.end()), VERIFIED);
+
     let exchange = |a: &str, b: &str| {
         let [a, b, aside] = [a, b, "aside"].map(|name| dir.join(name));
         fs::rename(&a, &aside).unwrap();
@@ -308,10 +315,10 @@ fn swapped_files_are_found() {
         );
         exchange(a, b);
     }
-    let (first, second) = (dir.join("n3-1.journal"), dir.join("n3-2.journal"));
-    let mut forged = Forged::read(&second);
+
+    let mut forged = Forged::read(&dir.join("n3-2.journal"));
     forged.head[40] = 1;
-    forged.write(&first);
+    forged.write(&dir.join("n3-1.journal"));
     assert_finding(
         &cluster.validate(None),
         REFUSED,
@@ -353,13 +360,15 @@ fn with_start(name: &str, edit: impl FnOnce(&mut CoreConfig, &mut Durable)) -> R
     cluster.kill(3);
     cluster.start(3);
     assert_eq!(grade(&cluster.end()), VERIFIED);
+
     let path = dir.join("n3-2.journal");
     let mut forged = Forged::read(&path);
     let ((real_time, mut config, mut disk), rest) =
         postcard::take_from_bytes::<Start>(&forged.payloads[0][1..]).unwrap();
     let mut outcome: StepDigest = postcard::from_bytes(rest).unwrap();
     edit(&mut config, &mut disk);
-    (outcome.term, outcome.last) = (disk.term, disk.log.last());
+    outcome.term = disk.term;
+    outcome.last = disk.log.last();
     let start = postcard::to_extend(&(real_time, config, disk), vec![1]).unwrap();
     forged.payloads[0] = postcard::to_extend(&outcome, start).unwrap();
     forged.write(&path);
@@ -406,7 +415,8 @@ fn a_promise_that_was_never_written_is_found() {
 #[test]
 fn a_forgotten_term_is_found() {
     let report = with_disk("forgotten-term", |disk| {
-        (disk.term, disk.voted_for) = (Term(0), None)
+        disk.term = Term(0);
+        disk.voted_for = None;
     });
     assert_finding(
         &report,
@@ -418,7 +428,7 @@ fn a_forgotten_term_is_found() {
 #[test]
 fn forgotten_entries_are_found() {
     let report = with_disk("forgotten-entries", |disk| {
-        disk.log = raftlab_core::Log::default()
+        disk.log = raftlab_core::Log::default();
     });
     assert_finding(
         &report,
@@ -482,6 +492,7 @@ fn the_error_names_what_is_missing() {
         REFUSED,
         "nowhere: ",
     );
+
     let mut cluster = three_servers(&dir);
     cluster.kill(3);
     cluster.start(3);
@@ -491,6 +502,7 @@ fn the_error_names_what_is_missing() {
         REFUSED,
         "n3-1.journal has no end record, and its process is not listed as killed",
     );
+
     let without = |name: &str| {
         fs::rename(dir.join(name), dir.join("aside")).unwrap();
         let report = cluster.validate(None);
@@ -507,9 +519,11 @@ fn the_error_names_what_is_missing() {
         REFUSED,
         "n1-1.journal is missing: another server received messages from it",
     );
+
     cluster.killed.insert((NodeId(2), 5));
     assert_finding(&cluster.validate(None), REFUSED, "n2-5.journal is missing");
     cluster.killed.remove(&(NodeId(2), 5));
+
     fs::write(dir.join("n03-1.journal"), "").unwrap();
     assert_finding(
         &cluster.validate(None),
@@ -552,6 +566,7 @@ fn journals_of_different_clusters_are_refused() {
         "n2-1.journal belongs to cluster 00000000000000000000000000000008",
     );
     original.write(&path);
+
     let other = scratch("other-voters");
     let mut two = ManualCluster::new(&other, 2, None);
     two.stop();
@@ -591,6 +606,7 @@ fn a_snapshot_that_differs_from_the_state_machine_is_found() {
         VIOLATED,
         "VIOLATED snapshots match the state machine: n1, incarnation 1",
     );
+
     let dir = scratch("snapshot-true");
     let mut cluster = three_servers(&dir);
     let snapshot = cluster.snapshot(1);

@@ -37,10 +37,8 @@ struct Process {
 
 impl RecordedReplay {
     fn start(&mut self, id: NodeId, disk: Durable) {
-        let (clock, config) = (
-            Arc::clone(&self.clock),
-            self.bounds.config(id, Some(self.rule)),
-        );
+        let clock = Arc::clone(&self.clock);
+        let config = self.bounds.config(id, Some(self.rule));
         let server = RecordedDriver::start(&self.dir, config, disk, DiskIo::Parallel, move || {
             clock.load(Ordering::Relaxed)
         });
@@ -57,17 +55,12 @@ impl RecordedReplay {
     fn replay_event(&mut self, id: NodeId, event: &Event, before: &Server, after: &Server) {
         self.clock.fetch_add(1, Ordering::Relaxed);
         if let Event::Fault(Fault::Crash { .. }) = event {
-            self.killed.insert((
-                id,
-                self.running
-                    .remove(&id)
-                    .unwrap()
-                    .server
-                    .journal
-                    .incarnation(),
-            ));
+            let crashed = self.running.remove(&id).unwrap();
+            self.killed
+                .insert((id, crashed.server.journal.incarnation()));
             return self.start(id, after.disk.clone());
         }
+
         let process = self.running.get_mut(&id).unwrap();
         let inputs = match event {
             Event::Tick(Tick::Sync) => Vec::from_iter(process.sync()),
@@ -82,6 +75,7 @@ impl RecordedReplay {
                 .collect(),
             event => vec![input(id, event, before, after)],
         };
+
         for input in inputs {
             process.server.step(Time(0), input);
         }
@@ -99,11 +93,16 @@ impl RecordedReplay {
 impl Process {
     fn carry_out(&mut self, disk: Disk) {
         loop {
-            let (output, is_atomic) = (self.server.output(), disk == Disk::Atomic);
+            let output = self.server.output();
             self.writing = output.batch.or(self.writing.take());
-            let mut inputs = Vec::from_iter(is_atomic.then(|| self.sync()).flatten());
             self.received.add(output.chunks_to_store);
-            inputs.extend(is_atomic.then(|| self.received.store()).flatten());
+
+            // An atomic disk finishes at once. A buffered one waits for the steps of the trace.
+            let mut inputs = Vec::new();
+            if disk == Disk::Atomic {
+                inputs.extend(self.sync());
+                inputs.extend(self.received.store());
+            }
             if inputs.is_empty() {
                 return;
             }
@@ -162,39 +161,39 @@ fn record(name: &str, execution: &Execution, bounds: &Bounds, rule: Rule) -> (Pa
         killed: BTreeSet::new(),
         running: BTreeMap::new(),
     };
+
     for server in execution.initial.servers() {
         replay.start(server.raft().id(), Durable::default());
     }
-    for (at, step) in execution.steps.iter().enumerate() {
+    for (index, step) in execution.steps.iter().enumerate() {
         if let Some((id, event)) = &step.at {
-            let (before, after) = (
-                execution::server(execution.before(at), *id),
-                execution::server(&step.after, *id),
-            );
+            let before = execution::server(execution.before(index), *id);
+            let after = execution::server(&step.after, *id);
             replay.replay_event(*id, event, before, after);
         }
     }
     for process in replay.running.into_values() {
         process.server.journal.close().unwrap();
     }
-    (
-        dir,
-        Options {
-            killed: replay.killed,
-            ..Options::default()
-        },
-    )
+
+    let options = Options {
+        killed: replay.killed,
+        ..Options::default()
+    };
+    (dir, options)
 }
 
 #[test]
 fn violations_found_by_the_checker_are_found_in_journals() {
-    let (mut counts, mut silent) = (BTreeMap::new(), Vec::new());
+    let mut counts = BTreeMap::new();
+    let mut silent = Vec::new();
     for gallery::Counterexample { name, trace, .. } in gallery::all() {
         let trace = Trace::parse(trace).unwrap();
         let setup = trace.setup().unwrap();
         let (Some(Weakening::Rule(rule)), Some(property)) = (setup.weakening, setup.focus) else {
             continue;
         };
+
         // Skip worlds with leases, which need the model's clocks, and properties that validation does not
         // check.
         if matches!(when(property), When::Never(_) | When::CoreStep)
@@ -206,6 +205,7 @@ fn violations_found_by_the_checker_are_found_in_journals() {
         if rule == Rule::AppliedEntriesSkipped {
             continue;
         }
+
         let execution = trace.replay().unwrap();
         let (dir, options) = record(name, &execution, &setup.bounds, rule);
         let on = validate(&dir, &options);
@@ -216,6 +216,7 @@ fn violations_found_by_the_checker_are_found_in_journals() {
                 ..options
             },
         );
+
         let found: Vec<_> = off
             .findings
             .iter()
@@ -228,6 +229,7 @@ fn violations_found_by_the_checker_are_found_in_journals() {
             findings(&off)
         );
         assert_eq!(grade(&off), VIOLATED, "{name}");
+
         match grade(&on) {
             DIVERGED => {}
             // The model's snapshots do not match the state machine of real processes.
@@ -237,6 +239,7 @@ fn violations_found_by_the_checker_are_found_in_journals() {
         }
         *counts.entry(property.name).or_insert(0) += 1;
     }
+
     assert_eq!(
         silent, [""; 0],
         "a journal shows that the rule was disabled"

@@ -80,6 +80,7 @@ fn committing_an_entry_from_an_earlier_term_is_found() {
     cluster.deliver(1, 3);
     cluster.deliver(3, 1);
     assert!(cluster.is_leader(1));
+
     cluster.messages.clear();
     cluster.kill(1);
     cluster.start(1);
@@ -96,6 +97,7 @@ fn committing_an_entry_from_an_earlier_term_is_found() {
         1,
         "only the entry from term 1 is committed"
     );
+
     let report = cluster.end();
     assert_finding(
         &report,
@@ -139,6 +141,7 @@ fn applying_a_replaced_entry_is_found() {
     cluster.request(1, put("a", 1));
     cluster.deliver(1, 2);
     cluster.messages.clear();
+
     cluster.election_timeout(3);
     cluster.deliver_all(3, 4);
     cluster.deliver_all(3, 5);
@@ -152,6 +155,7 @@ fn applying_a_replaced_entry_is_found() {
             .messages
             .retain(|(_, to, message)| *to == 2 && is_heartbeat(message));
     }
+
     cluster.deliver(3, 2);
     assert_eq!(cluster.commit(2), 2);
     assert_eq!(grade(&cluster.end()), DIVERGED);
@@ -176,11 +180,13 @@ fn a_wrong_acknowledgement_is_found() {
     cluster.request(1, put("a", 1));
     cluster.deliver(1, 2);
     cluster.messages.clear();
+
     cluster.election_timeout(3);
     cluster.deliver_all(3, 4);
     cluster.deliver_all(3, 5);
     cluster.deliver_all(3, 4);
     cluster.messages.clear();
+
     cluster.election_timeout(4);
     for voter in [5, 1] {
         cluster.deliver(4, voter);
@@ -188,6 +194,7 @@ fn a_wrong_acknowledgement_is_found() {
     }
     assert!(cluster.is_leader(4));
     cluster.deliver_all(4, 2);
+
     assert_eq!(grade(&cluster.end()), DIVERGED);
     let report = cluster.validate(Some(rule));
     let expected = "step 15: n4 has matchIndex 3 for n2";
@@ -239,6 +246,7 @@ fn a_panic_is_a_violation_only_if_the_core_panics_too() {
     cluster.fire_timers(1);
     cluster.deliver_all(1, 2);
     assert_eq!(cluster.commit(2), 2);
+
     let snapshot = cluster.snapshot(2);
     cluster.event(2, snapshot);
     let (_, _, message) = late[0].clone();
@@ -267,6 +275,7 @@ fn a_disabled_rule_is_found_on_an_unreliable_network() {
             world.request_until_done(&put("count", count));
         }
         world.stop();
+
         let options = world.options();
         let on = validate(&dir, &options);
         let options = Options {

@@ -62,7 +62,8 @@ pub fn validate(dir: &Path, options: &Options) -> Report {
 
 /// Checks the grade, and that a finding contains this text.
 pub fn assert_finding(report: &Report, expected: Grade, text: &str) {
-    let (found, findings) = (grade(report), findings(report));
+    let found = grade(report);
+    let findings = findings(report);
     assert!(
         found == expected && findings.contains(text),
         "{found:?}, expected {text}: {findings}"
@@ -141,7 +142,8 @@ impl World {
     }
 
     pub fn start(&mut self, id: u64) {
-        let (id, seed) = (NodeId(id), self.rng.next_u64());
+        let id = NodeId(id);
+        let seed = self.rng.next_u64();
         let identity = Identity {
             cluster: 7,
             server: id,
@@ -152,6 +154,7 @@ impl World {
             self.snapshot_entries << 8,
         )
         .unwrap();
+
         let features = Features {
             pre_vote: true,
             check_quorum: true,
@@ -171,10 +174,10 @@ impl World {
                 ..Limits::default()
             })
             .unwrap();
-        let config = self
-            .without
-            .iter()
-            .fold(config, |config, rule| config.without(*rule));
+        let config = match self.without {
+            Some(rule) => config.without(rule),
+            None => config,
+        };
         let timing = Timing::new(Span(10 * MS), Span(100 * MS)).unwrap();
         let settings = Settings {
             timing,
@@ -182,6 +185,7 @@ impl World {
             disk_io: self.disk_io,
             compaction: Some(Compaction::Entries(self.snapshot_entries)),
         };
+
         let clock = Arc::clone(&self.true_time);
         let true_time = move || clock.load(Ordering::Relaxed);
         let (journal, recorder) =
@@ -189,6 +193,7 @@ impl World {
         let observer = Some(Box::new(recorder) as _);
         let store = snapshots::load(&self.disks[&id], opened.durable.snapshot.as_deref()).unwrap();
         let node = Node::recover(config, opened.durable, store, settings, self.now, observer);
+
         let process = Process {
             node,
             wal: opened.wal,
@@ -202,7 +207,8 @@ impl World {
 
     /// Crashes a server. Its disk loses any part of what was not synced.
     pub fn crash(&mut self, id: u64) {
-        let (id, mut bits) = (NodeId(id), self.rng.next_u64());
+        let id = NodeId(id);
+        let mut bits = self.rng.next_u64();
         let Some(Process {
             mut wal,
             writing,
@@ -213,6 +219,8 @@ impl World {
             return;
         };
         self.killed.insert((id, journal.incarnation()));
+
+        // Half of the time, the batch in progress has reached the disk. Then each bit decides what survives.
         if let Some((_, batch)) = writing
             && bits & 1 == 0
         {
@@ -245,12 +253,13 @@ impl World {
             writing,
             ..
         } = self.processes.get_mut(&id).unwrap();
-        let (mut output, mut inputs) = (node.output(), Vec::new());
+        let mut output = node.output();
         journal.flush().unwrap();
-        *writing = output
-            .batch
-            .map(|batch| (self.now.after(Span(write_time)), batch))
-            .or(writing.take());
+        if let Some(batch) = output.batch {
+            *writing = Some((self.now.after(Span(write_time)), batch));
+        }
+
+        let mut inputs = Vec::new();
         for job in output.jobs {
             match snapshots.run(job).unwrap() {
                 Done::Message(to, message) => output.messages.push((to, message)),
@@ -258,25 +267,33 @@ impl World {
                 Done::Nothing => {}
             }
         }
+
         for (to, message) in output.messages {
-            let (is_lost, copies) = if self.is_healthy {
-                (false, 1)
-            } else {
-                (self.below(10) == 0, 1 + self.below(10) / 9)
-            };
-            for _ in 0..if is_lost { 0 } else { copies } {
-                let delay = if self.is_healthy {
-                    500
-                } else {
-                    self.below(20 * MS)
-                };
-                self.network
-                    .push((self.now.after(Span(delay)), id, to, message.clone()));
-            }
+            self.transmit(id, to, message);
         }
         self.replies.extend(output.replies);
         for input in inputs {
             self.step(id, input);
+        }
+    }
+
+    /// Puts a message on the network. An unhealthy network delays it, and sometimes loses or duplicates it.
+    fn transmit(&mut self, from: NodeId, to: NodeId, message: Message) {
+        if self.is_healthy {
+            let arrival = self.now.after(Span(500));
+            self.network.push((arrival, from, to, message));
+            return;
+        }
+
+        let is_lost = self.below(10) == 0;
+        let copies = 1 + self.below(10) / 9;
+        if is_lost {
+            return;
+        }
+        for _ in 0..copies {
+            let delay = Span(self.below(20 * MS));
+            self.network
+                .push((self.now.after(delay), from, to, message.clone()));
         }
     }
 
@@ -291,6 +308,7 @@ impl World {
 
     /// Advances to the next event before `until`: a message arrives, a disk finishes, or a timer fires.
     fn next(&mut self, until: Time) -> bool {
+        // Find the earliest event of each kind.
         let message = (0..self.network.len()).min_by_key(|at| self.network[*at].0);
         let message_at = message.map(|at| self.network[at].0);
         let disk = self
@@ -306,6 +324,7 @@ impl World {
         let timer = free
             .filter_map(|(id, process)| Some((process.node.next_due()?, *id)))
             .min();
+
         let due = [
             message_at,
             disk.map(|disk| disk.0),
@@ -315,17 +334,14 @@ impl World {
         self.now = at.unwrap_or(until).max(self.now);
         self.true_time.store(self.now.0, Ordering::Relaxed);
         let Some(at) = at else { return false };
+
         match (message, disk, timer) {
             (_, Some((done, id)), _) if done == at => {
                 let Process {
                     node, wal, writing, ..
                 } = self.processes.get_mut(&id).unwrap();
-                let written = writing
-                    .take()
-                    .unwrap()
-                    .1
-                    .write(|writes| wal.write(writes))
-                    .unwrap();
+                let (_, batch) = writing.take().unwrap();
+                let written = batch.write(|writes| wal.write(writes)).unwrap();
                 node.step(self.now, NodeInput::Core(written));
                 self.carry_out(id);
             }
@@ -409,10 +425,12 @@ pub fn run_with_faults(dir: &Path, seed: u64, disk_io: DiskIo) -> World {
     let mut world = World::new(dir, seed);
     world.disk_io = disk_io;
     (1..=4).for_each(|id| world.start(id));
+
     for count in 1..=60 {
         world.is_healthy = world.below(4) == 0;
         if world.below(6) == 0 {
-            let (id, down) = (1 + world.below(3), world.below(300));
+            let id = 1 + world.below(3);
+            let down = world.below(300);
             world.crash(id);
             world.run(down);
             world.start(id);
@@ -420,6 +438,7 @@ pub fn run_with_faults(dir: &Path, seed: u64, disk_io: DiskIo) -> World {
         world.request_until_done(&put("count", count));
         world.request_until_done(&Request::Get("count".into()));
     }
+
     world.is_healthy = true;
     world.request_until_done(&Request::Change(Change::AddLearner(NodeId(4))));
     world.run(500);

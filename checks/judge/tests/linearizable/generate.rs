@@ -65,6 +65,7 @@ impl Run {
             let takes_effect = start + self.below(100);
             let end = takes_effect + self.below(100);
             free[place] = end + 1;
+
             let key = format!("k{}", self.below(self.mix.keys));
             let is_unknown = self.below(100) < self.mix.unknown_percent;
             let is_failed = self.below(100) < 2;
@@ -77,6 +78,7 @@ impl Run {
                 end_us: Some(end),
                 ..Operation::new(client, key, Action::Get, (start, end), outcome)
             };
+
             let late = if is_unknown { self.below(20_000) } else { 0 };
             if is_unknown && self.below(2) == 0 || is_failed {
                 let action = self.action(&operation.key);
@@ -89,6 +91,7 @@ impl Run {
                 moments.insert((takes_effect + late, number), operation);
             }
         }
+
         for (_, operation) in moments {
             done.push(self.execute(operation));
         }

@@ -7,10 +7,9 @@ use raftlab_judge::linearizable::{Limits, Linearizability, judge};
 use super::stories::op;
 
 fn logged(value: Option<&str>, at_us: u64) -> LoggedWrite {
-    let (key, value) = ("k".into(), value.map(String::from));
     LoggedWrite {
-        key,
-        value,
+        key: "k".into(),
+        value: value.map(String::from),
         is_conditional: false,
         has_effect: Some(true),
         between_us: (at_us, at_us),
@@ -83,9 +82,12 @@ proptest! {
     #[test]
     fn a_correct_store_is_never_violated(steps in prop::collection::vec((0..4_u8, 0..3_usize, 0..3_usize, 0..4_u8, 1..25_u64), 1..30)) {
         let values = [None, Some("a"), Some("b")];
-        let (mut state, mut log, mut operations) = (None, Vec::new(), vec![get(None, 2)]);
+        let mut state = None;
+        let mut log = Vec::new();
+        let mut operations = vec![get(None, 2)];
         for ((kind, value, expected, client, slack), at) in steps.into_iter().zip((100..).step_by(10)) {
-            let (value, expected) = (values[value], values[expected]);
+            let value = values[value];
+            let expected = values[expected];
             let owned = |value: Option<&str>| value.map(String::from);
             let cas = Action::Cas { expected: owned(expected), value: owned(value) };
             let (action, outcome) = match kind {
@@ -94,14 +96,18 @@ proptest! {
                 1 => (cas, Outcome::Unequal(owned(state))),
                 _ => (owned(value).map_or(Action::Delete, Action::Put), Outcome::Done),
             };
+
             // Client 0 is not in the history. Client 2 gets no response, and neither does 3, whose request is lost.
             if kind > 0 && client != 3 {
                 let has_effect = !matches!(outcome, Outcome::Unequal(_));
                 log.push(LoggedWrite { is_conditional: kind == 1, has_effect: Some(has_effect), ..logged(value, at) });
                 state = if has_effect { value } else { state };
             }
+
             let outcome = if kind > 0 && client > 1 { Outcome::Unknown } else { outcome };
-            operations.extend((client > 0).then(|| op(at, at - slack, at + slack, action, outcome)));
+            if client > 0 {
+                operations.push(op(at, at - slack, at + slack, action, outcome));
+            }
         }
         prop_assert!(is_linearizable(operations, &log, false));
     }

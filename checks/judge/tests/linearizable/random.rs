@@ -72,6 +72,7 @@ fn register_history(values: u8, length: u64) -> impl Strategy<Value = Vec<Operat
             moments.sort_by_key(|(operation, after, _)| {
                 operation.start_us + after.min(&length_of(operation))
             });
+
             let mut current: Option<String> = None;
             let mut operations: Vec<Operation> = Vec::new();
             for (mut operation, _, takes_effect) in moments {
@@ -82,6 +83,7 @@ fn register_history(values: u8, length: u64) -> impl Strategy<Value = Vec<Operat
                 }
                 operations.push(operation);
             }
+
             let is_read =
                 |operation: &&mut Operation| matches!(operation.outcome, Outcome::Read(_));
             let mut reads: Vec<_> = operations.iter_mut().filter(is_read).collect();
@@ -128,7 +130,8 @@ fn with_unique_values(mut operations: Vec<Operation>) -> Vec<Operation> {
 
 /// Compares the two checkers on random histories. Both verdicts must be frequent.
 fn compare(strategy: impl Strategy<Value = Vec<Operation>>, cases: u32) {
-    let (possible, impossible) = (Cell::new(0), Cell::new(0));
+    let possible = Cell::new(0);
+    let impossible = Cell::new(0);
     let config = Config {
         cases,
         failure_persistence: None,
@@ -137,6 +140,7 @@ fn compare(strategy: impl Strategy<Value = Vec<Operation>>, cases: u32) {
     };
     let mut runner =
         TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
+
     let result = runner.run(&strategy, |operations| {
         let Ok(history) = History::new(operations.clone()) else {
             return Err(TestCaseError::reject("no operation is done"));
@@ -155,7 +159,9 @@ fn compare(strategy: impl Strategy<Value = Vec<Operation>>, cases: u32) {
         Ok(())
     });
     result.unwrap_or_else(|error| panic!("{error}"));
-    let (possible, impossible) = (possible.get(), impossible.get());
+
+    let possible = possible.get();
+    let impossible = impossible.get();
     assert!(
         possible > cases / 5 && impossible > cases / 5,
         "{possible} possible, {impossible} impossible"

@@ -325,7 +325,8 @@ fn keys_are_independent_and_the_first_violation_is_reported() {
 fn evidence_contains_only_the_operations_that_matter() {
     let mut history: Vec<_> = (0..200)
         .flat_map(|at| {
-            let (start, value) = (at * 100, format!("v{at}"));
+            let start = at * 100;
+            let value = format!("v{at}");
             [
                 put(1, (start, start + 10), &value),
                 get(2, (start + 20, start + 30), &value),

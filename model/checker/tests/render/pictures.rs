@@ -104,10 +104,8 @@ fn everything_is_inside_the_picture() {
     for execution in [short(), long(), walk(WIDE, 300, 5)] {
         let drawn = svg(&nasty(&execution));
         let document = Document::parse(&drawn).expect("a picture is well-formed XML");
-        let (width, height) = (
-            number(&document.root_element(), "width"),
-            number(&document.root_element(), "height"),
-        );
+        let width = number(&document.root_element(), "width");
+        let height = number(&document.root_element(), "height");
         for node in document.descendants().filter(Node::is_element) {
             for (name, limit) in [
                 ("x", width),

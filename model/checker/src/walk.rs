@@ -5,6 +5,7 @@
 //! threads.
 
 use std::array;
+use std::cell::Cell;
 use std::panic::resume_unwind;
 
 use raftlab_explorer::walk::{self as walker, Outcome, Rng, Walkable};
@@ -28,10 +29,7 @@ pub struct Walk {
 /// Takes walk `number` of `seed`, with up to `max_steps` steps. It ends early if a property is violated or no action is
 /// left.
 pub fn walk(model: &RaftModel, seed: u64, number: u64, max_steps: usize) -> Walk {
-    let checked = CheckedModel {
-        model,
-        properties: model.setup().judged().collect(),
-    };
+    let checked = CheckedModel::new(model, model.setup().judged().collect());
     let mut rng = Rng::for_walk(seed, number);
     let weights = Weights::random(&mut rng);
 
@@ -74,10 +72,7 @@ pub fn shrink(
     actions: &[Action],
     property: &'static Property,
 ) -> Option<Violation> {
-    let checked = CheckedModel {
-        model,
-        properties: vec![property],
-    };
+    let checked = CheckedModel::new(model, vec![property]);
     let start = model.initial();
 
     let whole = walker::replay(&checked, &start, 0, actions);
@@ -98,14 +93,24 @@ pub fn shrink(
 struct CheckedModel<'a> {
     model: &'a RaftModel,
     properties: Vec<&'static Property>,
+    /// First property that the state which was judged last violates.
+    last_violated: Cell<Option<&'static Property>>,
 }
 
-impl CheckedModel<'_> {
-    /// Returns the property whose violation ended a walk.
+impl<'a> CheckedModel<'a> {
+    fn new(model: &'a RaftModel, properties: Vec<&'static Property>) -> CheckedModel<'a> {
+        CheckedModel {
+            model,
+            properties,
+            last_violated: Cell::new(None),
+        }
+    }
+
+    /// Returns the property whose violation ended the last walk.
     fn violated(&self, outcome: Outcome) -> Option<&'static Property> {
         match outcome {
             Outcome::Nothing => None,
-            Outcome::Findings(found) => Some(self.properties[found.trailing_zeros() as usize]),
+            Outcome::Findings(_) => self.last_violated.get(),
             // The model turns a panic of the core into a violation, so this one is a bug of the model itself.
             Outcome::Panic(message) => resume_unwind(Box::new(message)),
         }
@@ -131,14 +136,13 @@ impl Walkable for CheckedModel<'_> {
         (next != *state).then_some(next)
     }
 
-    /// Finds only the first violated property. The walks of this module skip none.
+    /// Presents all properties to the walker as one, so that their number is not limited by the bits of its sets.
     fn judge(&self, _before: &State, after: &State, _skipped: u64) -> u64 {
         let servers = after.servers();
-        let mut properties = self.properties.iter();
-        match properties.position(|property| property.holds(&servers).is_err()) {
-            Some(index) => 1 << index,
-            None => 0,
-        }
+        let mut properties = self.properties.iter().copied();
+        let violated = properties.find(|property| property.holds(&servers).is_err());
+        self.last_violated.set(violated);
+        u64::from(violated.is_some())
     }
 }
 

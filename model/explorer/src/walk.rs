@@ -79,7 +79,8 @@ impl std::fmt::Debug for Rng {
 impl Rng {
     /// Creates the generator for walk `number` of `seed`. Walks with their own generators can be taken in any order.
     pub fn for_walk(seed: u64, number: u64) -> Rng {
-        Rng(Random(fold(u128::from(number) << 64, seed)))
+        let both = u128::from(number) << 64 | u128::from(seed);
+        Rng(Random(fold(both, 0)))
     }
 
     /// Returns a random number below `limit`, which must not be 0.

@@ -167,11 +167,11 @@ fn rules() -> List {
         let way = entry.weakening.to_string();
         list.push(&[
             entry.name,
-            &entry.statement,
-            &entry.property,
+            entry.statement,
+            entry.property,
             &way,
-            &entry.section,
-            &entry.bug,
+            entry.section,
+            entry.bug,
         ]);
     }
     list
@@ -187,7 +187,7 @@ fn properties() -> List {
 
 fn witnesses() -> List {
     let mut list = List::new(&["witness", "checks"]);
-    for witness in WITNESSES.iter() {
+    for witness in WITNESSES {
         let needs_it = |check: &&Check| {
             let mut needed = check.worlds().flat_map(|scope| scope.witnesses);
             needed.any(|needed| needed.name == witness.name)

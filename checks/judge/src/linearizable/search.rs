@@ -336,9 +336,9 @@ impl<'a> Search<'a> {
     fn count(&mut self, op: &Op, is_remaining: bool) {
         let change = |number: &mut usize| {
             if is_remaining {
-                *number += 1
+                *number += 1;
             } else {
-                *number -= 1
+                *number -= 1;
             }
         };
 

@@ -16,7 +16,7 @@ fn time_for_a_million_steps() {
     let start = Instant::now();
     for round in 0..30_000 {
         (0..10).for_each(|count| {
-            world.send(put(&format!("key {}", (round * 7 + count) % 5000), count))
+            world.send(put(&format!("key {}", (round * 7 + count) % 5000), count));
         });
         world.run(1);
         if round % 1000 == 999 {

@@ -154,9 +154,9 @@ fn conclude(
         .collect();
     Ok(SearchResult {
         setup,
+        report,
         violation,
         witnesses,
-        report,
     })
 }
 

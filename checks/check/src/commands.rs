@@ -19,7 +19,7 @@ use raftlab_cli::rundir::RunDir;
 use raftlab_cli::{Common, WriteOut};
 use raftlab_model::Bounds;
 use raftlab_units::{Failure, exit};
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 use serde_json::Value;
 
 use crate::cli::{Cli, Command};

@@ -12,7 +12,7 @@ use raftlab_explorer::{Coverage, Distribution, Level, Mode, Progress, Report, Sp
 use raftlab_model::{self as model, Lifetime, NO_GROWTH, RaftModel};
 use raftlab_units::Failure;
 use raftlab_units::format::{grouped, size};
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 use raftlab_viewer::overview::{self, Part};
 use serde::Serialize;
 use serde_json::{Value, json};

@@ -25,7 +25,7 @@ use raftlab_scenario::Time;
 use raftlab_scenario::plan::Plan;
 use raftlab_units::format::grouped;
 use raftlab_units::{Failure, exit};
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 use rayon::prelude::*;
 
 use self::trial::{Problem, Trial, shrink};

@@ -56,7 +56,7 @@ use std::sync::LazyLock;
 use raftlab_model::{Bounds, Property, Setup, Weakening};
 use raftlab_units::Failure;
 use raftlab_units::suggest::unknown;
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 use raftlab_viewer::stream::{Detail, Stream};
 
 use crate::execution::Execution;

@@ -16,7 +16,7 @@ use raftlab_explorer::{Cluster, Coverage, Limit, Mode, Progress, Reductions, Rep
 use raftlab_model::{Action, Disk, Kind, NO_GROWTH, Property, RaftModel, Setup};
 use raftlab_units::Failure;
 use raftlab_units::format::grouped;
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 use serde::Serialize;
 use tracing::{info, info_span};
 

@@ -14,7 +14,7 @@ use raftlab_model::{
     Bounds, Event, Kept, Lifetime, Property, RaftModel, Seen, Server, ServerActor, Setup,
     Weakening, Witness, actor_id,
 };
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 
 use crate::share::{Share, long_test};
 

@@ -10,14 +10,12 @@
 pub mod draw;
 pub mod overview;
 pub mod stream;
-mod verdict;
 
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
 struct Readme;
 
 use crate::stream::Stream;
-pub use crate::verdict::Verdict;
 
 /// Maximum size of the page of a model execution, in bytes, so that it can be mailed.
 pub const BYTES_MAX: usize = 2_000_000;

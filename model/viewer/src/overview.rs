@@ -1,6 +1,8 @@
 //! Pages that summarize several runs and link to them, for `check`, `raftlab run all`, `raftlab compare` and `raftlab assignment`.
 
-use crate::{Verdict, escape, fill};
+use raftlab_verdict::Verdict;
+
+use crate::{escape, fill};
 
 /// A part of the page, usually about one run.
 #[derive(Clone, Debug, Default)]

@@ -9,9 +9,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use raftlab_verdict::Verdict;
 use serde::{Deserialize, Serialize};
-
-use crate::Verdict;
 
 /// Name and version of the format.
 pub const SCHEMA: &str = "raftlab-events/2";

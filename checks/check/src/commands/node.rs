@@ -16,7 +16,7 @@ use raftlab_cli::rundir::RunDir;
 use raftlab_explorer::{Discovery, Error, Nodes, Reductions, Report, explore};
 use raftlab_units::Failure;
 use raftlab_units::format::grouped;
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 use serde_json::json;
 
 use self::remote::{Program, Remote};

@@ -14,7 +14,7 @@ use raftlab_spec::language::{self, Keyword, Statement};
 use raftlab_spec::proof::Proof;
 use raftlab_spec::{RULES, StepRule};
 use raftlab_units::{Failure, suggest};
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 use rayon::prelude::*;
 use serde_json::json;
 

@@ -15,7 +15,8 @@ use raftlab_cli::rundir::RunDir;
 use raftlab_model::{RaftModel, Setup};
 use raftlab_units::Failure;
 use raftlab_units::format::grouped;
-use raftlab_viewer::{Verdict, draw};
+use raftlab_verdict::Verdict;
+use raftlab_viewer::draw;
 use rayon::prelude::*;
 use serde_json::{Value, json};
 

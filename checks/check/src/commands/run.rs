@@ -14,7 +14,8 @@ use raftlab_explorer::{Mode, Progress};
 use raftlab_model::Setup;
 use raftlab_units::format::{float, grouped};
 use raftlab_units::{Failure, exit};
-use raftlab_viewer::{BYTES_MAX, Verdict, page_within};
+use raftlab_verdict::Verdict;
+use raftlab_viewer::{BYTES_MAX, page_within};
 use rayon::prelude::*;
 
 use super::Context;

@@ -14,7 +14,7 @@ use raftlab_spec::one_server::bursts::{self, BurstViolation, INPUTS_MAX, VOTERS_
 use raftlab_spec::one_server::{Broken, DEEP, Event, Host, OneServer, QUICK, Row};
 use raftlab_units::Failure;
 use raftlab_units::format::grouped;
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 use rayon::prelude::*;
 use serde::Serialize;
 use serde_json::json;

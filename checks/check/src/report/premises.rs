@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use raftlab_checker::search::{Assumption, SearchResult};
 use raftlab_cli::console::wrap_words;
 use raftlab_units::format::grouped;
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 
 /// Returns the lines for the common verdict of these searches. Only `VERIFIED` has any, because no other verdict
 /// depends on a premise.

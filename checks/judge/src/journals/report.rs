@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 
 use super::brief::brief;
 use super::events::Events;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use raftlab_judge::history::{Action, History, Operation, Outcome};
 use raftlab_judge::linearizable::{Evidence, Limits, Linearizability, judge};
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 
 use super::brute;
 use crate::wording::wording;

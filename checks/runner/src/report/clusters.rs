@@ -12,7 +12,7 @@ use raftlab_judge::history::HistoryReport;
 use raftlab_judge::journals::{Options, brief};
 use raftlab_node::operation::{Action, Operation, Outcome};
 use raftlab_units::format::seconds;
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 
 use super::{Check, CheckResult, Replay};
 use crate::cluster::measure;

@@ -14,7 +14,7 @@ use raftlab_explorer::raft::{self, Placed};
 use raftlab_judge::journals::{Commit, Figures, ServerFigures};
 use raftlab_observe::Sample;
 use raftlab_units::format::grouped;
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 
 use self::log::{Entry, EntryId, Log};
 use super::{Check, CheckResult, Replay};

@@ -8,7 +8,7 @@ use raftlab_judge::journals::{self, Events, Figures, FindingKind, Options, Outag
 use raftlab_judge::linearizable::Limits;
 use raftlab_node::operation::{Action, Operation};
 use raftlab_scenario::{Fault, KEY_PREFIX};
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 
 use super::{Check, CheckResult, clusters, observed};
 use crate::cluster::measure;

@@ -10,7 +10,7 @@ use raftlab_node::operation::{Action, Operation, Outcome};
 use raftlab_observe::{Sample, Second};
 use raftlab_scenario::{Fault, Target};
 use raftlab_units::format::float;
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 use raftlab_viewer::stream::{
     self, Badge, Curve, Detail, Event, Kind, Mark, Request, ServerState, Status, Stream, Unit,
 };

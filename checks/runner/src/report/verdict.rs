@@ -9,7 +9,7 @@ use std::fmt;
 use raftlab_judge::history::HistoryReport;
 use raftlab_scenario::{Expected, Violation};
 use raftlab_units::exit;
-use raftlab_viewer::Verdict;
+use raftlab_verdict::Verdict;
 use serde::Serialize;
 
 use super::followed::results;

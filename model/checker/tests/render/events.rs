@@ -6,8 +6,9 @@ use std::process::Command;
 use raftlab_checker::execution::Execution;
 use raftlab_checker::gallery;
 use raftlab_checker::trace::Trace;
+use raftlab_verdict::Verdict;
 use raftlab_viewer::stream::{Event, Kind, Mark, Stream};
-use raftlab_viewer::{BYTES_MAX, Verdict, draw, page, page_within};
+use raftlab_viewer::{BYTES_MAX, draw, page, page_within};
 
 use super::stories::{WIDE, buffered, execute, long, short, walk};
 use super::{NASTY, deliveries, nasty, plain, sending, violated};

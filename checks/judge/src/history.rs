@@ -12,7 +12,7 @@
 mod logged;
 mod report;
 
-pub use raftlab_node::operation::{Action, Operation, Outcome};
+pub use raftlab_workload::operation::{Action, Operation, Outcome};
 
 pub use self::logged::LoggedWrite;
 pub use self::report::{HistoryReport, OtherClients, judge};

@@ -37,7 +37,6 @@ use raftlab_node::api::StatusDocument;
 use raftlab_node::clock::monotonic_micros;
 use raftlab_node::event::{Event, EventKind};
 use raftlab_node::journal;
-use raftlab_node::operation::Outcome;
 use raftlab_node::role::Role;
 use raftlab_runner::backend::{
     Backend, FaultInjector, JoinMode, KnownDifferences, Lifecycle, LogRepair, Monitor, Pending,
@@ -50,6 +49,7 @@ use raftlab_runner::recording::{Listener, Recording};
 use raftlab_runner::{Journals, Setup};
 use raftlab_scenario::{Expected, Injection, Load, Proposal, Scenario};
 use raftlab_units::{Failure, exit};
+use raftlab_workload::operation::Outcome;
 use tokio::sync::watch;
 
 use self::incarnation::Incarnation;

@@ -23,11 +23,11 @@ use raftlab_core::NodeId;
 use raftlab_node::api::{Consistency, StatusDocument};
 use raftlab_node::metrics::Metrics;
 use raftlab_node::node::PendingWork;
-use raftlab_node::operation::{Action, Outcome};
 use raftlab_observe::metrics;
 use raftlab_scenario::{Expected, Injection, Load, Procedure, Proposal};
 pub use raftlab_sim::JoinMode;
 use raftlab_units::Failure;
+use raftlab_workload::operation::{Action, Outcome};
 
 use crate::record::Journals;
 

@@ -14,10 +14,10 @@ use std::net::SocketAddr;
 use raftlab_core::NodeId;
 use raftlab_node::api::Consistency;
 use raftlab_node::chaos::FaultCount;
-use raftlab_node::operation::Operation;
 use raftlab_observe::{EventLine, Monitoring, Sample, Second, Span, seconds};
 use raftlab_scenario::{Command, Expect, Measure, Operate, Scenario};
 use raftlab_units::Failure;
+use raftlab_workload::operation::Operation;
 use serde::{Deserialize, Serialize};
 
 pub use self::change::{Change, ChangeKind, ServerFailure};

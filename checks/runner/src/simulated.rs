@@ -24,10 +24,10 @@ use raftlab_core::{Change, NodeId, Span};
 use raftlab_judge::journals::Recorder;
 use raftlab_model::{catch_panic, panic_message};
 use raftlab_node::api::{Consistency, StatusDocument};
+use raftlab_workload::load::STOP_TIMEOUT;
+use raftlab_workload::operation::Outcome;
 
-use raftlab_node::load::STOP_TIMEOUT;
 use raftlab_node::node::{Observer, PendingWork};
-use raftlab_node::operation::Outcome;
 
 use raftlab_scenario::{Injection, Load, Proposal, Scenario};
 pub use raftlab_sim::server::CLUSTER;

@@ -2,11 +2,11 @@
 
 use raftlab_core::NodeId;
 use raftlab_judge::journals::{self, FindingKind, ReplayFinding};
-use raftlab_node::operation::Action;
 use raftlab_runner::record::Change;
 use raftlab_runner::report::{Check, Replay, replay};
 use raftlab_runner::{Journals, Report, Run, Verdict};
 use raftlab_scenario::{Command, DataFault, Fault};
+use raftlab_workload::operation::Action;
 
 use super::{START, built_in, judge, run};
 

@@ -1,10 +1,10 @@
 //! Small calculations: flags of restarted servers, percentiles, slopes, and the overlap of majorities.
 
-use raftlab_node::operation::{Action, Operation, Outcome};
 use raftlab_runner::cluster::replace_flags;
 use raftlab_runner::recording::Tally;
 use raftlab_runner::report::analysis::{slope, total};
 use raftlab_runner::report::configurations::Members;
+use raftlab_workload::operation::{Action, Operation, Outcome};
 
 #[test]
 fn a_new_flag_replaces_the_old_one_with_its_values() {

@@ -1,6 +1,5 @@
 //! The figures and the page of a report.
 
-use raftlab_node::operation::{Action, Operation, Outcome};
 use raftlab_node::role::{Role, RoleReason};
 use raftlab_observe::Sample;
 use raftlab_observe::roles::{RoleInterval, State, Timeline};
@@ -10,6 +9,7 @@ use raftlab_runner::transcript::transcript;
 use raftlab_runner::{Record, Setup, Verdict};
 use raftlab_viewer::stream::{EntryKind, Kind, Mark};
 use raftlab_viewer::{BYTES_MAX, page};
+use raftlab_workload::operation::{Action, Operation, Outcome};
 
 use super::scene::{Scene, report, sample, us};
 use super::{built_in, judge, run};

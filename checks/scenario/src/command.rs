@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use raftlab_core::NodeId;
 use raftlab_node::api::Consistency;
-use raftlab_node::load::{Mix, Plan};
-use raftlab_node::operation::Action;
+use raftlab_workload::load::{Mix, Plan};
+use raftlab_workload::operation::Action;
 use serde::{Deserialize, Serialize};
 
 use crate::fault::FAULTS;

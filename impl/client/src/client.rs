@@ -35,7 +35,7 @@ use raftlab_node::api::{
     Code, Consistency, KvRequest, MemberRequest, Members, Opened, SessionRequest,
 };
 use raftlab_node::api::{Swapped, Value, Written};
-use raftlab_node::retry::Retry;
+use raftlab_workload::retry::Retry;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use serde::de::DeserializeOwned;

@@ -16,9 +16,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use raftlab_node::clock::monotonic_micros;
-use raftlab_node::load::{Plan, Report, STOP_TIMEOUT, Worker};
-use raftlab_node::operation::{Operation, Outcome};
 use raftlab_units::micros;
+use raftlab_workload::load::{Plan, Report, STOP_TIMEOUT, Worker};
+use raftlab_workload::operation::{Operation, Outcome};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;

@@ -6,14 +6,14 @@ use std::time::Duration;
 use raftlab_node::chaos::ChaosRequest;
 use raftlab_node::kv::Store;
 use raftlab_node::wire::Key;
+use raftlab_workload::load::{Mix, Plan};
+use raftlab_workload::operation::{Action, Operation, Outcome};
 use serde_json::Value;
 
 use crate::commands::{self, Finished};
 use crate::support::{Cluster, free_tcp, free_udp, node, wait_for};
 use raftlab_client::client::{Client, Options, Server};
 use raftlab_client::load::{Limits, Target, start};
-use raftlab_node::load::{Mix, Plan};
-use raftlab_node::operation::{Action, Operation, Outcome};
 
 fn run(cluster: &Cluster, arguments: &[&str]) -> Finished {
     let endpoints: Vec<_> = cluster

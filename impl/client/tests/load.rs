@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use raftlab_client::client::{Client, Options, Reason, RequestError};
 use raftlab_client::load::{Limits, Running, Target, start};
-use raftlab_node::load::{Mix, Plan, Report};
-use raftlab_node::operation::{Action, Operation, Outcome};
+use raftlab_workload::load::{Mix, Plan, Report};
+use raftlab_workload::operation::{Action, Operation, Outcome};
 
 use crate::stub::Cluster;
 

@@ -39,7 +39,6 @@
 //! | [`metrics`] | all of these as one JSON document, and as a Prometheus page |
 //! | [`api`] | request and response bodies of the HTTP API |
 //! | [`chaos`], [`queue`] | fault injection, and events that are due later |
-//! | [`operation`], [`retry`], [`load`] | operations of a client, its retries, and the clients of a load |
 //!
 //! # Invariants
 //!
@@ -61,15 +60,12 @@ pub mod event;
 pub mod journal;
 pub mod kv;
 mod lag;
-pub mod load;
 pub mod metrics;
 pub mod node;
-pub mod operation;
 pub mod peers;
 pub mod protocol;
 pub mod queue;
 pub mod quota;
-pub mod retry;
 pub mod role;
 pub mod snapshots;
 pub mod status;

@@ -10,7 +10,6 @@ mod kv;
 mod node;
 mod peers;
 mod queue;
-mod retry;
 mod snapshots;
 mod syncs;
 mod traffic;

@@ -10,7 +10,7 @@ use std::num::NonZeroUsize;
 use raftlab_core::{Change, NodeId, Request, Sequence, SessionId, Span, Time};
 use raftlab_node::kv::{Applied, Bytes, Command, Operation, Response};
 use raftlab_node::node::{self, Reply};
-use raftlab_node::retry::{FailedAttempt, NextServer, Retry, Step};
+use raftlab_workload::retry::{FailedAttempt, NextServer, Retry, Step};
 use rand_chacha::ChaCha8Rng;
 
 /// Default timeout of a request, including all retries.

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 
 use clap::Parser;
 use raftlab_client::load::Limits;
-use raftlab_node::load::{Mix, Plan};
+use raftlab_workload::load::{Mix, Plan};
 use serde_json::json;
 
 use self::system::System;

@@ -7,8 +7,8 @@ use anyhow::{Context, Result};
 use raftlab_client::client::{Client, Options, Reason, RequestError};
 use raftlab_client::load::{self, Limits, Running, Target};
 use raftlab_node::api::Code;
-use raftlab_node::load::Plan;
-use raftlab_node::operation::{Action, Operation, Outcome};
+use raftlab_workload::load::Plan;
+use raftlab_workload::operation::{Action, Operation, Outcome};
 
 use crate::etcd::Etcd;
 

@@ -8,9 +8,9 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use raftlab_live::directory;
-use raftlab_node::operation::Outcome;
 use raftlab_runner::report::Check;
 use raftlab_runner::{Report, Verdict};
+use raftlab_workload::operation::Outcome;
 
 use super::support::{
     FAST, Lab, all_output, changes, fresh_dir, lab, run_lab, verdict_of, wait_until,

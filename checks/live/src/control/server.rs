@@ -6,6 +6,7 @@ use std::sync::Arc;
 use raftlab_core::NodeId;
 use raftlab_observe::Second;
 use raftlab_units::{Failure, exit};
+use raftlab_workload::operation::Outcome;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{mpsc, watch};
@@ -13,7 +14,6 @@ use tokio::task::JoinSet;
 
 use super::{Ended, unreachable};
 use super::{Reply, RunStatus, STATUS, ServerStatus};
-use raftlab_node::operation::Outcome;
 use raftlab_runner::backend::{Answer, Process};
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::cluster::faults::{LEADS_WITHIN, resolve};

@@ -13,11 +13,11 @@ use raftlab_client::load::Target;
 use raftlab_core::NodeId;
 use raftlab_node::api::Consistency;
 use raftlab_node::api::StatusDocument;
-use raftlab_node::operation::{Action, Outcome};
 use raftlab_runner::Journals;
 use raftlab_runner::backend::Answer;
 use raftlab_scenario::{Expected, Injection, Proposal, Scenario};
 use raftlab_units::Failure;
+use raftlab_workload::operation::{Action, Outcome};
 
 use super::{ManagedServer, Processes, nemesis};
 

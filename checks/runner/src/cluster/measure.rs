@@ -6,10 +6,10 @@
 
 use std::time::Duration;
 
-use raftlab_node::load::Report;
 use raftlab_scenario::{Load, Measure};
 use raftlab_units::format::float;
 use raftlab_units::{Failure, exit, micros};
+use raftlab_workload::load::Report;
 
 use super::Cluster;
 use crate::backend::Work;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use raftlab_core::NodeId;
 use raftlab_node::api::{Standing, StatusDocument};
-use raftlab_node::operation::Outcome;
 use raftlab_node::role::Role;
 use raftlab_scenario::{Expect, Expected, ExpectedOutcome};
+use raftlab_workload::operation::Outcome;
 
 use super::members::{standing, voters_of};
 use crate::backend::{LogRepair, Monitor};

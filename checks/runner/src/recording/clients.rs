@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raftlab_node::api::Consistency;
-use raftlab_node::load::{Mix, Plan, Report};
-use raftlab_node::operation::{Action, Operation, Outcome};
 use raftlab_node::syncs::percentile;
 use raftlab_observe::Second;
 use raftlab_scenario::Load;
 use raftlab_units::Failure;
+use raftlab_workload::load::{Mix, Plan, Report};
+use raftlab_workload::operation::{Action, Operation, Outcome};
 
 use super::Recording;
 use crate::backend::{Answer, Request};

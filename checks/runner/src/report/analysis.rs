@@ -1,9 +1,9 @@
 //! Figures that follow from the record of a run: leadership, failovers, resources of each server, clients.
 
-use raftlab_node::operation::Operation;
 use raftlab_observe::roles::{Leadership, Observation, Timeline, leaderless, leaderships};
 use raftlab_observe::{Sample, Second, Span};
 use raftlab_units::format::float;
+use raftlab_workload::operation::Operation;
 use serde::Serialize;
 
 use super::configurations::{Configuration, configurations};

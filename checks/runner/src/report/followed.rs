@@ -2,11 +2,11 @@
 //! results of the whole run.
 
 use raftlab_node::event::EventKind;
-use raftlab_node::operation::Action;
 use raftlab_observe::roles::leader_at;
 use raftlab_scenario::{Command, Expect, Expected, ExpectedOutcome, Fault, Proposal};
 use raftlab_units::format::{duration, grouped, latency, seconds};
 use raftlab_viewer::stream::Kind;
+use raftlab_workload::operation::Action;
 
 use super::failovers::Failover;
 use super::{Analysis, Replay};

@@ -6,9 +6,9 @@ use raftlab_core::NodeId;
 use raftlab_judge::history::{self, HistoryReport, LoggedWrite, OtherClients};
 use raftlab_judge::journals::{self, Events, Figures, FindingKind, Options, Outages};
 use raftlab_judge::linearizable::Limits;
-use raftlab_node::operation::{Action, Operation};
 use raftlab_scenario::{Fault, KEY_PREFIX};
 use raftlab_verdict::Verdict;
+use raftlab_workload::operation::{Action, Operation};
 
 use super::{Check, CheckResult, clusters, observed};
 use crate::cluster::measure;

@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_judge::journals::Outages;
-use raftlab_node::operation::{Action, Operation, Outcome};
 use raftlab_observe::{Sample, Second};
 use raftlab_scenario::{Fault, Target};
 use raftlab_units::format::float;
@@ -14,6 +13,7 @@ use raftlab_verdict::Verdict;
 use raftlab_viewer::stream::{
     self, Badge, Curve, Detail, Event, Kind, Mark, Request, ServerState, Status, Stream, Unit,
 };
+use raftlab_workload::operation::{Action, Operation, Outcome};
 
 use super::followed::{followed, results};
 use super::text::Section;

@@ -1,9 +1,9 @@
 //! The scenario and the results of its run, as text for a reviewer. For a simulated run it depends only on the seed.
 
 use raftlab_judge::journals::{Commit, Events, Figures};
-use raftlab_node::operation::{Operation, Outcome};
 use raftlab_units::format::{float, grouped};
 use raftlab_viewer::stream::{Event, Kind, ServerState};
+use raftlab_workload::operation::{Operation, Outcome};
 
 use super::Report;
 use super::configurations::Configuration;

@@ -7,10 +7,10 @@ use raftlab_core::{NodeId, Time};
 use raftlab_judge::journals::{Journals, Recorder};
 use raftlab_node::event::EventKind;
 use raftlab_node::metrics::{self, Metrics};
-use raftlab_node::operation::Outcome;
 use raftlab_node::peers::server_name;
 use raftlab_observe::{EventLine, Sample};
 use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, Simulation, Violation};
+use raftlab_workload::operation::Outcome;
 
 use super::Limits;
 use super::clients::RunningLoad;

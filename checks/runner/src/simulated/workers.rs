@@ -3,10 +3,10 @@
 use raftlab_core::{NodeId, Span};
 use raftlab_judge::history::{Action, Operation, Outcome};
 use raftlab_node::kv::{Bytes, Operation as Write, Response};
-use raftlab_node::load::{Plan, Worker};
 use raftlab_sim::{
     ClientId, ClientOptions, ClientRequest, ClientResponse, FinishedRequest, Simulation,
 };
+use raftlab_workload::load::{Plan, Worker};
 
 /// Timeout of a request from a client that uses only one server.
 const PINNED_TIMEOUT: Span = Span(200_000);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use raftlab_core::NodeId;
 use raftlab_node::api::Consistency;
-use raftlab_node::operation::Action;
+use raftlab_workload::operation::Action;
 
 use super::random::Random;
 use crate::{Command, KEY_PREFIX, Load, Operate, Target};

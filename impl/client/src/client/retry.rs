@@ -6,8 +6,8 @@ use std::time::Duration;
 use hyper::body::Bytes;
 use raftlab_core::Time;
 use raftlab_node::api::Code;
-use raftlab_node::retry::{FailedAttempt, NextServer, Step};
 use raftlab_units::micros;
+use raftlab_workload::retry::{FailedAttempt, NextServer, Step};
 use tokio::time::{Instant, sleep_until};
 
 use super::connection::{Connection, HttpRequest};

@@ -1,7 +1,7 @@
 //! Interface to the system under test.
 
 use raftlab_node::api::Consistency;
-use raftlab_node::operation::{Action, Outcome};
+use raftlab_workload::operation::{Action, Outcome};
 
 use crate::client::{Client, RequestError};
 

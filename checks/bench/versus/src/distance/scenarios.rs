@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
-use raftlab_node::load::Plan;
+use raftlab_workload::load::Plan;
 use raftlab_units::format::float;
 use tokio::time::{sleep, timeout};
 

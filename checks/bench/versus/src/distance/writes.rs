@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use raftlab_client::load::{Limits, Running, Target};
-use raftlab_node::load::{Mix, Plan};
-use raftlab_node::operation::{Action, Operation};
+use raftlab_workload::load::{Mix, Plan};
+use raftlab_workload::operation::{Action, Operation};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 

@@ -3,10 +3,10 @@
 use std::fmt;
 
 use raftlab_node::event::EventKind;
-use raftlab_node::operation::{Operation, Outcome};
 use raftlab_observe::EventLine;
 use raftlab_runner::{Record, Report, Verdict};
 use raftlab_units::format::{duration, float, grouped};
+use raftlab_workload::operation::{Operation, Outcome};
 
 /// Minimum difference between two numbers of operations that can matter.
 const OPERATIONS_MIN: u64 = 5;

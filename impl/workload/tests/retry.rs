@@ -1,7 +1,7 @@
 //! Retries of a client.
 
 use raftlab_core::Time;
-use raftlab_node::retry::{FailedAttempt, NextServer, Retry, Step};
+use raftlab_workload::retry::{FailedAttempt, NextServer, Retry, Step};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 

@@ -7,8 +7,7 @@ use std::process::{Command, Output, Stdio};
 
 use raftlab_checker::catalogue::CHECKS;
 use raftlab_checker::gallery;
-
-use crate::wording::wording;
+use raftlab_testing::wording;
 
 /// Creates a directory for a test.
 fn scratch(name: &str) -> PathBuf {

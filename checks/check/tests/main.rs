@@ -5,8 +5,6 @@ mod node;
 mod prove;
 mod readme;
 mod report;
-#[path = "../../../impl/units/tests/wording/mod.rs"]
-mod wording;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

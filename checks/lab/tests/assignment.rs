@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::wording::wording;
+use raftlab_testing::wording;
 
 #[test]
 fn changes_in_an_assignment_are_found() {

@@ -5,7 +5,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use crate::wording::wording;
+use raftlab_testing::wording;
 
 /// Sets the title, clears the screen (C0 and C1), reverses the text, and returns to the start of the line.
 const ESCAPES: &str = "\u{1b}]0;title\u{7}\u{1b}[32m\u{9b}2J\u{202e}\u{2066}\u{8}";

@@ -8,12 +8,8 @@ mod hostile;
 mod journals;
 mod random;
 mod serve;
-#[path = "../../../model/raft/tests/share.rs"]
-mod share;
 mod shown;
 mod simulated;
-#[path = "../../../impl/units/tests/wording/mod.rs"]
-mod wording;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

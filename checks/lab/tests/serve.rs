@@ -9,9 +9,8 @@ use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use raftlab_testing::wording;
 use serde_json::{Value, json};
-
-use crate::wording::wording;
 
 /// A running `raftlab serve`.
 struct WebLab {

@@ -9,8 +9,7 @@ use raftlab_checker::trace::Trace;
 use raftlab_core::Rule;
 use raftlab_lab::scenario::library::SCENARIOS;
 use raftlab_model::Property;
-
-use crate::share::{Share, long_test};
+use raftlab_testing::{Share, long_test};
 
 fn checks_dir() -> PathBuf {
     crate::repository().join("checks")

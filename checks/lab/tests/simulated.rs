@@ -6,8 +6,7 @@ use std::process::Output;
 
 use raftlab_diagnose::{Diagnosis, Input, MONITORING, Options};
 use raftlab_lab::scenario::library::SCENARIOS;
-
-use crate::wording::wording;
+use raftlab_testing::wording;
 
 /// Returns the path of this test's directory, which does not exist yet.
 fn dir(name: &str) -> PathBuf {

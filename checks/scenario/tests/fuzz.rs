@@ -1,9 +1,7 @@
-//! Fuzz tests of scenario files. `impl/node/tests/fuzz/harness/mod.rs` says how to run them.
+//! Fuzz tests of scenario files. `impl/testing/src/fuzz.rs` says how to run them.
 
-#[path = "../../../impl/node/tests/fuzz/harness/mod.rs"]
-mod harness;
 mod scenario;
 
-use harness::target;
+use raftlab_testing::fuzz_target;
 
-target!(scenario, 4_000, ["commands" 500, "rejected lines" 500, "scenarios" 100]);
+fuzz_target!(scenario, 4_000, ["commands" 500, "rejected lines" 500, "scenarios" 100]);

@@ -1,8 +1,7 @@
 //! Parsing of scenarios, and its error messages.
 
 use raftlab_scenario::{Command, Scenario, syntax};
-
-use crate::wording::wording;
+use raftlab_testing::wording;
 
 /// Returns the error message for an invalid scenario.
 fn parse_error(text: &str) -> String {

@@ -5,5 +5,3 @@ mod fuzz;
 mod language;
 mod library;
 mod plan;
-#[path = "../../../impl/units/tests/wording/mod.rs"]
-mod wording;

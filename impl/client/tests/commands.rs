@@ -10,10 +10,10 @@ use raftlab_node::api::Code;
 use raftlab_node::disk::Directory;
 use raftlab_node::kv::{self, Operation};
 use raftlab_node::wal::{Identity, Wal};
+use raftlab_testing::wording;
 use serde_json::{Value, json};
 
 use crate::stub::{Cluster, Fault};
-use crate::wording::wording;
 
 /// Exit code and output of a command.
 #[derive(Debug)]

@@ -1,8 +1,7 @@
 //! Parsing of the list of endpoints.
 
 use raftlab_client::client::{EndpointError, endpoints};
-
-use crate::wording::wording;
+use raftlab_testing::wording;
 
 #[test]
 fn endpoints_may_have_a_scheme_and_duplicates_are_removed() {

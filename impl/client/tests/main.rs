@@ -9,8 +9,6 @@ mod stub;
 #[allow(dead_code, reason = "the tests of the server use the rest")]
 #[path = "../../server/tests/support.rs"]
 mod support;
-#[path = "../../units/tests/wording/mod.rs"]
-mod wording;
 
 use std::env;
 use std::process::{Command, ExitCode};

@@ -10,8 +10,7 @@ use raftlab_node::kv::{
     Applied, Bytes, Command, MemberChange, Operation, Response, RestoreError, Store,
 };
 use raftlab_node::peers::{Address, Peers};
-
-use crate::wording::wording;
+use raftlab_testing::wording;
 
 const SESSIONS: NonZeroUsize = NonZeroUsize::new(2).unwrap();
 

@@ -15,5 +15,3 @@ mod syncs;
 mod traffic;
 mod wal;
 mod wire;
-#[path = "../../units/tests/wording/mod.rs"]
-mod wording;

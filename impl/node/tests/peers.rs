@@ -3,8 +3,7 @@
 use raftlab_core::NodeId;
 use raftlab_node::kv::{Command, MemberChange};
 use raftlab_node::peers::{Address, HostPort, Peers};
-
-use crate::wording::wording;
+use raftlab_testing::wording;
 
 #[test]
 fn display_and_parse_are_inverse() {

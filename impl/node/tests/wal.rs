@@ -10,8 +10,7 @@ use raftlab_core::{
 };
 use raftlab_node::disk::{Directory, Disk, Fault, File, MemoryDisk};
 use raftlab_node::wal::{Identity, OpenError, Opened, Wal, snapshot_index, snapshot_name};
-
-use crate::wording::wording;
+use raftlab_testing::wording;
 
 const IDENTITY: Identity = Identity {
     cluster: 0x5eed,

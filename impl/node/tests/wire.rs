@@ -16,9 +16,8 @@ use raftlab_node::wire::{
     Arrival, Arrivals, COMMAND_BYTES_MAX, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, Key, MTU_MIN,
     Received, RoundTrip, SERVERS_MAX, Stamps, WINDOW, length, limits,
 };
+use raftlab_testing::wording;
 use strum::VariantArray;
-
-use crate::wording::wording;
 
 const CLUSTER: u128 = 0xfeed;
 const N1: NodeId = NodeId(1);

@@ -4,8 +4,7 @@ use clap::Parser;
 use raftlab_core::{Lease, ReadMode, Span};
 use raftlab_node::wire::cluster_id;
 use raftlab_server::program::Flags;
-
-use crate::wording::wording;
+use raftlab_testing::wording;
 
 fn parse(more: &str) -> Result<Flags, clap::Error> {
     let always =

@@ -13,8 +13,6 @@ mod program;
 mod quota;
 mod refusals;
 mod support;
-#[path = "../../units/tests/wording/mod.rs"]
-mod wording;
 
 use std::process::Command;
 

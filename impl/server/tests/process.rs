@@ -17,8 +17,7 @@ use raftlab_node::peers::{Address, Peers};
 use raftlab_node::role::Role;
 use raftlab_node::wire::{Key, KeyError};
 use raftlab_server::process::{Handle, Options, Process, StartError};
-
-use crate::wording::wording;
+use raftlab_testing::wording;
 
 /// Cluster in its own directory, which is removed with it.
 struct Cluster {

@@ -2,12 +2,12 @@
 
 use std::process::Command;
 
+use raftlab_testing::wording;
 use serde_json::{Value, json};
 
 use crate::support::{
     Cluster, free_tcp, free_udp, fresh_dir, node, run_to_end, wait_for, write_secret,
 };
-use crate::wording::wording;
 
 /// Returns a command with valid flags for a cluster of one server.
 fn single_server(dir: &std::path::Path) -> Command {

@@ -2,11 +2,11 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use raftlab_testing::wording;
 use serde_json::{Value, json};
 
 use crate::program::SmallDisk;
 use crate::support::{Answer, Cluster, wait_for};
-use crate::wording::wording;
 
 const NO_SPACE: u16 = 507;
 

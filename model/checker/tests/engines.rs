@@ -6,8 +6,7 @@ use raftlab_checker::gallery;
 use raftlab_checker::search::{Engine, Plan, SearchResult, search};
 use raftlab_explorer::{Mode, PROPERTIES_MAX};
 use raftlab_model::{Setup, WITNESSES, Witness};
-
-use crate::share::{Share, long_test};
+use raftlab_testing::{Share, long_test};
 
 fn searched(scope: &Scope, plan: &Plan) -> SearchResult {
     let setup = Setup {

@@ -7,8 +7,7 @@ use raftlab_checker::gallery::{self, Counterexample, End, Searched, UNREACHABLE,
 use raftlab_checker::trace::Trace;
 use raftlab_core::Rule;
 use raftlab_model::{HostBug, Property, Weakening};
-
-use crate::wording::wording;
+use raftlab_testing::wording;
 
 fn directory() -> PathBuf {
     crate::repository().join("counterexamples")

@@ -7,11 +7,7 @@ mod gallery;
 mod reads;
 mod reductions;
 mod render;
-#[path = "../../raft/tests/share.rs"]
-mod share;
 mod shrink;
-#[path = "../../../impl/units/tests/wording/mod.rs"]
-mod wording;
 
 use std::path::{Path, PathBuf};
 

@@ -14,9 +14,8 @@ use raftlab_model::{
     Bounds, Event, Kept, Lifetime, Property, RaftModel, Seen, Server, ServerActor, Setup,
     Weakening, Witness, actor_id,
 };
+use raftlab_testing::{Share, long_test};
 use raftlab_verdict::Verdict;
-
-use crate::share::{Share, long_test};
 
 /// Maximum number of states without any reduction. Larger worlds are skipped.
 const STATES_MAX: u64 = 200_000;

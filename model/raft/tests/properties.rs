@@ -14,9 +14,8 @@ use raftlab_model::{
     Property, RaftModel, Schedule, Server, ServerActor, Setup, State, StepViolation, Tick,
     Weakening,
 };
-
-use crate::share::{Share, long_test};
-use crate::wording::wording;
+use raftlab_testing::wording;
+use raftlab_testing::{Share, long_test};
 
 /// Maximum number of states to visit. Each violation below is found earlier.
 const STATES_MAX: usize = 60_000;

@@ -4,9 +4,8 @@
 //! you change the number.
 
 use raftlab_model::{Bounds, RaftModel, Setup};
+use raftlab_testing::{Share, long_test};
 use stateright::{Checker, Model};
-
-use crate::share::{Share, long_test};
 
 /// State counts, with one thread and all properties checked.
 const WORLDS: &[(&str, usize)] = &[

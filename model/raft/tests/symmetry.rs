@@ -18,8 +18,7 @@ use raftlab_model::{
     SESSIONS, Seen, Server, ServerActor, Setup, State, StepOutput, WITNESSES, Weakening, Witness,
     actor_id, is_dead, node,
 };
-
-use crate::share::{Share, long_test};
+use raftlab_testing::{Share, long_test};
 
 /// A function that renames a server. The audit must detect wrong ones.
 type Rename = fn(&Renaming, &Server) -> Server;

@@ -17,7 +17,7 @@ use raftlab_verdict::Verdict;
 
 use crate::recorded_driver::RecordedDriver;
 
-use super::harness::{Reached, Source};
+use raftlab_testing::fuzz::{Reached, Source};
 
 const HEAD_BYTES: usize = 72;
 const RECORD_HEAD_BYTES: usize = 12;

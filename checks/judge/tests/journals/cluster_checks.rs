@@ -11,8 +11,7 @@ use raftlab_judge::journals::run::Run;
 use raftlab_judge::journals::{Journals, Options};
 use raftlab_node::journal::{CoreConfig, CoreStart, Record, StepDigest};
 use raftlab_node::kv::{Store, Summary};
-
-use crate::wording::wording;
+use raftlab_testing::wording;
 
 const N1: NodeId = NodeId(1);
 

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use raftlab_core::{Config, Durable, Input, NodeId, Rule, Time, Timer, Voters};
 use raftlab_judge::journals::{self, Options, Recorder, Report, judge};
 use raftlab_node::journal::{Reader, Record, named};
+use raftlab_testing::wording;
 
 use super::manual_cluster::ManualCluster;
 use super::world::{
     DIVERGED, REFUSED, VACUOUS, VERIFIED, VIOLATED, findings, grade, put, scratch, validate,
 };
-use crate::wording::wording;
 
 type Journals = BTreeMap<NodeId, Vec<Vec<Record>>>;
 

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use raftlab_core::DiskIo;
 use raftlab_core::NodeId;
 use raftlab_judge::journals::When;
+use raftlab_testing::{Share, long_test};
 
 use super::manual_cluster::{ManualCluster, receive};
 use super::world::{VERIFIED, grade, put, run_with_faults, scratch, validate};
-use crate::share::{Share, long_test};
 
 /// The servers crash, lose messages, take snapshots and change their configuration. Other tests show that each property
 /// can fail.

@@ -10,8 +10,7 @@ use raftlab_judge::journals::server::ReplayedServer;
 use raftlab_model::{AppliedHistory, Check, Property};
 use raftlab_node::journal::{CoreConfig, CoreStart, StepDigest};
 use raftlab_node::kv::Store;
-
-use crate::wording::wording;
+use raftlab_testing::wording;
 
 #[test]
 fn every_listed_moment_is_that_of_a_property() {

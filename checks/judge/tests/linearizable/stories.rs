@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use raftlab_judge::history::{Action, History, Operation, Outcome};
 use raftlab_judge::linearizable::{Evidence, Limits, Linearizability, judge};
+use raftlab_testing::wording;
 use raftlab_verdict::Verdict;
 
 use super::brute;
-use crate::wording::wording;
 
 /// Creates an operation on the key `k`.
 pub fn op(client: u64, start: u64, end: u64, action: Action, outcome: Outcome) -> Operation {

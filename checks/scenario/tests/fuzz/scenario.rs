@@ -3,8 +3,7 @@
 use std::sync::OnceLock;
 
 use raftlab_scenario::{Command, Scenario, syntax};
-
-use super::harness::{Reached, Source};
+use raftlab_testing::fuzz::{Reached, Source};
 
 const DEMO: &str = include_str!("../../scenarios/demo.scenario");
 

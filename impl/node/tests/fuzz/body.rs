@@ -8,10 +8,9 @@ use raftlab_node::api::{
 };
 use raftlab_node::chaos::ChaosRequest;
 use raftlab_node::peers::Peers;
+use raftlab_testing::fuzz::{Reached, Source};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-
-use super::harness::{Reached, Source};
 
 const VALID: &[&str] = &[
     r#"{"op":"open","timeout_ms":5}"#,

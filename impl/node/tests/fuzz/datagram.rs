@@ -17,8 +17,7 @@ use raftlab_node::kv;
 use raftlab_node::wire::{
     Arrivals, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, Key, RoundTrip, Stamps,
 };
-
-use super::harness::{Reached, Source};
+use raftlab_testing::fuzz::{Reached, Source};
 
 const CLUSTER: u128 = 0xfeed;
 const SECRET: [u8; 32] = [7; 32];

@@ -10,8 +10,8 @@ use raftlab_core::{Command, Durable, Entry, Index, LogId, NodeId, Payload, Span,
 use raftlab_node::amnesia::KnownWrites;
 use raftlab_node::disk::{Disk, File, MemoryDisk};
 use raftlab_node::wal::{Identity, OpenError, Wal};
+use raftlab_testing::fuzz::{Reached, Source};
 
-use super::harness::{Reached, Source};
 use crate::wal::{snapshot, write};
 
 const OURS: Identity = Identity {

@@ -4,8 +4,8 @@ use std::sync::OnceLock;
 
 use raftlab_core::{Entry, Index, LogId, Payload, Request, Sequence, SessionId, Term};
 use raftlab_node::kv::{Command, Operation, Store};
+use raftlab_testing::fuzz::{Reached, Source};
 
-use super::harness::{Reached, Source};
 use crate::kv::restore;
 
 /// Decodes a randomly mutated command or snapshot.

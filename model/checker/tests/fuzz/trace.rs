@@ -5,8 +5,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use raftlab_checker::trace::{Recorded, Trace};
-
-use super::harness::{Reached, Source};
+use raftlab_testing::fuzz::{Reached, Source};
 
 /// Maximum number of steps to replay. Longer traces take too long.
 const STEPS_MAX: usize = 12;

@@ -34,13 +34,8 @@
 //!
 //! # New targets
 //!
-//! A new target needs a file in `tests/fuzz/` of its crate, a `target!` in `tests/fuzz.rs`, and a line in the table
+//! A new target needs a file in `tests/fuzz/` of its crate, a `fuzz_target!` in `tests/fuzz.rs`, and a line in the table
 //! above.
-
-#![allow(
-    dead_code,
-    reason = "several test programs include this module, and each uses a part of it"
-)]
 
 pub mod drive;
 mod source;
@@ -50,20 +45,20 @@ pub use self::source::Source;
 
 /// Defines the test of a target: the number of cases, and how many of 1,000 cases must reach each situation. It runs
 /// that many cases, or `RAFTLAB_FUZZ_CASES` cases, or under a fuzzer.
-macro_rules! target {
+#[macro_export]
+macro_rules! fuzz_target {
     ($name:ident, $cases:literal, [$($what:literal $of_thousand:literal),*]) => {
         #[test]
         fn $name() {
             #[cfg(fuzzing)]
-            bolero::check!().for_each(|input: &[u8]| $name::run(input, &mut harness::Reached::default()));
+            bolero::check!().for_each(|input: &[u8]| $name::run(input, &mut $crate::fuzz::Reached::default()));
             #[cfg(not(fuzzing))]
-            harness::drive::run(
+            $crate::fuzz::drive::run(
                 stringify!($name),
-                harness::drive::Cases::from_environment($cases),
+                $crate::fuzz::drive::Cases::from_environment($cases),
                 &[$(($what, $of_thousand)),*],
                 $name::run,
             );
         }
     };
 }
-pub(super) use target;

@@ -1,4 +1,4 @@
-//! Golden files for messages. The tests of several crates include this module.
+//! Golden files for messages.
 //!
 //! A test asserts on values, such as an exit code, and passes the message that comes with them to [`wording`].
 //! `UPDATE_GOLDENFILES=1` writes the files instead of comparing them.
@@ -6,7 +6,7 @@
 use std::cell::RefCell;
 use std::fmt::Display;
 use std::fs;
-use std::path::Path;
+use std::path::PathBuf;
 
 thread_local! {
     /// Messages of the test in this thread so far, one per line.
@@ -15,13 +15,18 @@ thread_local! {
 
 /// Compares a message with the next line of `tests/wording/TEST.txt`. Line breaks do not count, nor does what differs
 /// between runs: directories, and ports that the system chose.
+///
+/// # Panics
+///
+/// If the message differs from that line.
 #[track_caller]
 pub fn wording(message: impl Display) {
     let test = std::thread::current()
         .name()
         .expect("the thread of a test")
         .replace("::", ".");
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/wording/{test}.txt"));
+    // Cargo runs a test in the directory of its package.
+    let path = PathBuf::from(format!("tests/wording/{test}.txt"));
 
     let message = message
         .to_string()

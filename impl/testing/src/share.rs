@@ -4,7 +4,9 @@
 /// Part of its cases that a long test runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Share {
+    /// Every tenth case.
     Tenth,
+    /// Every case.
     All,
 }
 
@@ -17,10 +19,6 @@ impl Share {
     }
 
     /// Returns the cases to run of a test with many slow ones: a third of those that [`of`](Share::of) returns.
-    #[allow(
-        dead_code,
-        reason = "not every crate that includes this module has such a test"
-    )]
     pub fn of_many<T>(self, cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
         self.of(cases)
             .step_by(if self == Share::All { 1 } else { 3 })
@@ -28,10 +26,11 @@ impl Share {
 }
 
 /// Declares both tests for a function that takes a [`Share`].
+#[macro_export]
 macro_rules! long_test {
     ($name:ident) => {
         mod $name {
-            use crate::share::Share;
+            use $crate::Share;
 
             #[test]
             fn some_cases() {
@@ -46,4 +45,3 @@ macro_rules! long_test {
         }
     };
 }
-pub(crate) use long_test;

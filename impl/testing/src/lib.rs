@@ -1,0 +1,12 @@
+//! What the tests of several crates share. No program depends on this crate.
+//!
+//! - [`wording`] compares a message with a golden file.
+//! - [`long_test!`] defines a test that usually runs only a [`Share`] of its cases.
+//! - [`fuzz`] is the harness of the fuzz tests.
+
+pub mod fuzz;
+mod share;
+mod wording;
+
+pub use crate::share::Share;
+pub use crate::wording::wording;

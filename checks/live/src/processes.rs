@@ -31,7 +31,7 @@ use std::time::{Duration, Instant};
 
 use fs_err as fs;
 use parking_lot::{Mutex, MutexGuard};
-use raftlab_client::client::Server as Connection;
+use raftlab_client::client::ServerHandle;
 use raftlab_core::NodeId;
 use raftlab_node::api::StatusDocument;
 use raftlab_node::clock::monotonic_micros;
@@ -184,8 +184,8 @@ impl<S: System> Processes<S> {
         self.leader.lock().server
     }
 
-    fn connect(&self, name: NodeId) -> Result<Connection, Failure> {
-        Ok(Connection::new(self.server(name)?.http, ANSWERS_WITHIN))
+    fn connect(&self, name: NodeId) -> Result<ServerHandle, Failure> {
+        Ok(ServerHandle::new(self.server(name)?.http, ANSWERS_WITHIN))
     }
 
     /// Returns the addresses at which clients reach the servers of the cluster, that of the leader first.
@@ -202,7 +202,7 @@ impl<S: System> Processes<S> {
     }
 
     /// Returns the status of a server, if it answers.
-    async fn observe(&self, name: NodeId, connection: &mut Connection) -> Option<StatusDocument> {
+    async fn observe(&self, name: NodeId, connection: &mut ServerHandle) -> Option<StatusDocument> {
         let status = S::status(self, name, connection).await?;
         let mut leader = self.leader.lock();
         if status.role == Role::Leader && status.term >= leader.term {

@@ -21,9 +21,9 @@ pub async fn play(cluster: &Cluster) {
 
     // The first step is `up`, which has been done before.
     run.add(Fact::StepDone);
-    for (index, step) in scenario.steps.iter().enumerate().skip(1) {
+    for (index, statement) in scenario.statements.iter().enumerate().skip(1) {
         run.add(Fact::Step(index));
-        match &step.command {
+        match &statement.command {
             Command::Down => return,
             Command::Expect(expected) => {
                 let checked = expect::check(cluster, expected).await;
@@ -38,8 +38,10 @@ pub async fn play(cluster: &Cluster) {
             Command::Violates(_) | Command::Seed(_) => {}
             command => {
                 if let Err(Failure { exit, message }) = act::carry_out(cluster, command).await {
-                    let message =
-                        format!("{}:{}: `{command}`: {message}", scenario.name, step.line);
+                    let message = format!(
+                        "{}:{}: `{command}`: {message}",
+                        scenario.name, statement.line
+                    );
                     return run.add(Fact::Stopped(Failure { exit, message }));
                 }
             }

@@ -246,8 +246,8 @@ impl Setup {
     pub fn commands(&self) -> impl DoubleEndedIterator<Item = &Command> + Clone {
         self.scenario
             .iter()
-            .flat_map(|scenario| &scenario.steps)
-            .map(|step| &step.command)
+            .flat_map(|scenario| &scenario.statements)
+            .map(|statement| &statement.command)
     }
 
     /// Returns the single requests of the scenario that belong to the history, in order.

@@ -50,7 +50,7 @@ fn setups() -> Vec<(String, Setup)> {
         let mut scenario = library::built_in(name).unwrap();
         all.push((name.to_string(), Setup::new(scenario.clone())));
         if WITH_FIVE.contains(name)
-            && let Command::Up { servers, .. } = &mut scenario.steps[0].command
+            && let Command::Up { servers, .. } = &mut scenario.statements[0].command
         {
             *servers = 5;
             let command = format!("raftlab run {name} --set servers=5");

@@ -161,7 +161,7 @@ fn only_a_fault_excuses_a_write_that_times_out() {
 #[test]
 fn a_history_is_checked_even_if_the_scenario_has_no_requests() {
     let mut run = run(built_in("lease"));
-    let steps = &mut run.record.setup.scenario.as_mut().unwrap().steps;
+    let steps = &mut run.record.setup.scenario.as_mut().unwrap().statements;
     steps.retain(|step| !matches!(step.command, Command::Operate(_) | Command::Violates(_)));
     assert_eq!(verdict(&run), Verdict::Violated);
 }

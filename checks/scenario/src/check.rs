@@ -7,7 +7,7 @@ use raftlab_core::NodeId;
 use raftlab_node::protocol::FLAGS;
 use raftlab_units::suggest::{similar, unknown};
 
-use crate::{Command, Fault, Member, Mistake, Procedure, Proposal, Step, Target};
+use crate::{Command, Fault, Member, Mistake, Procedure, Proposal, Statement, Target};
 
 /// Flags that a scenario may set besides those of the protocol: those of the simulator, raftlab's server, etcd and
 /// hashicorp/raft that name no program, path or address. A list of forbidden flags would miss the next one that etcd adds.
@@ -47,19 +47,22 @@ const HARMLESS: &[&str] = &[
 type Mistakes = Vec<(usize, Mistake)>;
 
 /// Runs `check` on each command in order, and returns its errors as mistakes of their lines.
-fn check_each(steps: &[Step], mut check: impl FnMut(&Command) -> Result<(), String>) -> Mistakes {
+fn check_each(
+    statements: &[Statement],
+    mut check: impl FnMut(&Command) -> Result<(), String>,
+) -> Mistakes {
     let mut mistakes = Vec::new();
-    for step in steps {
-        if let Err(message) = check(&step.command) {
-            mistakes.push((step.line, Mistake::new(1, message)));
+    for statement in statements {
+        if let Err(message) = check(&statement.command) {
+            mistakes.push((statement.line, Mistake::new(1, message)));
         }
     }
     mistakes
 }
 
 /// Returns a mistake for each command that could name a program or a path. A scenario may come from anywhere.
-pub fn harmless(steps: &[Step]) -> Mistakes {
-    check_each(steps, |command| {
+pub fn harmless(statements: &[Statement]) -> Mistakes {
+    check_each(statements, |command| {
         if let Command::Up { flags, .. } | Command::Restart { flags } = command {
             return harmless_flags(flags);
         }
@@ -105,34 +108,34 @@ fn harmless_flags(words: &[String]) -> Result<(), String> {
 }
 
 /// Returns a mistake for each command in a wrong place: `up` comes first and only once, and nothing follows `down`.
-pub fn order(steps: &[Step]) -> Mistakes {
-    if steps.is_empty() {
+pub fn order(statements: &[Statement]) -> Mistakes {
+    if statements.is_empty() {
         let mistake = Mistake::new(1, "there are no commands: begin with `up 3`");
         return vec![(1, mistake)];
     }
 
     let mut mistakes = Vec::new();
-    for (index, step) in steps.iter().enumerate() {
-        let is_up = matches!(step.command, Command::Up { .. });
+    for (index, statement) in statements.iter().enumerate() {
+        let is_up = matches!(statement.command, Command::Up { .. });
         let message = if index == 0 && !is_up {
             "there is no cluster yet: a scenario begins with `up`, such as `up 3`"
         } else if index > 0 && is_up {
             "the cluster is already up: use `up` once, at the start"
-        } else if index > 0 && steps[index - 1].command == Command::Down {
+        } else if index > 0 && statements[index - 1].command == Command::Down {
             "nothing can follow `down`, which ends the cluster"
         } else {
             continue;
         };
-        mistakes.push((step.line, Mistake::new(1, message)));
+        mistakes.push((statement.line, Mistake::new(1, message)));
     }
     mistakes
 }
 
 /// Returns a mistake for each command that names a server which does not exist at that time, or adds one whose name was
 /// used before.
-pub fn servers(steps: &[Step]) -> Mistakes {
+pub fn servers(statements: &[Statement]) -> Mistakes {
     let mut roster = Roster::default();
-    check_each(steps, |command| roster.follow(command))
+    check_each(statements, |command| roster.follow(command))
 }
 
 /// The servers at some line of a scenario.

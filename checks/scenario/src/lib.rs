@@ -48,12 +48,13 @@ pub struct Scenario {
     /// Description: the comment at the top of the file.
     pub about: String,
     /// Commands, in order.
-    pub steps: Vec<Step>,
+    #[serde(rename = "steps")]
+    pub statements: Vec<Statement>,
 }
 
 /// A line with a command.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Step {
+pub struct Statement {
     /// Line number, from 1.
     pub line: usize,
     /// Command.
@@ -88,7 +89,7 @@ impl Scenario {
     /// exist, or that name a program or a path.
     pub fn parse(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
         let scenario = Scenario::parse_recorded(file, text)?;
-        let mistakes = check::harmless(&scenario.steps);
+        let mistakes = check::harmless(&scenario.statements);
         if mistakes.is_empty() {
             Ok(scenario)
         } else {
@@ -107,10 +108,10 @@ impl Scenario {
     /// As [`Scenario::parse`], except for programs and paths.
     pub fn parse_recorded(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
         // The lines are checked against each other only if all of them could be parsed.
-        let (steps, mut mistakes) = parse_lines(text);
+        let (statements, mut mistakes) = parse_lines(text);
         if mistakes.is_empty() {
-            mistakes.extend(check::order(&steps));
-            mistakes.extend(check::servers(&steps));
+            mistakes.extend(check::order(&statements));
+            mistakes.extend(check::servers(&statements));
         }
         if !mistakes.is_empty() {
             return Err(ScenarioError {
@@ -125,7 +126,7 @@ impl Scenario {
         Ok(Scenario {
             name: file_name.trim_end_matches(".scenario").to_string(),
             about: about.join("\n"),
-            steps,
+            statements,
         })
     }
 
@@ -136,7 +137,7 @@ impl Scenario {
 
     /// Returns the initial number of servers, and their additional flags. There are none without `up`.
     pub fn founding(&self) -> (u64, Vec<String>) {
-        match self.steps.first().map(|step| &step.command) {
+        match self.statements.first().map(|statement| &statement.command) {
             Some(Command::Up { servers, flags }) => (*servers, flags.clone()),
             _ => (0, Vec::new()),
         }
@@ -144,53 +145,57 @@ impl Scenario {
 
     /// Returns the seed that the scenario sets.
     pub fn seed(&self) -> Option<u64> {
-        self.steps.iter().find_map(|step| match step.command {
-            Command::Seed(seed) => Some(seed),
-            _ => None,
-        })
+        self.statements
+            .iter()
+            .find_map(|statement| match statement.command {
+                Command::Seed(seed) => Some(seed),
+                _ => None,
+            })
     }
 
     /// Returns the first procedure of an operator, if the scenario has one.
     pub fn first_procedure(&self) -> Option<&Procedure> {
-        self.steps.iter().find_map(|step| match &step.command {
-            Command::Procedure(procedure) => Some(procedure),
-            _ => None,
-        })
+        self.statements
+            .iter()
+            .find_map(|statement| match &statement.command {
+                Command::Procedure(procedure) => Some(procedure),
+                _ => None,
+            })
     }
 
     /// Returns the properties that the run violates on purpose.
     pub fn violations(&self) -> Vec<Violation> {
-        let violation = |step: &Step| match step.command {
+        let violation = |statement: &Statement| match statement.command {
             Command::Violates(violation) => Some(violation),
             _ => None,
         };
-        self.steps.iter().filter_map(violation).collect()
+        self.statements.iter().filter_map(violation).collect()
     }
 }
 
 /// Parses each line by itself. Returns the commands, and the mistakes with their line numbers.
-fn parse_lines(text: &str) -> (Vec<Step>, Vec<(usize, Mistake)>) {
-    let mut steps = Vec::new();
+fn parse_lines(text: &str) -> (Vec<Statement>, Vec<(usize, Mistake)>) {
+    let mut statements = Vec::new();
     let mut mistakes = Vec::new();
-    let mut steps_at_mark = None;
+    let mut statements_at_mark = None;
 
     for (line, text) in (1..).zip(text.lines()) {
         match lesson::Line::parse(text) {
             None => match Command::parse_line(text) {
-                Ok(Some(command)) => steps.push(Step { line, command }),
+                Ok(Some(command)) => statements.push(Statement { line, command }),
                 Ok(None) => {}
                 Err(mistake) => mistakes.push((line, mistake)),
             },
             // A run of a lesson plays only its last ending.
-            Some((lesson::Line::Mark, _)) => steps_at_mark = Some(steps.len()),
-            Some((lesson::Line::Rewind, _)) => match steps_at_mark {
-                Some(count) => steps.truncate(count),
+            Some((lesson::Line::Mark, _)) => statements_at_mark = Some(statements.len()),
+            Some((lesson::Line::Rewind, _)) => match statements_at_mark {
+                Some(count) => statements.truncate(count),
                 None => mistakes.push((line, Mistake::new(1, "`rewind` needs a `mark` above it"))),
             },
             Some(_) => {}
         }
     }
-    (steps, mistakes)
+    (statements, mistakes)
 }
 
 impl fmt::Display for Scenario {
@@ -200,8 +205,8 @@ impl fmt::Display for Scenario {
             writeln!(f, "{}", format!("# {line}").trim_end())?;
         }
         writeln!(f)?;
-        for step in &self.steps {
-            writeln!(f, "{}", step.command)?;
+        for statement in &self.statements {
+            writeln!(f, "{}", statement.command)?;
         }
         Ok(())
     }

@@ -193,7 +193,7 @@ fn a_scenario_has_a_name_a_description_and_line_numbers() {
     );
     assert_eq!(
         scenario
-            .steps
+            .statements
             .iter()
             .map(|step| step.line)
             .collect::<Vec<_>>(),

@@ -10,7 +10,7 @@ const SOAK: Duration = Duration::from_secs(600);
 
 #[test]
 fn on_real_processes_faults_last_for_some_time_before_they_are_healed() {
-    let steps = Plan::real(1, SOAK, 3).scenario().steps;
+    let steps = Plan::real(1, SOAK, 3).scenario().statements;
     for (before, step) in steps.iter().zip(&steps[1..]) {
         let is_repair = step.command.fault() == Some(&Fault::Heal);
         assert!(
@@ -54,7 +54,7 @@ fn every_plan_is_a_valid_scenario_with_its_seed_and_stays_one_without_some_fault
 fn a_plan_with_procedures_is_a_valid_scenario_and_stays_one_without_some_tasks() {
     for seed in 0..50 {
         let mut plan = Plan::with_procedures(seed, Duration::from_secs(20));
-        assert_eq!(plan.properties().len(), plan.scenario().steps.len());
+        assert_eq!(plan.properties().len(), plan.scenario().statements.len());
         plan.tasks = plan.tasks.into_iter().step_by(2).collect();
         assert_eq!(plan.scenario().seed(), Some(seed));
     }
@@ -80,7 +80,7 @@ fn a_hundred_seeds_check_every_property() {
     let properties = (0..100)
         .map(|seed| Plan::simulated(seed, Duration::from_secs(20)))
         .flat_map(|plan| {
-            assert_eq!(plan.properties().len(), plan.scenario().steps.len());
+            assert_eq!(plan.properties().len(), plan.scenario().statements.len());
             plan.properties()
         });
     // Recovery, idleness, fifteen checks after it, and three about lost data.

@@ -87,7 +87,11 @@ pub fn catalogue() -> Catalogue {
 }
 
 fn story(name: &'static str, text: &str) -> Option<Story> {
-    let Scenario { about, steps, .. } = Scenario::parse(name, text).ok()?;
+    let Scenario {
+        about,
+        statements: steps,
+        ..
+    } = Scenario::parse(name, text).ok()?;
     let mut lines: Vec<_> = text.lines().map(String::from).collect();
     for step in steps {
         if let Command::Load(

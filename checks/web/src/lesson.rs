@@ -245,7 +245,7 @@ impl Lesson {
                 Command::Up { .. } | Command::Seed(_) | Command::Wait(_) | Command::Expect(_)
             )
         };
-        let given = task.steps.iter().map(|step| &step.command);
+        let given = task.statements.iter().map(|step| &step.command);
         let played = session.lines.iter().map(|line| &line.step.command);
         let mut scripted = given.clone().filter(is_action).count();
         if !played

@@ -9,7 +9,7 @@ use raftlab_runner::record::Samples;
 use raftlab_runner::report::replay;
 use raftlab_runner::simulated::{self, Limits};
 use raftlab_runner::{Record, Report, Run, Setup, Verdict};
-use raftlab_scenario::{Command, Scenario, ScenarioError, Step};
+use raftlab_scenario::{Command, Scenario, ScenarioError, Statement};
 use raftlab_units::{Failure, exit};
 use raftlab_viewer::stream::{Detail, Kind, Stream};
 use serde::Serialize;
@@ -54,7 +54,7 @@ pub struct Session {
 pub struct PlayedStep {
     /// Number of the line, and its command.
     #[serde(flatten)]
-    pub step: Step,
+    pub step: Statement,
     /// Start and end of the command.
     #[serde(flatten)]
     pub span: Span,
@@ -69,7 +69,7 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
     let scenario = parse(text)?;
     let has_load = has_load(&scenario);
     let is_final = scenario
-        .steps
+        .statements
         .iter()
         .any(|step| step.command == Command::Down);
     // Metrics take most of the time of a simulation, and only the checks of a report need them.
@@ -91,7 +91,7 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
         .filter(|_| record.panics.is_empty())
         .map_or(record.end_us, |last| last.until_us);
     let lines = scenario
-        .steps
+        .statements
         .into_iter()
         .zip(&record.steps)
         .map(|(step, &span)| PlayedStep { step, span });
@@ -211,7 +211,12 @@ pub(crate) fn simulate(
         raftlab_runner::play::play(&cluster).await;
         end(&cluster).await
     });
-    let line = |record: &Record| scenario.steps.get(record.steps.len()).map(|step| step.line);
+    let line = |record: &Record| {
+        scenario
+            .statements
+            .get(record.steps.len())
+            .map(|step| step.line)
+    };
     let run = run.ok_or_else(|| Refused {
         line: line(&cluster.run.record()),
         ..Refused::too_large()
@@ -227,7 +232,7 @@ pub(crate) fn simulate(
 
 fn has_load(scenario: &Scenario) -> bool {
     scenario
-        .steps
+        .statements
         .iter()
         .any(|step| matches!(step.command, Command::Load(_)))
 }

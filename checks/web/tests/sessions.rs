@@ -17,7 +17,7 @@ fn a_story_plays_to_its_end() {
         // This line is reached only if the last expectation holds.
         let text = scenario.replace("\ndown", "\nwait 1ms");
         let (steps, lines) = (
-            Scenario::parse(name, &text).expect(name).steps,
+            Scenario::parse(name, &text).expect(name).statements,
             play(&text).lines,
         );
         assert_eq!(

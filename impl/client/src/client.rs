@@ -48,7 +48,7 @@ pub use self::endpoints::{EndpointError, endpoints};
 pub use self::events::Events;
 pub use self::outcome::{Reason, RequestError};
 use self::retry::Request;
-pub use self::server::Server;
+pub use self::server::ServerHandle;
 
 /// Maximum number of servers that a client remembers.
 const SERVERS_MAX: usize = 64;

@@ -28,7 +28,9 @@ use serde::Serialize;
 
 pub use self::args::Cli;
 use self::args::{Command, Common, EndpointCommand, SnapshotCommand, WalCommand, WriteOut};
-use crate::client::{Client, EndpointError, Options, Reason, RequestError, Server, endpoints};
+use crate::client::{
+    Client, EndpointError, Options, Reason, RequestError, ServerHandle, endpoints,
+};
 
 /// Endpoint if nothing names one.
 const DEFAULT_ENDPOINT: &str = "127.0.0.1:9001";
@@ -145,8 +147,8 @@ impl Context<'_> {
     }
 
     /// Returns a connection to one server.
-    fn server(&self, address: SocketAddr) -> Server {
-        Server::new(address, self.flags.timeout)
+    fn server(&self, address: SocketAddr) -> ServerHandle {
+        ServerHandle::new(address, self.flags.timeout)
     }
 
     fn is_json(&self) -> bool {

@@ -5,7 +5,9 @@ use std::io::Write as _;
 use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
 
-use raftlab_client::client::{Client, FailureObserver, Options, Reason, RequestError, Server};
+use raftlab_client::client::{
+    Client, FailureObserver, Options, Reason, RequestError, ServerHandle,
+};
 use raftlab_node::api::{Code, Consistency, KvRequest, MemberRequest, SessionRequest};
 
 use crate::stub::{Cluster, Fault};
@@ -490,7 +492,7 @@ async fn a_large_response_is_complete() {
 #[tokio::test]
 async fn a_server_reports_status_metrics_and_events() {
     let cluster = Cluster::start(2);
-    let mut server = Server::new(cluster.addresses()[1], TIMEOUT);
+    let mut server = ServerHandle::new(cluster.addresses()[1], TIMEOUT);
     assert_eq!(server.status().await.unwrap().server, "n2");
     assert_eq!(server.members().await.unwrap().quorum, 2);
     assert_eq!(server.metrics().await.unwrap(), "raftlab_has_leader 1\n");
@@ -516,7 +518,7 @@ async fn a_server_reports_status_metrics_and_events() {
 #[tokio::test]
 async fn a_request_that_was_not_sent_had_no_effect() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let mut server = Server::new(listener.local_addr().unwrap(), TIMEOUT);
+    let mut server = ServerHandle::new(listener.local_addr().unwrap(), TIMEOUT);
     // The client starts to connect. When it runs again, the server has already closed the connection.
     let close = async {
         drop(listener.accept().unwrap());
@@ -545,7 +547,7 @@ async fn events_are_complete_wherever_the_stream_is_split() {
     response += "0\r\n\r\n";
 
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let server = Server::new(listener.local_addr().unwrap(), TIMEOUT);
+    let server = ServerHandle::new(listener.local_addr().unwrap(), TIMEOUT);
     let serving = std::thread::spawn(move || {
         let mut stream = listener.accept().unwrap().0;
         stream.write_all(response.as_bytes()).unwrap();

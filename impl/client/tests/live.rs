@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::commands::{self, Finished};
 use crate::support::{Cluster, free_tcp, free_udp, node, wait_for};
-use raftlab_client::client::{Client, Options, Server};
+use raftlab_client::client::{Client, Options, ServerHandle};
 use raftlab_client::load::{Limits, Target, start};
 
 fn run(cluster: &Cluster, arguments: &[&str]) -> Finished {
@@ -206,7 +206,7 @@ async fn faults_are_injected_with_the_key_of_the_cluster() {
     let cluster = Cluster::start("client-fault", &["--chaos"]);
     cluster.wait_for_leader();
     let token = Key::read(&cluster.key_file()).unwrap().fault_token();
-    let mut server = Server::new(cluster.http[0], Duration::from_secs(20));
+    let mut server = ServerHandle::new(cluster.http[0], Duration::from_secs(20));
     let cut = serde_json::from_str(r#"{"fault":"link","cut":true}"#).unwrap();
     assert_eq!(
         server.set_chaos(&cut, &token).await.unwrap().active.len(),

@@ -59,7 +59,7 @@ use parking_lot::Mutex;
 use raftlab_core::{Config, DiskIo, Durable, Effects, Input, NodeId, Raft, Time};
 
 pub use self::read::{ReadError, Reader};
-pub use self::record::{CoreConfig, CoreStart, Kind, Record, Step, StepDigest};
+pub use self::record::{CoreConfig, CoreStart, Kind, Record, RecordedInput, StepDigest};
 use self::record::{HEAD_BYTES, Head};
 use crate::node::Observer;
 use crate::wal::Identity;

@@ -56,9 +56,9 @@ pub enum NextServer {
     Overloaded,
 }
 
-/// Next step of a client.
+/// What a client does after a failed attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum RetryDecision {
     /// Send the request to [`Retry::server`].
     Send,
     /// Wait until this time, then call [`Retry::resume`].
@@ -108,7 +108,7 @@ impl Retry {
         servers: usize,
         now: Time,
         rng: &mut impl RngCore,
-    ) -> Step {
+    ) -> RetryDecision {
         self.is_unknown |= attempt.may_be_done;
         self.failures += 1;
         match attempt.next {
@@ -122,7 +122,7 @@ impl Retry {
         }
         let has_untried_servers = self.failures < servers;
         if has_untried_servers && attempt.next != NextServer::Overloaded {
-            return Step::Send;
+            return RetryDecision::Send;
         }
 
         // Pause for a random time between half of the backoff and all of it.
@@ -130,23 +130,23 @@ impl Retry {
         let pause = Span(half + u64::from(rng.next_u32()) % half);
         self.failures = 0;
         self.backoff = BACKOFF_MAX.min(Span(2 * self.backoff.0));
-        Step::Backoff(self.deadline.min(now.after(pause)))
+        RetryDecision::Backoff(self.deadline.min(now.after(pause)))
     }
 
     /// Returns the next step after a backoff: send the request again, or give up after the deadline.
-    pub fn resume(&self, now: Time) -> Step {
+    pub fn resume(&self, now: Time) -> RetryDecision {
         if now >= self.deadline {
             self.give_up()
         } else {
-            Step::Send
+            RetryDecision::Send
         }
     }
 
-    fn give_up(&self) -> Step {
+    fn give_up(&self) -> RetryDecision {
         if self.is_unknown {
-            Step::Unknown
+            RetryDecision::Unknown
         } else {
-            Step::NotDone
+            RetryDecision::NotDone
         }
     }
 }

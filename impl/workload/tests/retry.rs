@@ -1,7 +1,7 @@
 //! Retries of a client.
 
 use raftlab_core::Time;
-use raftlab_workload::retry::{FailedAttempt, NextServer, Retry, Step};
+use raftlab_workload::retry::{FailedAttempt, NextServer, Retry, RetryDecision};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
@@ -28,11 +28,11 @@ fn all_servers_are_tried_before_each_backoff_and_backoffs_double() {
         for next in [1, 2] {
             assert_eq!(
                 retry.fail(failed(NextServer::Following), 3, Time(0), &mut rng),
-                Step::Send
+                RetryDecision::Send
             );
             assert_eq!(retry.server(), next);
         }
-        let Step::Backoff(Time(until)) =
+        let RetryDecision::Backoff(Time(until)) =
             retry.fail(failed(NextServer::Following), 3, Time(0), &mut rng)
         else {
             panic!("no backoff after a whole round")
@@ -41,7 +41,10 @@ fn all_servers_are_tried_before_each_backoff_and_backoffs_double() {
             (backoff / 2..backoff).contains(&until),
             "{until} of {backoff}"
         );
-        assert_eq!((retry.server(), retry.resume(Time(until))), (0, Step::Send));
+        assert_eq!(
+            (retry.server(), retry.resume(Time(until))),
+            (0, RetryDecision::Send)
+        );
     }
 }
 
@@ -50,10 +53,13 @@ fn the_named_leader_is_next_and_an_overloaded_server_gets_a_pause() {
     let (mut retry, mut rng) = retry_with_rng();
     assert_eq!(
         retry.fail(failed(NextServer::Leader(2)), 3, Time(0), &mut rng),
-        Step::Send
+        RetryDecision::Send
     );
-    let step = retry.fail(failed(NextServer::Overloaded), 3, Time(0), &mut rng);
-    assert!(matches!(step, Step::Backoff(_)), "{step:?}");
+    let decision = retry.fail(failed(NextServer::Overloaded), 3, Time(0), &mut rng);
+    assert!(
+        matches!(decision, RetryDecision::Backoff(_)),
+        "{decision:?}"
+    );
     assert_eq!(retry.server(), 2);
     retry.begin(DEADLINE);
     assert_eq!(retry.server(), 2, "the next request starts there");
@@ -64,19 +70,25 @@ fn a_request_fails_as_unknown_if_any_attempt_may_have_taken_effect() {
     let (mut retry, mut rng) = retry_with_rng();
     assert_eq!(
         retry.fail(failed(NextServer::Same), 3, DEADLINE, &mut rng),
-        Step::NotDone
+        RetryDecision::NotDone
     );
     let lost = FailedAttempt {
         may_be_done: true,
         ..failed(NextServer::Same)
     };
-    assert_eq!(retry.fail(lost, 3, Time(0), &mut rng), Step::Send);
-    assert_eq!(retry.resume(DEADLINE), Step::Unknown);
+    assert_eq!(retry.fail(lost, 3, Time(0), &mut rng), RetryDecision::Send);
+    assert_eq!(retry.resume(DEADLINE), RetryDecision::Unknown);
     let refused = FailedAttempt {
         is_final: true,
         ..failed(NextServer::Same)
     };
-    assert_eq!(retry.fail(refused, 3, Time(0), &mut rng), Step::Unknown);
+    assert_eq!(
+        retry.fail(refused, 3, Time(0), &mut rng),
+        RetryDecision::Unknown
+    );
     retry.begin(DEADLINE);
-    assert_eq!(retry.fail(refused, 3, Time(0), &mut rng), Step::NotDone);
+    assert_eq!(
+        retry.fail(refused, 3, Time(0), &mut rng),
+        RetryDecision::NotDone
+    );
 }

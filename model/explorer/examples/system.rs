@@ -7,23 +7,23 @@
 #[path = "../tests/protocols/mod.rs"]
 mod protocols;
 
-use protocols::raft::{Role, Server, State, raft};
+use protocols::raft::{RaftActor, Role, State, raft};
 use raftlab_explorer::{Action, Error, Mode, Property, Reads, System, explore};
 use stateright::Expectation;
 use stateright::actor::{ActorModel, ActorModelAction, Id, Network};
 
 /// Raft with a limited number of timeouts.
 struct Bounded {
-    model: ActorModel<Server>,
+    model: ActorModel<RaftActor>,
     timeouts: u32,
 }
 
 impl System for Bounded {
-    type Actor = Server;
+    type Actor = RaftActor;
     type Config = ();
     type History = ();
 
-    fn model(&self) -> &ActorModel<Server> {
+    fn model(&self) -> &ActorModel<RaftActor> {
         &self.model
     }
 

@@ -76,7 +76,7 @@ fn complete_hash_counts_as_many_states_as_equality() {
 }
 
 /// Returns all combinations of timers on two servers, as states that are otherwise equal.
-fn all_timer_combinations() -> Vec<CompleteState<raft::Server, ()>> {
+fn all_timer_combinations() -> Vec<CompleteState<raft::RaftActor, ()>> {
     let model = raft::raft(2, Network::new_unordered_nonduplicating([]));
     let timers = |bits: usize| {
         let mut timers = Timers::new();
@@ -109,14 +109,14 @@ fn moving_a_timer_between_servers_changes_the_hash() {
     assert!(incomplete.len() < states.len());
 }
 
-type RaftModel = ActorModel<raft::Server>;
+type RaftModel = ActorModel<raft::RaftActor>;
 
 /// Creates a model with a single state and one property for each name. Properties whose name starts with "not" are
 /// false.
 fn model_with_properties(names: &[&'static str]) -> Complete<RaftModel> {
     let mut model = RaftModel::new((), ());
     for &name in names {
-        let condition: fn(&RaftModel, &ActorModelState<raft::Server>) -> bool =
+        let condition: fn(&RaftModel, &ActorModelState<raft::RaftActor>) -> bool =
             if name.starts_with("not") {
                 |_, _| false
             } else {

@@ -5,13 +5,13 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crate::protocols::raft::{Server, raft};
+use crate::protocols::raft::{RaftActor, raft};
 use crate::support::explored::WithoutProperties;
 use raftlab_explorer::{Explorer, Limit, Mode, PANIC, Progress, Report, System, explore};
 use stateright::Expectation;
 use stateright::actor::{ActorModel, Network};
 
-type Raft = ActorModel<Server>;
+type Raft = ActorModel<RaftActor>;
 
 /// Creates Raft with three servers. It has 73,408 states within 7 steps, and 1,062,112 within 9.
 fn raft_with_three_servers() -> Raft {

@@ -259,11 +259,11 @@ enum Mistake {
 }
 
 impl System for WithMistake {
-    type Actor = raft::Server;
+    type Actor = raft::RaftActor;
     type Config = ();
     type History = ();
 
-    fn model(&self) -> &ActorModel<raft::Server> {
+    fn model(&self) -> &ActorModel<raft::RaftActor> {
         self.system.model()
     }
 
@@ -385,10 +385,10 @@ fn invalid_symmetry_groups_are_rejected() {
 }
 
 /// Paxos, with its servers incorrectly declared interchangeable.
-struct SymmetricPaxos(ActorModel<RegisterActor<paxos::Server>, (), History>);
+struct SymmetricPaxos(ActorModel<RegisterActor<paxos::PaxosActor>, (), History>);
 
 impl System for SymmetricPaxos {
-    type Actor = RegisterActor<paxos::Server>;
+    type Actor = RegisterActor<paxos::PaxosActor>;
     type Config = ();
     type History = History;
 

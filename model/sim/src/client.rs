@@ -10,7 +10,7 @@ use std::num::NonZeroUsize;
 use raftlab_core::{Change, NodeId, Request, Sequence, SessionId, Span, Time};
 use raftlab_node::kv::{Applied, Bytes, Command, Operation, Response};
 use raftlab_node::node::{self, Reply};
-use raftlab_workload::retry::{FailedAttempt, NextServer, Retry, Step};
+use raftlab_workload::retry::{FailedAttempt, NextServer, Retry, RetryDecision};
 use rand_chacha::ChaCha8Rng;
 
 /// Default timeout of a request, including all retries.
@@ -395,7 +395,7 @@ impl Clients {
         };
         match &state.in_progress {
             Some(request) if request.attempt == attempt => {
-                state.take_step(client, state.retry.resume(now), &self.servers, now)
+                state.follow_decision(client, state.retry.resume(now), &self.servers, now)
             }
             _ => ClientAction::Nothing,
         }
@@ -510,7 +510,7 @@ impl Client {
             servers.len()
         };
         let step = self.retry.fail(failure, server_count, now, rng);
-        self.take_step(id, step, servers, now)
+        self.follow_decision(id, step, servers, now)
     }
 
     /// Handles the reply that the session has expired. If no earlier attempt can have taken effect, the command is sent
@@ -533,9 +533,9 @@ impl Client {
             is_final: true,
             next: NextServer::Same,
         };
-        let step = self.retry.fail(failure, servers.len(), now, rng);
-        if step != Step::NotDone || request.has_changed_session {
-            return self.take_step(id, step, servers, now);
+        let decision = self.retry.fail(failure, servers.len(), now, rng);
+        if decision != RetryDecision::NotDone || request.has_changed_session {
+            return self.follow_decision(id, decision, servers, now);
         }
 
         request.has_changed_session = true;
@@ -546,10 +546,10 @@ impl Client {
     }
 
     /// Does what the retry policy has decided.
-    fn take_step(
+    fn follow_decision(
         &mut self,
         id: ClientId,
-        step: Step,
+        decision: RetryDecision,
         servers: &[NodeId],
         now: Time,
     ) -> ClientAction {
@@ -562,16 +562,16 @@ impl Client {
             return ClientAction::Nothing;
         };
 
-        let response = match step {
-            Step::Send => return self.attempt(servers, now),
-            Step::Backoff(until) => {
+        let response = match decision {
+            RetryDecision::Send => return self.attempt(servers, now),
+            RetryDecision::Backoff(until) => {
                 return ClientAction::Backoff {
                     attempt: *attempt,
                     until,
                 };
             }
-            Step::NotDone => ClientResponse::NotDone((*last_failure).into()),
-            Step::Unknown => ClientResponse::Unknown((*last_failure).into()),
+            RetryDecision::NotDone => ClientResponse::NotDone((*last_failure).into()),
+            RetryDecision::Unknown => ClientResponse::Unknown((*last_failure).into()),
         };
         self.done(id, response, now)
     }

@@ -8,7 +8,7 @@ use std::{io, mem};
 
 use parking_lot::Mutex;
 use raftlab_core::{Body, Config, DiskIo, Durable, Effects, Input, NodeId, Raft, Rule, Time};
-use raftlab_node::journal::{CoreConfig, CoreStart, Journal, Record, Step};
+use raftlab_node::journal::{CoreConfig, CoreStart, Journal, Record, RecordedInput};
 use raftlab_node::node::Observer;
 use raftlab_node::wal::Identity;
 
@@ -99,7 +99,7 @@ impl Observer for Incarnation {
         }
 
         // The step stays unfinished if the core panics in it.
-        let step = Step {
+        let step = RecordedInput {
             real_time: self.real.load(Ordering::Relaxed),
             now,
             input: input.clone(),

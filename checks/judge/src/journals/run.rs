@@ -8,7 +8,7 @@ use raftlab_core::{
     Raft, Span, Voters,
 };
 use raftlab_model::{self as model, Ghosts};
-use raftlab_node::journal::{CoreStart, Record, Step};
+use raftlab_node::journal::{CoreStart, Record, RecordedInput};
 use raftlab_verdict::Verdict;
 
 use super::applied_log::AppliedLog;
@@ -567,7 +567,7 @@ impl Run {
     fn step(
         &mut self,
         at: Position,
-        taken: Step,
+        taken: RecordedInput,
         recorded: RecordedOutcome<'_>,
         has_output: bool,
     ) -> Replayed {
@@ -635,7 +635,7 @@ impl Run {
     fn diverged(
         &mut self,
         at: Position,
-        taken: &Step,
+        taken: &RecordedInput,
         recorded: RecordedOutcome<'_>,
         divergence: &Divergence,
     ) -> ReplayFinding {

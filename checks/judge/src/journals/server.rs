@@ -14,7 +14,7 @@ use raftlab_core::{
 use raftlab_model::{
     self as model, AppliedHistory, ConfigScan, CoreStep, Ghosts, Observed, panic_message,
 };
-use raftlab_node::journal::{CoreStart, Step, StepDigest};
+use raftlab_node::journal::{CoreStart, RecordedInput, StepDigest};
 use raftlab_node::kv::Store;
 
 use super::properties::PropertyChecks;
@@ -252,7 +252,7 @@ impl ReplayedServer {
     /// Fails if the core does something else than was recorded, or panics.
     pub fn step(
         &mut self,
-        step: &Step,
+        step: &RecordedInput,
         recorded: RecordedOutcome<'_>,
         scratch: &mut Vec<u8>,
         checks: Option<&mut PropertyChecks>,
@@ -321,7 +321,7 @@ impl ReplayedServer {
     }
 
     /// Repeats the last step on the core in `before`, to prepare for the next step.
-    pub fn catch_up(&mut self, step: Step) {
+    pub fn catch_up(&mut self, step: RecordedInput) {
         drop(self.before.step(step.now, step.input));
     }
 

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::Path;
 
-use raftlab_node::journal::{Step, StepDigest};
+use raftlab_node::journal::{RecordedInput, StepDigest};
 
 const FILE_HEAD: usize = 72;
 const HEAD: usize = 12;
@@ -51,10 +51,14 @@ impl Forged {
     }
 
     /// Changes a step and its outcome.
-    pub fn edit_step(&mut self, record: usize, edit: impl FnOnce(&mut Step, &mut StepDigest)) {
+    pub fn edit_step(
+        &mut self,
+        record: usize,
+        edit: impl FnOnce(&mut RecordedInput, &mut StepDigest),
+    ) {
         let payload = &mut self.payloads[record];
         assert_eq!(payload[0], 2, "record {record} is not a step");
-        let (mut step, rest) = postcard::take_from_bytes::<Step>(&payload[1..]).unwrap();
+        let (mut step, rest) = postcard::take_from_bytes::<RecordedInput>(&payload[1..]).unwrap();
         let mut outcome = postcard::from_bytes::<StepDigest>(rest).unwrap();
         edit(&mut step, &mut outcome);
         *payload =
@@ -62,7 +66,7 @@ impl Forged {
     }
 
     /// Returns the records that are steps, with their inputs.
-    pub fn steps(&self) -> Vec<(usize, Step)> {
+    pub fn steps(&self) -> Vec<(usize, RecordedInput)> {
         let steps = self
             .payloads
             .iter()

@@ -200,7 +200,7 @@ impl Variant {
         command: String,
         seed: Option<u64>,
     ) -> Result<Start, Failure> {
-        if let Some(first) = scenario.steps.first_mut()
+        if let Some(first) = scenario.statements.first_mut()
             && let Command::Up { servers, flags } = &mut first.command
         {
             for setting in &self.set {

@@ -29,7 +29,7 @@ fn every_verb_and_condition_is_in_a_scenario_for_real_processes() {
     let steps: Vec<_> = texts
         .map(parse)
         .filter(runs_on_processes)
-        .flat_map(|scenario| scenario.steps)
+        .flat_map(|scenario| scenario.statements)
         .collect();
     let lines: Vec<_> = steps.iter().map(|step| step.command.to_string()).collect();
 

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use fs_err as fs;
 use parking_lot::Mutex;
-use raftlab_client::client::{HttpRequest, Options, RequestError, Server as Connection};
+use raftlab_client::client::{HttpRequest, Options, RequestError, ServerHandle};
 use raftlab_core::{Membership, NodeId, Voters};
 use raftlab_judge::history::Outcome;
 use raftlab_node::api::{Member, Members, PeerStatus, Standing, StatusDocument};
@@ -167,7 +167,10 @@ impl System for Etcd {
             return Some(why);
         }
 
-        let mut commands = scenario.steps.iter().map(|step| &step.command);
+        let mut commands = scenario
+            .statements
+            .iter()
+            .map(|statement| &statement.command);
         let demotion =
             commands.find(|command| matches!(command, Command::Member(Member::Demote(_))))?;
         Some(format!(
@@ -264,7 +267,7 @@ impl System for Etcd {
     async fn status(
         processes: &Processes<Etcd>,
         name: NodeId,
-        connection: &mut Connection,
+        connection: &mut ServerHandle,
     ) -> Option<StatusDocument> {
         let variables = connection
             .request(&HttpRequest::get("/debug/vars"))

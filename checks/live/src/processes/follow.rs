@@ -5,7 +5,7 @@ use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raftlab_client::client::Server as Connection;
+use raftlab_client::client::ServerHandle;
 use raftlab_core::NodeId;
 use raftlab_node::event::Event;
 
@@ -164,7 +164,7 @@ async fn sample<S: System>(processes: Processes<S>, server: NodeId) {
 async fn scrape<S: System>(
     processes: &Processes<S>,
     server: NodeId,
-    connection: &mut Connection,
+    connection: &mut ServerHandle,
 ) -> std::io::Result<u64> {
     let log = format!("{server}.log");
     let page = connection
@@ -182,7 +182,7 @@ async fn scrape<S: System>(
 pub async fn take_sample<S: System>(
     processes: &Processes<S>,
     server: NodeId,
-    connection: &mut Connection,
+    connection: &mut ServerHandle,
 ) {
     let Ok(process) = processes.server(server) else {
         return;

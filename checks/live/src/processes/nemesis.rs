@@ -97,8 +97,8 @@ impl Injector {
 /// Returns the first fault of a scenario that cannot be injected into `system` from outside, or the first expectation
 /// that cannot be seen there, and why.
 pub fn why_unsupported(scenario: &Scenario, system: &str) -> Option<String> {
-    scenario.steps.iter().find_map(|step| {
-        let (what, why) = match &step.command {
+    scenario.statements.iter().find_map(|statement| {
+        let (what, why) = match &statement.command {
             Command::Fault(fault) | Command::Try(fault) => {
                 (fault.to_string(), why_impossible(fault)?)
             }
@@ -179,11 +179,11 @@ fn why_impossible(fault: &Fault) -> Option<&'static str> {
 ///
 /// If a program or a permission is missing. The message says how to get it.
 pub fn check_machine(scenario: &Scenario) -> Result<(), Failure> {
-    for step in &scenario.steps {
-        if let Command::Fault(fault) | Command::Try(fault) = &step.command
+    for statement in &scenario.statements {
+        if let Command::Fault(fault) | Command::Try(fault) = &statement.command
             && matches!(fault, Fault::Disk { .. } | Fault::FailWrite(_))
         {
-            return check_tracer(&format!("`{}`", step.command));
+            return check_tracer(&format!("`{}`", statement.command));
         }
     }
     Ok(())

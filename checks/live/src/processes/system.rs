@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::process::ExitStatus;
 
 use raftlab_client::client::RequestError;
-use raftlab_client::client::{Options, Server as Connection};
+use raftlab_client::client::{Options, ServerHandle};
 use raftlab_client::load::Target;
 use raftlab_core::NodeId;
 use raftlab_node::api::Consistency;
@@ -102,7 +102,7 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     fn status(
         _: &Processes<Self>,
         _: NodeId,
-        connection: &mut Connection,
+        connection: &mut ServerHandle,
     ) -> impl Future<Output = Option<StatusDocument>> + Send {
         async { connection.status().await.ok() }
     }

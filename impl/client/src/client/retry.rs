@@ -7,7 +7,7 @@ use hyper::body::Bytes;
 use raftlab_core::Time;
 use raftlab_node::api::Code;
 use raftlab_units::micros;
-use raftlab_workload::retry::{FailedAttempt, NextServer, Step};
+use raftlab_workload::retry::{FailedAttempt, NextServer, RetryDecision};
 use tokio::time::{Instant, sleep_until};
 
 use super::connection::{Connection, HttpRequest};
@@ -70,12 +70,12 @@ impl Client {
             };
 
             let now = elapsed_at(Instant::now());
-            let mut step = self
+            let mut decision = self
                 .retry
                 .fail(failed, self.servers.len(), now, &mut self.rng);
-            if let Step::Backoff(until) = step {
+            if let RetryDecision::Backoff(until) = decision {
                 sleep_until(began + Duration::from_micros(until.0)).await;
-                step = self.retry.resume(elapsed_at(Instant::now()));
+                decision = self.retry.resume(elapsed_at(Instant::now()));
             }
 
             // The caller hears of the most relevant failure, which is not always the last one.
@@ -83,10 +83,10 @@ impl Client {
                 Some(earlier) if !is_final && earlier.rank() > reason.rank() => earlier,
                 _ => reason,
             };
-            match step {
-                Step::Send | Step::Backoff(_) => most_relevant = Some(reason),
-                Step::NotDone => return Err(RequestError::NotDone(reason)),
-                Step::Unknown => return Err(RequestError::Unknown(reason)),
+            match decision {
+                RetryDecision::Send | RetryDecision::Backoff(_) => most_relevant = Some(reason),
+                RetryDecision::NotDone => return Err(RequestError::NotDone(reason)),
+                RetryDecision::Unknown => return Err(RequestError::Unknown(reason)),
             }
         }
     }

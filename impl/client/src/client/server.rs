@@ -15,15 +15,15 @@ use super::outcome::Reason;
 
 /// Connection to one server.
 #[derive(Debug)]
-pub struct Server {
+pub struct ServerHandle {
     connection: Connection,
     timeout: Duration,
 }
 
-impl Server {
+impl ServerHandle {
     /// Returns a connection to the server with this client address. Each request may take `timeout`.
-    pub fn new(server: SocketAddr, timeout: Duration) -> Server {
-        Server {
+    pub fn new(server: SocketAddr, timeout: Duration) -> ServerHandle {
+        ServerHandle {
             connection: Connection::new(server, read_error),
             timeout,
         }

@@ -11,7 +11,7 @@ use raftlab_units::{Failure, exit};
 use serde_json::{Value, json};
 
 use super::Context;
-use crate::client::{Reason, Server, resolve};
+use crate::client::{Reason, ServerHandle, resolve};
 
 /// Client address of a server, or only its name if the address is unknown.
 type ServerAddress = Result<SocketAddr, String>;
@@ -62,7 +62,7 @@ impl Context<'_> {
     /// Sends a request to all selected servers at once, and returns the responses in the order of the servers.
     async fn query_all<T>(
         &self,
-        request: impl AsyncFn(Server) -> Result<Result<T, String>, Reason>,
+        request: impl AsyncFn(ServerHandle) -> Result<Result<T, String>, Reason>,
     ) -> Result<Vec<Response<T>>, Reason> {
         let query = async |server: ServerAddress| {
             let began = Instant::now();

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::args::{AddArgs, MemberCommand};
 use super::{Context, try_again};
-use crate::client::{Client, RequestError, Server};
+use crate::client::{Client, RequestError, ServerHandle};
 
 /// Time between two checks whether a learner has caught up, or leadership has moved.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -188,7 +188,7 @@ impl Context<'_> {
     }
 
     /// Asks `server` until it names `to` as its leader, and returns the term.
-    async fn await_leader(&self, mut server: Server, to: &str) -> Result<u64, Failure> {
+    async fn await_leader(&self, mut server: ServerHandle, to: &str) -> Result<u64, Failure> {
         let timeout = self.flags.timeout;
         let deadline = Instant::now() + timeout;
         loop {

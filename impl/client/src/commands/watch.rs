@@ -8,7 +8,7 @@ use raftlab_units::Failure;
 use tokio::sync::mpsc;
 
 use super::Context;
-use crate::client::{Reason, Server};
+use crate::client::{Reason, ServerHandle};
 
 /// Time before the next attempt to connect to a server.
 const RECONNECT_DELAY: Duration = Duration::from_millis(500);
@@ -57,7 +57,7 @@ async fn follow(
     let mut is_reported = false;
     while !sender.is_closed() {
         let forward = async {
-            let mut events = Server::new(server, timeout).events().await?;
+            let mut events = ServerHandle::new(server, timeout).events().await?;
             while let Some(event) = events.next().await? {
                 is_reported = false;
                 let _ = sender.send(Ok(event)).await;

@@ -53,11 +53,11 @@ pub enum Record {
     /// Start of the server process, with the settings and disk contents that the core started from.
     CoreStart(Box<CoreStart>),
     /// Input of the core, and a summary of its result. The summary is never `None` in a record read from a file.
-    Step(Step, Option<StepDigest>),
+    Step(RecordedInput, Option<StepDigest>),
     /// The host took the output of the driver: its messages, its batch for the disk, and its committed entries.
     Output,
     /// Input in which the core panicked.
-    Unfinished(Step),
+    Unfinished(RecordedInput),
     /// Clean stop of the process.
     End {
         /// Number of steps in this incarnation.
@@ -80,7 +80,7 @@ pub struct CoreStart {
 
 /// Input of the core, with its time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Step {
+pub struct RecordedInput {
     /// Real time before this step, in microseconds on the machine's monotonic clock.
     pub real_time: u64,
     /// Time on the server's own clock, as passed to the core.

@@ -25,7 +25,7 @@ use raftlab_explorer::{Property, System};
 
 /// Constants of a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Server {
+pub struct PaxosActor {
     peers: Vec<Id>,
 }
 
@@ -94,8 +94,12 @@ pub enum PeerMessage {
 pub type Message = register::Message<PeerMessage>;
 
 /// Creates a model with `servers` that decide on a value, and `clients` that each write once and read once.
-pub fn paxos(clients: usize, servers: usize, network: Network<Message>) -> RegisterModel<Server> {
-    let server = |index| Server {
+pub fn paxos(
+    clients: usize,
+    servers: usize,
+    network: Network<Message>,
+) -> RegisterModel<PaxosActor> {
+    let server = |index| PaxosActor {
         peers: model_peers(index, servers),
     };
     register_model((0..servers).map(server), clients, network)
@@ -104,14 +108,14 @@ pub fn paxos(clients: usize, servers: usize, network: Network<Message>) -> Regis
 /// The model of [`paxos()`] with efficient properties: each declares what it reads, so no states are built to evaluate
 /// them. States and verdicts do not change.
 #[derive(Clone)]
-pub struct Annotated(pub RegisterModel<Server>);
+pub struct Annotated(pub RegisterModel<PaxosActor>);
 
 impl System for Annotated {
-    type Actor = RegisterActor<Server>;
+    type Actor = RegisterActor<PaxosActor>;
     type Config = ();
     type History = register::History;
 
-    fn model(&self) -> &RegisterModel<Server> {
+    fn model(&self) -> &RegisterModel<PaxosActor> {
         &self.0
     }
 
@@ -124,7 +128,7 @@ impl System for Annotated {
     }
 }
 
-impl Actor for Server {
+impl Actor for PaxosActor {
     type Msg = Message;
     type State = State;
     type Timer = ();
@@ -179,7 +183,7 @@ impl Actor for Server {
     }
 }
 
-impl Server {
+impl PaxosActor {
     fn on_peer_message(
         &self,
         id: Id,

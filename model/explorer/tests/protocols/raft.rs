@@ -31,7 +31,7 @@ use raftlab_explorer::{Permutation, Property, Reads, System};
 
 /// Constants of a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Server {
+pub struct RaftActor {
     peers: Vec<Id>,
 }
 
@@ -175,9 +175,9 @@ pub enum Timer {
 }
 
 /// Creates a model with this many servers. A minority of them may be down at any time.
-pub fn raft(servers: usize, network: Network<Message>) -> ActorModel<Server> {
+pub fn raft(servers: usize, network: Network<Message>) -> ActorModel<RaftActor> {
     ActorModel::new((), ())
-        .actors((0..servers).map(|index| Server {
+        .actors((0..servers).map(|index| RaftActor {
             peers: model_peers(index, servers),
         }))
         .init_network(network)
@@ -216,14 +216,14 @@ pub fn raft(servers: usize, network: Network<Message>) -> ActorModel<Server> {
 /// states are built to evaluate them. Of states that differ only in the names of servers, one is explored. The number
 /// of full states and the verdicts do not change.
 #[derive(Clone)]
-pub struct Annotated(pub ActorModel<Server>);
+pub struct Annotated(pub ActorModel<RaftActor>);
 
 impl System for Annotated {
-    type Actor = Server;
+    type Actor = RaftActor;
     type Config = ();
     type History = ();
 
-    fn model(&self) -> &ActorModel<Server> {
+    fn model(&self) -> &ActorModel<RaftActor> {
         &self.0
     }
 
@@ -297,7 +297,7 @@ fn plan(by: &Permutation) -> RewritePlan<Id, Permutation> {
 }
 
 /// Returns whether every term has at most one leader.
-fn has_one_leader_a_term(state: &ActorModelState<Server>) -> bool {
+fn has_one_leader_a_term(state: &ActorModelState<RaftActor>) -> bool {
     let leaders = state
         .actor_states
         .iter()
@@ -307,13 +307,13 @@ fn has_one_leader_a_term(state: &ActorModelState<Server>) -> bool {
 }
 
 /// Returns whether the payloads delivered by each server are a prefix of the longest such list.
-fn delivers_alike(state: &ActorModelState<Server>) -> bool {
+fn delivers_alike(state: &ActorModelState<RaftActor>) -> bool {
     let delivered = || state.actor_states.iter().map(|server| &server.delivered);
     let longest = delivered().max_by_key(|payloads| payloads.len());
     longest.is_none_or(|longest| delivered().all(|payloads| longest.starts_with(payloads)))
 }
 
-impl Actor for Server {
+impl Actor for RaftActor {
     type Msg = Message;
     type State = State;
     type Timer = Timer;
@@ -347,7 +347,7 @@ impl Actor for Server {
     }
 }
 
-impl Server {
+impl RaftActor {
     fn start_election(&self, state: &mut State, out: &mut Out<Self>) {
         if state.role == Role::Leader {
             return;
@@ -414,7 +414,7 @@ impl Server {
 }
 
 /// Sends the entries that were not sent yet. Panics if more entries were sent than exist: see the caveats.
-fn replicate_to(state: &State, follower: Id, out: &mut Out<Server>) {
+fn replicate_to(state: &State, follower: Id, out: &mut Out<RaftActor>) {
     let (prefix, suffix) = state
         .log
         .split_at(state.sent_length.0[usize::from(follower)]);
@@ -429,7 +429,7 @@ fn replicate_to(state: &State, follower: Id, out: &mut Out<Server>) {
     out.send(follower, Message::LogRequest(request));
 }
 
-fn on_vote_request(state: &mut State, request: VoteRequest, out: &mut Out<Server>) {
+fn on_vote_request(state: &mut State, request: VoteRequest, out: &mut Out<RaftActor>) {
     if request.term > state.term {
         state.follow(request.term);
     }
@@ -452,7 +452,7 @@ fn on_vote_request(state: &mut State, request: VoteRequest, out: &mut Out<Server
     out.send(request.candidate, Message::VoteResponse(response));
 }
 
-fn on_log_request(state: &mut State, request: &LogRequest, out: &mut Out<Server>) {
+fn on_log_request(state: &mut State, request: &LogRequest, out: &mut Out<RaftActor>) {
     if request.term > state.term {
         state.follow(request.term);
     }
@@ -482,7 +482,7 @@ fn on_log_request(state: &mut State, request: &LogRequest, out: &mut Out<Server>
     out.send(request.leader, Message::LogResponse(response));
 }
 
-fn on_log_response(state: &mut State, response: LogResponse, out: &mut Out<Server>) {
+fn on_log_response(state: &mut State, response: LogResponse, out: &mut Out<RaftActor>) {
     if response.term > state.term {
         step_down(state, response.term, out);
     } else if response.term == state.term && state.role == Role::Leader {
@@ -498,7 +498,7 @@ fn on_log_response(state: &mut State, response: LogResponse, out: &mut Out<Serve
     }
 }
 
-fn step_down(state: &mut State, term: Term, out: &mut Out<Server>) {
+fn step_down(state: &mut State, term: Term, out: &mut Out<RaftActor>) {
     state.follow(term);
     out.set_timer(Timer::Election, model_timeout());
 }

@@ -12,12 +12,12 @@ use super::register::{self, RegisterModel, Value, register_model};
 
 /// A server. It has no constants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Server;
+pub struct CopyActor;
 
 /// Messages between clients and servers.
 pub type Message = register::Message<()>;
 
-impl Actor for Server {
+impl Actor for CopyActor {
     type Msg = Message;
     type State = Value;
     type Timer = ();
@@ -45,6 +45,6 @@ pub fn single_copy(
     clients: usize,
     servers: usize,
     network: Network<Message>,
-) -> RegisterModel<Server> {
-    register_model(std::iter::repeat_n(Server, servers), clients, network)
+) -> RegisterModel<CopyActor> {
+    register_model(std::iter::repeat_n(CopyActor, servers), clients, network)
 }

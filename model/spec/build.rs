@@ -1,4 +1,4 @@
-//! Translates `RULES.md` into Rust.
+//! Translates `OBLIGATIONS.md` into Rust.
 
 #[expect(dead_code, unused_imports, reason = "the proof uses the rest")]
 #[path = "src/language/mod.rs"]
@@ -9,10 +9,10 @@ use std::path::Path;
 use language::{Page, Specification, rust};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    println!("cargo::rerun-if-changed=RULES.md");
+    println!("cargo::rerun-if-changed=OBLIGATIONS.md");
     let page = Page {
-        name: "model/spec/RULES.md",
-        text: include_str!("RULES.md"),
+        name: "model/spec/OBLIGATIONS.md",
+        text: include_str!("OBLIGATIONS.md"),
     };
 
     match Specification::parse(&[page]).and_then(|obligations| rust::translate(&obligations)) {

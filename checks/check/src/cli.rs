@@ -74,14 +74,14 @@ pub enum Command {
     Random(RandomArgs),
     /// Prove with an SMT solver that a cluster of any size is safe
     ///
-    /// Model checking only covers small clusters. For larger ones, model/spec/RULES.md lists the rules that a server must
+    /// Model checking only covers small clusters. For larger ones, model/spec/OBLIGATIONS.md lists the conditions that a server must
     /// follow in each step. This command proves that any cluster that follows them is safe, and `check steps` tests our
-    /// implementation against the same rules. It needs z3 or cvc5.
+    /// implementation against the same conditions. It needs z3 or cvc5.
     Prove(ProveArgs),
-    /// Test that a server follows the rules of a step, on which `check prove` relies
+    /// Test that a server meets the proof obligations, on which `check prove` relies
     ///
     /// This command gives one server every possible input within some bounds, and compares each of its steps with the
-    /// rules in model/spec/RULES.md.
+    /// obligations in model/spec/OBLIGATIONS.md.
     Steps(StepsArgs),
     /// Check your own Raft implementation, written in any language
     ///
@@ -155,8 +155,8 @@ pub struct WeakenArgs {
 /// Arguments of `check prove`.
 #[derive(Clone, Debug, Args)]
 pub struct ProveArgs {
-    /// Leave out this rule of a step (see model/spec/RULES.md), and show where the proof fails without it
-    #[arg(long, value_name = "RULE")]
+    /// Leave out this proof obligation (see model/spec/OBLIGATIONS.md), and show where the proof fails without it
+    #[arg(long, value_name = "OBLIGATION")]
     pub without: Option<String>,
     /// Path of the z3 or cvc5 program [default: the first of them that is installed]
     #[arg(long, value_name = "PROGRAM")]

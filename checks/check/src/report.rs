@@ -21,7 +21,7 @@ use crate::cli::engine_name;
 use crate::commands::steps::RowReport;
 
 /// What `check steps` explores.
-pub(crate) const ONE_SERVER: &str = "one server under every input, against the rules of a step";
+pub(crate) const ONE_SERVER: &str = "one server under every input, against the proof obligations";
 
 /// The part of `check steps` that is only sampled.
 const STEPS_LIMITS: &str = "sampled large clusters and long queues, on one server";

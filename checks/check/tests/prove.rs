@@ -83,7 +83,7 @@ fn the_rules_name_each_guard_whose_trace_breaks_safety() {
 
 #[test]
 #[ignore = "needs a solver"]
-fn the_solver_proves_the_rules() {
+fn the_solver_proves_the_theorems() {
     assert_eq!(run(&["prove", "--seed", "1"]).0, 0);
 }
 

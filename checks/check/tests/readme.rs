@@ -9,7 +9,7 @@ use crate::repository;
 const DOCUMENTS: [&str; 15] = [
     "GLOSSARY.md",
     "RESULTS.md",
-    "model/spec/RULES.md",
+    "model/spec/OBLIGATIONS.md",
     "model/spec/PROOF.md",
     "model/explorer/README.md",
     "README.md",

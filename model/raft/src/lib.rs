@@ -77,7 +77,8 @@ pub use host_bug::{HostBug, replaces};
 pub use meters::{Counters, Kind};
 pub use property::{
     COMPACTION, COUNT, Check, CheckResult, CoreStep, LIVENESS, Length, MEMBERSHIP, NO_GROWTH,
-    NO_PANIC, PROPERTIES, Phase, Property, SESSIONS, STEP_RULES, Schedule, restart_obeys_rules,
+    NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES, Phase, Property, SESSIONS, Schedule,
+    restart_meets_obligations,
 };
 pub use raftlab_explorer::{catch_panic, panic_message};
 pub use raftlab_spec::ConfigScan;

@@ -18,7 +18,7 @@ use raftlab_spec::obligation;
 pub use self::interface::CoreStep;
 pub(crate) use self::interface::{broken_interface, transfer_target, unanswered};
 pub use self::liveness::{LIVENESS, Length, Phase, Schedule};
-pub use self::safety::restart_obeys_rules;
+pub use self::safety::restart_meets_obligations;
 use crate::server::{Observed, Server, StepViolation};
 
 /// The result of checking a property. An error explains what violates it.
@@ -81,8 +81,8 @@ pub const NO_PANIC: &str = "no panic";
 /// Name of the property that a server violates if, for example, its term or log grows without end. Then no search of
 /// its world would end. The verdict is INCOMPLETE, not VIOLATED: Raft does not forbid it.
 pub const NO_GROWTH: &str = "growth is bounded";
-/// Name of the property that each step obeys `RULES.md`.
-pub const STEP_RULES: &str = "the rules of a step";
+/// Name of the property that each step meets those in `OBLIGATIONS.md`.
+pub const PROOF_OBLIGATIONS: &str = "the proof obligations";
 
 /// Properties that apply to every search: the five of Figure 3 in the Raft paper, then the invariants that they follow
 /// from.
@@ -246,9 +246,9 @@ pub const PROPERTIES: &[Property] = &[
         check: Check::Core(causes::leaders_step_down_for_a_cause),
     },
     Property {
-        name: STEP_RULES,
+        name: PROOF_OBLIGATIONS,
         section: "Figure 2",
-        statement: "each step of the core obeys the rules that are proved to suffice for any size",
+        statement: "each step of the core meets the conditions that are proved to suffice for any size",
         check: Check::Core(safety::obeys_all),
     },
     Property {

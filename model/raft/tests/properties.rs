@@ -174,7 +174,7 @@ const NEGATIVE_CONTROLS: &[(&str, Weakening, &str)] = &[
         "timeouts <= 1 · check-quorum",
     ),
     (
-        "the rules of a step",
+        "the proof obligations",
         Weakening::Rule(Rule::MajorityElects),
         "",
     ),

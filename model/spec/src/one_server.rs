@@ -592,7 +592,7 @@ impl Model for OneServer {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::<Self>::always("each step obeys the rules", |_, host| {
+            Property::<Self>::always("each step meets the obligations", |_, host| {
                 host.broken.is_empty()
             }),
             Property::<Self>::sometimes("a leader commits a full log", |model, host| {

@@ -1,4 +1,4 @@
-//! Turns `RULES.md` and `PROOF.md` into queries in SMT-LIB. This module runs no solver.
+//! Turns `OBLIGATIONS.md` and `PROOF.md` into queries in SMT-LIB. This module runs no solver.
 //!
 //! The proof holds if each of its [verification conditions](VerificationCondition) is unsatisfiable. Solvers rarely
 //! find a model of a formula with such quantifiers. So examples and counterexamples are searched in a [small
@@ -13,9 +13,9 @@ use crate::language::{
 };
 
 /// The page with the obligations.
-pub const RULES_PAGE: Page = Page {
-    name: "model/spec/RULES.md",
-    text: include_str!("../RULES.md"),
+pub const OBLIGATIONS_PAGE: Page = Page {
+    name: "model/spec/OBLIGATIONS.md",
+    text: include_str!("../OBLIGATIONS.md"),
 };
 const PROOF_PAGE: Page = Page {
     name: "model/spec/PROOF.md",
@@ -60,7 +60,7 @@ impl Proof {
     ///
     /// Returns the first mistake in the pages, with its line.
     pub fn new(without: Option<&str>) -> Result<Proof, Error> {
-        let specification = Specification::parse(&[RULES_PAGE, PROOF_PAGE, SMALL_NAMES])?;
+        let specification = Specification::parse(&[OBLIGATIONS_PAGE, PROOF_PAGE, SMALL_NAMES])?;
         Ok(Proof {
             specification,
             without: without.map(String::from),
@@ -85,7 +85,7 @@ impl Proof {
     ///
     /// Returns an error if a lemma uses something that is not proved before it.
     pub fn obligations(&self) -> Result<Vec<VerificationCondition<'_>>, Error> {
-        let step = self.facts(&[Keyword::Axiom, Keyword::Assume, Keyword::Rule]);
+        let step = self.facts(&[Keyword::Axiom, Keyword::Assume, Keyword::Obligation]);
         let mut known = self.facts(&[Keyword::Invariant]);
         let mut conditions = Vec::new();
 
@@ -178,7 +178,7 @@ impl Proof {
         for fact in self.facts(&[
             Keyword::Axiom,
             Keyword::Assume,
-            Keyword::Rule,
+            Keyword::Obligation,
             Keyword::Invariant,
         ]) {
             query.assert(&fact);

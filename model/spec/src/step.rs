@@ -1,4 +1,4 @@
-//! A step of the real core in the words of `RULES.md`. The obligations themselves are generated from that page.
+//! A step of the real core in the words of `OBLIGATIONS.md`. The obligations themselves are generated from that page.
 //!
 //! This mapping is trusted, and it must not share a mistake with the core. So it reads the core's fields, entries and
 //! messages as plain data, and computes everything else itself: the term at an index, the latest configuration, a
@@ -36,10 +36,10 @@ pub mod obligation {
 /// Number of entries before the first written one that are compared. In a search, that is the whole log.
 const COMPARED: u64 = 8;
 
-/// A condition that each step of a server must meet: one of the "rules of a step" in `RULES.md`.
+/// A condition that each step of a server must meet, as stated in `OBLIGATIONS.md`.
 #[derive(Debug)]
 pub struct ProofObligation {
-    /// Name in `RULES.md`, such as `term-never-falls`.
+    /// Name in `OBLIGATIONS.md`, such as `term-never-falls`.
     pub name: &'static str,
     /// The obligation in one sentence.
     pub statement: &'static str,

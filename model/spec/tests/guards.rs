@@ -48,7 +48,7 @@ fn broken_without(guard: Rule) -> Option<Vec<&'static str>> {
 }
 
 #[test]
-fn without_a_guard_its_rule_is_broken() {
+fn without_a_guard_its_obligation_is_broken() {
     let guarded = OBLIGATIONS.iter().flat_map(|obligation| {
         obligation
             .guards

@@ -31,45 +31,51 @@ fn parse(statements: &str) -> Result<Specification, String> {
 fn each_mistake_is_named_with_its_line() {
     let mistakes = [
         (
-            "rule x = term = me",
+            "obligation x = term = me",
             "12: expected a value of type Number, but this has type Server",
         ),
         (
-            "rule x = true and\n    me < me",
+            "obligation x = true and\n    me < me",
             "13: expected a value of type Number, but this has type Server",
         ),
         (
-            "rule x = term",
+            "obligation x = term",
             "12: expected a value of type Bool, but this has type Number",
         ),
-        ("rule x = trem = 0", "12: `trem` is not declared"),
+        ("obligation x = trem = 0", "12: `trem` is not declared"),
         (
-            "rule x = all j: j = 0",
+            "obligation x = all j: j = 0",
             "12: `j` has no type: declare it with `variable j: TYPE`",
         ),
         (
-            "rule x = n = me",
+            "obligation x = n = me",
             "12: no quantifier or parameter binds `n` here",
         ),
         (
-            "rule x = all n: all n: true",
+            "obligation x = all n: all n: true",
             "12: `n` is already in use here: choose another variable",
         ),
         (
-            "rule x = all i in votes: true",
+            "obligation x = all i in votes: true",
             "12: `votes` is not a set of values of type Number",
         ),
         (
-            "rule x = votes(me, me)",
+            "obligation x = votes(me, me)",
             "12: the number of arguments of `votes` is 1, and not 2",
         ),
-        ("rule x = (true", "12: expected `)`, but the statement ends"),
         (
-            "rule x = term + 1 = 0",
+            "obligation x = (true",
+            "12: expected `)`, but the statement ends",
+        ),
+        (
+            "obligation x = term + 1 = 0",
             "12: expected a value of type Bool, but this has type Number",
         ),
-        ("rule term = true", "12: `term` is declared twice"),
-        ("rules x = true", "12: no statement starts with `rules`"),
+        ("obligation term = true", "12: `term` is declared twice"),
+        (
+            "obligations x = true",
+            "12: no statement starts with `obligations`",
+        ),
         (
             "let x = y\nlet y = x",
             "12: `x` is defined in terms of itself",
@@ -91,19 +97,19 @@ fn each_mistake_is_named_with_its_line() {
             "12: the axiom `x` may use only constants",
         ),
         (
-            "rule x = true\nlemma y = x",
-            "13: the rule `x` cannot be part of a formula",
+            "obligation x = true\nlemma y = x",
+            "13: the obligation `x` cannot be part of a formula",
         ),
         (
-            "rule x = (majority n of config as electors: true) implies false",
-            "12: a majority can only be demanded by a rule: not negated, and in no condition",
+            "obligation x = (majority n of config as electors: true) implies false",
+            "12: a majority can only be demanded by an obligation: not negated, and in no condition",
         ),
         (
-            "rule x = all a in votes: majority n of config as electors: n = a",
+            "obligation x = all a in votes: majority n of config as electors: n = a",
             "12: no quantifier or parameter binds `a` here",
         ),
         (
-            "rule x = majority n of config as electors: true\nrule y = majority n of config as electors: true",
+            "obligation x = majority n of config as electors: true\nrule y = majority n of config as electors: true",
             "13: `electors` names two majorities",
         ),
     ];
@@ -117,11 +123,11 @@ fn each_mistake_is_named_with_its_line() {
 }
 
 #[test]
-fn a_rule_cannot_range_over_a_whole_type() {
-    let error = rust::translate(&parse("rule x = all n: n = me").unwrap()).unwrap_err();
+fn an_obligation_cannot_range_over_a_whole_type() {
+    let error = rust::translate(&parse("obligation x = all n: n = me").unwrap()).unwrap_err();
     assert_eq!(
         error.to_string(),
-        "page.md:12: in a rule, `n` needs a range"
+        "page.md:12: in an obligation, `n` needs a range"
     );
 }
 
@@ -171,7 +177,7 @@ fn each_claim_of_the_proof_has_a_sentence() {
         assert!(claim.text.ends_with('.'), "{}", claim.name);
     }
     assert_eq!(
-        proof.all(Keyword::Rule).count(),
+        proof.all(Keyword::Obligation).count(),
         OBLIGATIONS
             .iter()
             .filter(|obligation| obligation.is_proved)

@@ -13,7 +13,7 @@ use raftlab_spec::OBLIGATIONS;
 use raftlab_spec::language::smt::{Encoding, Query};
 use raftlab_spec::language::{Body, Specification, Statement, Type, rust};
 use raftlab_spec::obligation::{Kind, Role, Words, evaluate};
-use raftlab_spec::proof::RULES_PAGE;
+use raftlab_spec::proof::OBLIGATIONS_PAGE;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
@@ -269,8 +269,8 @@ fn questions(specification: &Specification, table: &Table, results: &[bool]) -> 
 }
 
 #[test]
-fn the_tables_keep_and_break_each_rule() {
-    let tables = boundary_tables(&Specification::parse(&[RULES_PAGE]).unwrap());
+fn the_tables_keep_and_break_each_obligation() {
+    let tables = boundary_tables(&Specification::parse(&[OBLIGATIONS_PAGE]).unwrap());
     for (position, obligation) in OBLIGATIONS.iter().enumerate() {
         let kept = tables
             .iter()
@@ -287,7 +287,7 @@ fn the_tables_keep_and_break_each_rule() {
 #[test]
 #[ignore = "needs z3"]
 fn the_solver_agrees_with_the_rust_code() {
-    let specification = Specification::parse(&[RULES_PAGE]).unwrap();
+    let specification = Specification::parse(&[OBLIGATIONS_PAGE]).unwrap();
     let obligations = translated_obligations(&specification);
     let tables = boundary_tables(&specification);
 

@@ -1,4 +1,4 @@
-//! `check prove`: uses an SMT solver to prove that a cluster of any size is safe if it follows the rules of a step.
+//! `check prove`: uses an SMT solver to prove that a cluster of any size is safe if it meets the proof obligations.
 
 mod example;
 mod solver;
@@ -12,7 +12,7 @@ use raftlab_cli::console::fit;
 use raftlab_cli::rundir::RunDir;
 use raftlab_spec::language::{self, Keyword, Statement};
 use raftlab_spec::proof::Proof;
-use raftlab_spec::{RULES, StepRule};
+use raftlab_spec::{OBLIGATIONS, ProofObligation};
 use raftlab_units::{Failure, suggest};
 use raftlab_verdict::Verdict;
 use rayon::prelude::*;
@@ -24,34 +24,35 @@ use super::Context;
 use crate::cli::ProveArgs;
 use crate::report::paint;
 
-const MEANING: &str = "the rules are proved for any number of servers, terms and entries
-code    obeys the rules within the local bounds of `check steps`, and is not itself proved
-trusts  the solver, the assumptions in model/spec/PROOF.md, the translation of the rules and of the core's state, and that \
+const MEANING: &str = "the obligations are proved to suffice for any number of servers, terms and entries
+code    meets the obligations within the local bounds of `check steps`, and is not itself proved
+trusts  the solver, the assumptions in model/spec/PROOF.md, the translation of the obligations and of the core's state, and that \
 a state machine can read back the bytes that it has saved
-reads   the rules for ReadIndex and leases are only checked against the code, and not proved to suffice
+reads   the obligations for ReadIndex and leases are only checked against the code, and not proved to suffice
 absent  liveness is not covered";
 
 const PROOF_FAILS: &str = "the proof fails. This is a counterexample to induction: its first state satisfies the invariant, \
 but may not be reachable";
 
-/// Proves the theorems, or shows where that fails without a rule.
+/// Proves the theorems, or shows where that fails without an obligation.
 pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> {
-    let without = args.without.as_deref().map(rule_named).transpose()?;
+    let without = args.without.as_deref().map(obligation_named).transpose()?;
     let solver = Solver::find(args.solver.as_deref(), context.seed)?;
     let began = Instant::now();
     let dir = RunDir::create(context.common.out.as_deref(), "prove")?;
-    let proof = Proof::new(without.map(|rule| rule.name)).map_err(|error| mistake(&error))?;
+    let proof =
+        Proof::new(without.map(|obligation| obligation.name)).map_err(|error| mistake(&error))?;
 
     let say = |text: String| context.print(WriteOut::Table, &fit(&(text + "\n")));
-    let rules = proof.all(Keyword::Rule).count();
+    let obligations = proof.all(Keyword::Obligation).count();
     let parts = proof.all(Keyword::Invariant).count();
     say(format!(
-        "proof   {rules} rules of model/spec/RULES.md · an invariant of {parts} parts"
+        "proof   {obligations} obligations in model/spec/OBLIGATIONS.md · an invariant of {parts} parts"
     ));
-    if let Some(rule) = without {
+    if let Some(obligation) = without {
         say(format!(
-            "rule    without `{}`: {} ({})",
-            rule.name, rule.statement, rule.section
+            "without `{}`: {} ({})",
+            obligation.name, obligation.statement, obligation.section
         ));
     }
     say(format!(
@@ -59,7 +60,7 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
         solver.version, context.seed
     ));
 
-    // Without a rule, the proof is expected to fail. Then the search for a counterexample comes first, because it
+    // Without an obligation, the proof is expected to fail. Then the search for a counterexample comes first, because it
     // succeeds much sooner than the solver gives up on a proof.
     let mut broken = None;
     let mut open = None;
@@ -85,8 +86,8 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
         list_theorems(&proof, &context.console.green("✔"), &say);
     }
 
-    // The gallery may have an execution of the real core that lacks this rule.
-    for guard in without.iter().flat_map(|rule| rule.guards) {
+    // The gallery may have an execution of the real core that lacks a rule behind this obligation.
+    for guard in without.iter().flat_map(|obligation| obligation.guards) {
         if let Some(entry) = gallery::named(guard) {
             say(format!(
                 "trace   check replay counterexamples/{}.trace",
@@ -108,7 +109,7 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
         "solver": solver.version,
         "seed": context.seed,
         "seconds": seconds,
-        "without": without.map(|rule| rule.name),
+        "without": without.map(|obligation| obligation.name),
         "broken": broken.map(|statement| &statement.name),
     });
     context.finish(&dir, report, verdict, false)
@@ -132,40 +133,46 @@ fn list_theorems(proof: &Proof, mark: &str, say: &dyn Fn(String)) {
     ));
 }
 
-/// Returns the rule with this name, or the one that the core's guard of this name upholds.
-fn rule_named(name: &str) -> Result<&'static StepRule, Failure> {
-    let rule = StepRule::named(name).or(RULES.iter().find(|rule| rule.guards.contains(&name)));
-    let rule = rule.ok_or_else(|| {
-        unknown_rule("rule of RULES.md", name, RULES.iter().map(|rule| rule.name))
+/// Returns the obligation with this name, or the one that the core's guard of this name upholds.
+fn obligation_named(name: &str) -> Result<&'static ProofObligation, Failure> {
+    let obligation = ProofObligation::named(name).or(OBLIGATIONS
+        .iter()
+        .find(|obligation| obligation.guards.contains(&name)));
+    let obligation = obligation.ok_or_else(|| {
+        unknown_name(
+            "proof obligation",
+            name,
+            OBLIGATIONS.iter().map(|obligation| obligation.name),
+        )
     })?;
 
-    if !rule.is_proved {
-        let advice = match rule.guards.first() {
+    if !obligation.is_proved {
+        let advice = match obligation.guards.first() {
             Some(guard) => format!("check steps --without {guard}"),
             None => "check steps".to_string(),
         };
         return Err(Failure::usage(format!(
-            "`{}` is a rule for reads, which the proof does not cover: try `{advice}`",
-            rule.name
+            "`{}` is an obligation for reads, which the proof does not cover: try `{advice}`",
+            obligation.name
         )));
     }
-    Ok(rule)
+    Ok(obligation)
 }
 
-/// Returns the failure for a mistake in the rules or in the proof.
+/// Returns the failure for a mistake in the obligations or in the proof.
 fn mistake(error: &language::Error) -> Failure {
     Failure::data(error.to_string())
 }
 
 /// Returns the failure for a name that is not among the `known` ones of a `kind`. If another command knows it, says which.
-pub(super) fn unknown_rule(
+pub(super) fn unknown_name(
     kind: &str,
     name: &str,
     known: impl Iterator<Item = &'static str> + Clone,
 ) -> Failure {
     let command = if gallery::named(name).is_some() {
         "weaken"
-    } else if StepRule::named(name).is_some() {
+    } else if ProofObligation::named(name).is_some() {
         "prove --without"
     } else {
         return Failure::usage(suggest::unknown(kind, name, known));

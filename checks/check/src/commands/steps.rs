@@ -1,4 +1,4 @@
-//! `check steps`: gives one real server every input within some bounds, and tests each step against the rules of a step.
+//! `check steps`: gives one real server every input within some bounds, and tests each step against the proof obligations.
 
 use std::fmt::Write;
 use std::sync::atomic::Ordering;
@@ -20,7 +20,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::Context;
-use super::prove::unknown_rule;
+use super::prove::unknown_name;
 use crate::cli::StepsArgs;
 use crate::report::{mark, paint};
 
@@ -40,7 +40,7 @@ pub(crate) struct RowReport {
     pub verdict: Verdict,
     pub states: u64,
     seconds: f64,
-    /// Names of the rules that the last step breaks.
+    /// Names of the obligations that the last step breaks.
     broken: Vec<&'static str>,
     /// The violation in words, if there is one.
     #[serde(skip)]
@@ -111,16 +111,16 @@ pub(super) fn steps(args: &StepsArgs, context: &Context) -> Result<u8, Failure> 
     let verdict = RowReport::worst(&rows);
     let meaning = match verdict {
         Verdict::Verified if without.is_some() => {
-            "within these bounds, the rules of a step hold without this guard. `check weaken` shows what it protects"
+            "within these bounds, the proof obligations hold without this rule. `check weaken` shows what it protects"
         }
         Verdict::Verified => {
-            "one server obeys the rules of a step within these bounds; the last row is only a sample, and the \
-             others assume that the core treats all server names alike. `check prove` shows that the rules suffice \
-             for a cluster of any size. The rules for ReadIndex and leases are only checked, and not proved to suffice. \
+            "one server meets the proof obligations within these bounds; the last row is only a sample, and the \
+             others assume that the core treats all server names alike. `check prove` shows that they suffice \
+             for a cluster of any size. The obligations for ReadIndex and leases are only checked, and not proved to suffice. \
              Liveness is not covered"
         }
         Verdict::Violated => {
-            "a step breaks a rule that checks/PROPERTIES.md lists under Beyond bounds"
+            "a step breaks an obligation that checks/PROPERTIES.md lists under Beyond bounds"
         }
         _ => verdict.explanation(),
     };
@@ -137,7 +137,7 @@ pub(super) fn steps(args: &StepsArgs, context: &Context) -> Result<u8, Failure> 
 /// Returns the rule of the core with this name.
 fn core_rule(name: &str) -> Result<Rule, Failure> {
     let known = Rule::ALL.iter().map(|rule| rule.name());
-    Rule::named(name).ok_or_else(|| unknown_rule("rule of the core", name, known))
+    Rule::named(name).ok_or_else(|| unknown_name("rule of the core", name, known))
 }
 
 /// Searches the rows of a tier, up to the first violation. Prints its progress and each row, unless `output` is silent.
@@ -269,7 +269,7 @@ fn names(broken: &[Broken]) -> Vec<&'static str> {
     broken.iter().map(|(name, _)| *name).collect()
 }
 
-/// Says which rules are broken at `place`, or that the core panics there.
+/// Says which obligations are broken at `place`, or that the core panics there.
 fn describe_problem(place: &str, broken: &[Broken], panic: Option<&str>) -> String {
     let mut lines = Vec::new();
     for (name, statement) in broken {

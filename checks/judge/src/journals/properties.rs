@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use raftlab_core::{Index, NodeId, Raft};
 use raftlab_model::{
-    Check, CheckResult, CoreStep, Observed, Property, STEP_RULES, restart_obeys_rules,
+    Check, CheckResult, CoreStep, Observed, PROOF_OBLIGATIONS, Property, restart_meets_obligations,
 };
 
 use super::applied_log::AppliedLog;
@@ -111,8 +111,8 @@ impl CheckedProperty {
     pub fn details(&self) -> String {
         match (self.holds(), self.when) {
             (Some(true), _) => format!("evaluated {} times", self.times),
-            // This name alone does not say which rule is broken.
-            (Some(false), _) if self.property.name == STEP_RULES => {
+            // This name alone does not say which obligation is broken.
+            (Some(false), _) if self.property.name == PROOF_OBLIGATIONS => {
                 super::brief(self.violation.as_deref().unwrap_or_default())
             }
             (Some(false), _) => "violated".into(),
@@ -228,21 +228,21 @@ impl PropertyChecks {
         });
     }
 
-    /// Checks a crash and the restart after it against the rules of a step.
+    /// Checks a crash and the restart after it against the proof obligations.
     pub(super) fn check_restart(&mut self, before: &Raft, after: &Raft) {
-        let rules = self
+        let obligations = self
             .all
             .iter_mut()
-            .find(|checked| checked.property.name == STEP_RULES);
-        let Some(checked) = rules.filter(|checked| checked.violation.is_none()) else {
+            .find(|checked| checked.property.name == PROOF_OBLIGATIONS);
+        let Some(checked) = obligations.filter(|checked| checked.violation.is_none()) else {
             return;
         };
 
         checked.times += 1;
-        if let Err(why) = restart_obeys_rules(before, after) {
+        if let Err(why) = restart_meets_obligations(before, after) {
             checked.violation = Some(why.clone());
             self.new_violations.push(Violated {
-                property: STEP_RULES,
+                property: PROOF_OBLIGATIONS,
                 why,
                 pair: None,
             });

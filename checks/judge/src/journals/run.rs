@@ -416,7 +416,7 @@ impl Run {
         let last_found = start.durable.log.last().index;
         let is_truncated = previous.is_some_and(|server| last_found < server.disk.log.last().index);
 
-        // The rules of a step assume that a server keeps its first configuration.
+        // The proof obligations assume that a server keeps its first configuration.
         let crashed = previous
             .filter(|_| self.has_no_planted_bug())
             .filter(|server| {

@@ -42,7 +42,7 @@ pub fn obeys(obligation: &ProofObligation, before: Observed, after: Observed) ->
     }
 }
 
-/// Checks all proof obligations: the rules of a step in `RULES.md`.
+/// Checks all proof obligations in `OBLIGATIONS.md`.
 pub fn obeys_all(step: &CoreStep) -> CheckResult {
     let (Some(before), Some(input)) = (step.before, step.input) else {
         return Ok(());
@@ -56,7 +56,7 @@ pub fn obeys_all(step: &CoreStep) -> CheckResult {
 /// # Errors
 ///
 /// Returns the first obligation that is broken, and what has changed.
-pub fn restart_obeys_rules(before: &Raft, after: &Raft) -> CheckResult {
+pub fn restart_meets_obligations(before: &Raft, after: &Raft) -> CheckResult {
     meets_obligations(&Transition::crash(before, after))
 }
 

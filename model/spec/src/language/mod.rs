@@ -1,4 +1,4 @@
-//! Translates the code blocks of `RULES.md` and `PROOF.md` into Rust and into SMT-LIB.
+//! Translates the code blocks of `OBLIGATIONS.md` and `PROOF.md` into Rust and into SMT-LIB.
 //!
 //! The language is first-order logic with types and an order, and without arithmetic. This module is trusted: the solver
 //! proves one translation, and the core is checked against the other. `tests/translation.rs` compares the two.
@@ -20,13 +20,13 @@
 //! | `define term = …` | the value of a word that an earlier page has declared |
 //! | `state Term(n): Number = 0 next …` | a variable of the cluster: its first value, and its value after a step |
 //! | `let name(n): Number = …` | an abbreviation |
-//! | `rule name = …` | a proof obligation. [`Keyword`] lists the other kinds of named formula |
+//! | `obligation name = …` | a proof obligation. [`Keyword`] lists the other kinds of named formula |
 //!
 //! From the weakest to the strongest, the operators are `implies`, `or`, `and`, `not`, and the comparisons, which can
 //! form a chain. Quantifiers and `if` reach as far as they can. A prime after the name of a state variable, or of a
 //! formula about the state, means its value after the step.
 //!
-//! The build script uses this module, too, so a mistake in `RULES.md` is a build error with its line.
+//! The build script uses this module, too, so a mistake in `OBLIGATIONS.md` is a build error with its line.
 
 mod formula;
 pub mod rust;

@@ -148,14 +148,14 @@ impl<'a> Translator<'a> {
         for obligation in self.specification.obligations() {
             let Some((statement, notes)) = obligation.text.split_once(" *(") else {
                 return Err(obligation.place.error(
-                    "a rule needs a sentence above it, and then *(section; guards: `a`, `b`)*",
+                    "an obligation needs a sentence above it, and then *(section; guards: `a`, `b`)*",
                 ));
             };
 
             // The notes look like this: §5.2; guards: `a`, `b`)*
             let section = notes.split([';', ')']).next().unwrap_or_default();
             let guards: Vec<&str> = notes.split('`').skip(1).step_by(2).collect();
-            let is_proved = obligation.keyword == Keyword::Rule;
+            let is_proved = obligation.keyword == Keyword::Obligation;
             let name = &obligation.name;
             let function = identifier(name);
             let constant = function.to_uppercase();
@@ -171,7 +171,7 @@ impl<'a> Translator<'a> {
 
         let _ = writeln!(
             code,
-            "/// All proof obligations, in the order of `RULES.md`."
+            "/// All proof obligations, in the order of `OBLIGATIONS.md`."
         );
         let _ = writeln!(
             code,
@@ -257,9 +257,10 @@ impl<'a> Translator<'a> {
                     Range::Between { .. } => format!("between({}, {})", parts[0], parts[1]),
                     Range::Set(set) => format!("words.{}()", identifier(set)),
                     Range::Any { .. } => {
-                        return Err(within
-                            .place
-                            .error(format!("in a rule, `{}` needs a range", variables[0].name)));
+                        return Err(within.place.error(format!(
+                            "in an obligation, `{}` needs a range",
+                            variables[0].name
+                        )));
                     }
                 };
                 let method = match quantifier {

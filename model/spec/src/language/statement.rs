@@ -13,7 +13,7 @@ const KEYWORDS: [(&str, Keyword); 15] = [
     ("set", Keyword::Set),
     ("state", Keyword::State),
     ("let", Keyword::Let),
-    ("rule", Keyword::Rule),
+    ("obligation", Keyword::Obligation),
     ("checked", Keyword::Checked),
     ("axiom", Keyword::Axiom),
     ("assume", Keyword::Assume),

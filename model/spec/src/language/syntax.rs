@@ -95,8 +95,8 @@ pub enum Keyword {
     State,
     /// An abbreviation.
     Let,
-    /// The keyword `rule`: an obligation that each step must meet, and that the proof relies on.
-    Rule,
+    /// The keyword `obligation`: a condition that each step must meet, and that the proof relies on.
+    Obligation,
     /// The keyword `checked`: an obligation that each step must meet, and about which nothing is proved.
     Checked,
     /// A trusted fact about constants.
@@ -296,7 +296,7 @@ impl Specification {
 impl Keyword {
     /// Returns whether this is an obligation of either kind.
     pub fn is_obligation(self) -> bool {
-        matches!(self, Keyword::Rule | Keyword::Checked)
+        matches!(self, Keyword::Obligation | Keyword::Checked)
     }
 }
 

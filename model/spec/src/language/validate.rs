@@ -95,9 +95,9 @@ impl<'a> Times<'a> {
         if let Some(name) = expr.reference() {
             let used = self.specification.get(name);
             if used.keyword.is_obligation() {
-                return Err(within
-                    .place
-                    .error(format!("the rule `{name}` cannot be part of a formula")));
+                return Err(within.place.error(format!(
+                    "the obligation `{name}` cannot be part of a formula"
+                )));
             }
             time = self.of_statement(used)?;
 
@@ -134,7 +134,7 @@ fn check_majorities<'a>(
     if let Expr::Majority { witness, .. } = expr {
         if !is_demanded {
             return Err(statement.place.error(
-                "a majority can only be demanded by a rule: not negated, and in no condition",
+                "a majority can only be demanded by an obligation: not negated, and in no condition",
             ));
         }
         if !witnesses.insert(witness) {

@@ -39,7 +39,7 @@ const APPLY_IN_ORDER: Broken = (
 );
 const LEADER_CAN_CRASH: Broken = (
     "leader-can-crash",
-    "If a leader crashed now and lost its pending writes, that would obey the rules.",
+    "If a leader crashed now and lost its pending writes, that would meet the obligations.",
 );
 const WRITES_CANNOT_TEAR: Broken = (
     "writes-cannot-tear",

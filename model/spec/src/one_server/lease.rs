@@ -1,4 +1,4 @@
-//! Checks of leases (D 6.4.1). They need clocks and sums, which the language of `RULES.md` does not have.
+//! Checks of leases (D 6.4.1). They need clocks and sums, which the language of `OBLIGATIONS.md` does not have.
 //!
 //! Like the obligations for reads, they are checked and not proved. The searches of small clusters show that they make
 //! reads safe.

@@ -1,4 +1,4 @@
-//! The value of each word of `RULES.md` in a step of the real core. A name that ends in `_after` has a prime there.
+//! The value of each word of `OBLIGATIONS.md` in a step of the real core. A name that ends in `_after` has a prime there.
 
 use std::collections::BTreeSet;
 

@@ -260,7 +260,7 @@ fn text_from_a_run_cannot_become_markup() {
         page(&report(scene.ended()).stream())
             .matches("</script>")
             .count(),
-        2
+        3
     );
 }
 

@@ -1,4 +1,4 @@
-//! Starting points of a session: lessons, stories, and rules with their counterexamples.
+//! Starting points of a session: lessons, built-in scenarios, and rules with their counterexamples.
 
 use raftlab_checker::gallery::{self, Code, Counterexample};
 use raftlab_model::Weakening;
@@ -22,14 +22,14 @@ pub struct Catalogue {
     /// Everything that can be typed, under headings.
     syntax: Vec<(&'static str, Vec<Syntax>)>,
     /// The built-in scenarios.
-    pub stories: Vec<Story>,
+    pub stories: Vec<BuiltInScenario>,
     /// The entries of the gallery.
-    pub rules: Vec<Rule>,
+    pub rules: Vec<GalleryEntry>,
 }
 
 /// A built-in scenario.
 #[derive(Debug, Serialize)]
-pub struct Story {
+pub struct BuiltInScenario {
     /// Name for `raftlab run`.
     pub name: &'static str,
     title: String,
@@ -38,9 +38,9 @@ pub struct Story {
     pub scenario: String,
 }
 
-/// A rule of the core or of the program around it. It has a counterexample of the same name.
+/// A rule of the core that can be disabled, or a bug of the host. It has a counterexample of the same name.
 #[derive(Debug, Serialize)]
-pub struct Rule {
+pub struct GalleryEntry {
     /// Name for `--without`.
     pub name: &'static str,
     section: &'static str,
@@ -57,92 +57,86 @@ pub struct Rule {
 
 /// Returns the catalogue.
 pub fn catalogue() -> Catalogue {
-    let short = SCENARIOS.iter().filter(|(name, _)| !LONG.contains(name));
-    let stories = short.filter_map(|(name, text)| story(name, text)).collect();
-    let title = |text: &'static str| {
-        text.lines()
-            .next()
-            .unwrap_or_default()
-            .trim_start_matches("# ")
-    };
     let course = crate::lesson::COURSE
         .iter()
-        .map(|(name, text)| (*name, title(text)))
+        .map(|(name, text)| (*name, lesson_title(text)))
         .collect();
+    let stories = SCENARIOS
+        .iter()
+        .filter(|(name, _)| !LONG.contains(name))
+        .filter_map(|(name, text)| built_in_scenario(name, text))
+        .collect();
+
+    let lesson_lines = lesson::LINES.map(|(_, usage, help)| (usage, help));
+    let facts = crate::goal::facts().map(|fact| (fact, ""));
     let mut syntax = raftlab_scenario::syntax().to_vec();
-    syntax.push((
-        "Lessons",
-        lesson::LINES.map(|(_, usage, help)| (usage, help)).to_vec(),
-    ));
-    syntax.push((
-        "Facts of `goal`",
-        crate::goal::facts().map(|fact| (fact, "")).collect(),
-    ));
+    syntax.push(("Lessons", lesson_lines.to_vec()));
+    syntax.push(("Facts of `goal`", facts.collect()));
+
     Catalogue {
         course,
         syntax,
         stories,
-        rules: gallery::all().map(rule).collect(),
+        rules: gallery::all().map(gallery_entry).collect(),
     }
 }
 
-fn story(name: &'static str, text: &str) -> Option<Story> {
-    let Scenario {
-        about,
-        statements: steps,
-        ..
-    } = Scenario::parse(name, text).ok()?;
-    let mut lines: Vec<_> = text.lines().map(String::from).collect();
-    for step in steps {
-        if let Command::Load(
-            load @ Load {
-                rate: Some(rate), ..
-            },
-        ) = step.command
-        {
-            let lighter = Command::Load(Load {
-                rate: Some(RATE),
-                ..load
-            });
-            lines[step.line - 1] = format!("{lighter}  # {rate} outside the web lab");
-        }
-    }
-    // With fewer requests, logs grow more slowly, so take snapshots after fewer entries.
-    let scenario = lines
-        .join("\n")
-        .replace("--snapshot-count 200", "--snapshot-count 20")
-        + "\n";
-    let (title, about) = about.split_once("\n\n").unwrap_or((&about, ""));
-    Some(Story {
+/// Returns the comment in the first line of a lesson.
+fn lesson_title(text: &str) -> &str {
+    let first_line = text.lines().next().unwrap_or_default();
+    first_line.trim_start_matches("# ")
+}
+
+fn built_in_scenario(name: &'static str, text: &str) -> Option<BuiltInScenario> {
+    let scenario = Scenario::parse(name, text).ok()?;
+    let (title, about) = scenario
+        .about
+        .split_once("\n\n")
+        .unwrap_or((&scenario.about, ""));
+    Some(BuiltInScenario {
         name,
         title: title.replace('\n', " "),
         about: about.replace('\n', " "),
-        scenario,
+        scenario: with_light_load(text, &scenario),
     })
 }
 
-fn rule(entry: &'static Counterexample) -> Rule {
-    let Counterexample {
-        name,
-        section,
-        statement,
-        property,
-        title,
-        weakening,
-        ..
-    } = *entry;
-    let (consequence, code, is_variant) = match weakening {
-        Weakening::Rule(rule) => (rule.consequence(), gallery::code(rule), rule.name() != name),
-        Weakening::HostBug(bug) => (title, crate::code::preventing(bug), false),
+/// Returns the text of a scenario with each load's rate replaced by [`RATE`].
+fn with_light_load(text: &str, scenario: &Scenario) -> String {
+    let mut lines: Vec<_> = text.lines().map(String::from).collect();
+    for statement in &scenario.statements {
+        if let Command::Load(load) = &statement.command
+            && let Some(rate) = load.rate
+        {
+            let lighter = Command::Load(Load {
+                rate: Some(RATE),
+                ..load.clone()
+            });
+            lines[statement.line - 1] = format!("{lighter}  # {rate} outside the web lab");
+        }
+    }
+
+    // With fewer requests, logs grow more slowly, so take snapshots after fewer entries.
+    let text = lines.join("\n") + "\n";
+    text.replace("--snapshot-count 200", "--snapshot-count 20")
+}
+
+fn gallery_entry(counterexample: &'static Counterexample) -> GalleryEntry {
+    let name = counterexample.name;
+    let (consequence, code) = match counterexample.weakening {
+        Weakening::Rule(rule) => (rule.consequence(), gallery::code(rule)),
+        Weakening::HostBug(bug) => (counterexample.title, crate::code::preventing(bug)),
     };
-    let is_simulated = simulated(entry).is_ok();
-    Rule {
+    let is_variant =
+        matches!(counterexample.weakening, Weakening::Rule(rule) if rule.name() != name);
+
+    GalleryEntry {
         name,
-        section,
-        statement,
+        section: counterexample.section,
+        statement: counterexample.statement,
         consequence,
-        property,
-        is_simulated,
+        property: counterexample.property,
+        is_simulated: simulated(counterexample).is_ok(),
         is_variant,
         code,
     }

@@ -17,9 +17,13 @@ macro_rules! source {
 #[rustfmt::skip]
 pub fn preventing(bug: HostBug) -> Option<Code> {
     use HostBug as Bug;
-    let (raft, election) = (source!("core/src/raft.rs"), source!("core/src/election.rs"));
-    let (replication, store) = (source!("core/src/replication.rs"), source!("node/src/kv.rs"));
+    let raft = source!("core/src/raft.rs");
+    let election = source!("core/src/election.rs");
+    let replication = source!("core/src/replication.rs");
+    let store = source!("node/src/kv.rs");
     let stream = source!("node/src/kv/stream.rs");
+
+    // The file, and a text by which the line can be found in it.
     let ((file, source), part) = match bug {
         Bug::VoteNotPersisted | Bug::TermNotPersisted => (raft, "effects.writes.insert(0, Write::Vote"),
         Bug::LeaderCountsUnsynced | Bug::NoopNotSynced => (raft, "*own_match = "),
@@ -45,6 +49,7 @@ pub fn preventing(bug: HostBug) -> Option<Code> {
         Bug::NowSampledBeforeReceive => (source!("server/src/process/core_thread.rs"), "step(self.now(), input)"),
         Bug::ClockStopsInPause => (source!("server/src/process/shared.rs"), "self.started.elapsed()"),
     };
+
     let (line, text) = (1..).zip(source.lines()).find(|(_, text)| text.contains(part))?;
     Some(Code { file, line, text: text.trim().to_string() })
 }

@@ -74,10 +74,13 @@ impl Solution {
                 lesson.title
             )));
         }
-        let reached = lesson.reached(&session::play(&self.scenario, cancel)?);
+
+        let session = session::play(&self.scenario, cancel)?;
+        let reached = lesson.reached(&session);
+        let (servers, _) = session::parse(&self.scenario)?.founding();
         Ok(Repeated {
             lesson,
-            servers: session::parse(&self.scenario)?.founding().0,
+            servers,
             reached,
         })
     }
@@ -105,64 +108,67 @@ impl Repeated {
 ///
 /// # Errors
 ///
-/// Those of [`Solution::repeat`].
+/// The same as for [`Solution::repeat`].
 pub fn page(name: &str, solutions: &[Solution], cancel: &Cancel) -> Result<String, Refused> {
-    let all: Vec<_> = solutions
-        .iter()
-        .map(|solution| solution.repeat(cancel))
-        .collect::<Result<_, _>>()?;
-    let row = |(number, (repeated, solution)): (usize, (&Repeated, &Solution))| {
-        let Repeated {
-            lesson, servers, ..
-        } = repeated;
-        let evidence = repeated
-            .evidence()
-            .map(|line| escape(&line))
-            .collect::<Vec<_>>()
-            .join("<br>");
-        let [title, guarantees, words] = [
-            &lesson.title,
-            &lesson.guarantees.join(", "),
-            &solution.words,
-        ]
-        .map(|text| escape(text));
-        format!(
-            "<tr><td>{number}<td><b>{title}</b><br>{servers} servers<td>{guarantees}<td>{evidence}<td>{words}\n"
-        )
-    };
-    let summary = |(name, meaning): (&str, &str)| {
-        let shows = |repeated: &Repeated| {
-            repeated.is_solved() && repeated.lesson.guarantees.iter().any(|named| named == name)
-        };
-        let rows: Vec<_> = (1..)
-            .zip(&all)
-            .filter(|(_, row)| shows(row))
-            .map(|(number, _)| format!("{number}"))
-            .collect();
-        let rows = if rows.is_empty() {
-            "not shown".into()
-        } else {
-            rows.join(", ")
-        };
-        format!("<tr><td><b>{name}</b><td>{meaning}<td>{rows}\n")
-    };
-    let sessions = serde_json::to_string(solutions)
-        .map_err(Refused::new)?
-        .replace('<', "\\u003c");
+    let mut results = Vec::new();
+    let mut rows = String::new();
+    for (number, solution) in (1..).zip(solutions) {
+        let repeated = solution.repeat(cancel)?;
+        rows += &task_row(number, &repeated, &solution.words);
+        results.push(repeated);
+    }
+    let guarantees =
+        GUARANTEES.map(|(guarantee, meaning)| guarantee_row(guarantee, meaning, &results));
+
+    // Escape `<`, so that no text of a session can end its element.
+    let sessions = serde_json::to_string(solutions).map_err(Refused::new)?;
+    let sessions = sessions.replace('<', "\\u003c");
+
     let parts = [
         ("{{name}}", escape(name)),
         ("{{version}}", env!("CARGO_PKG_VERSION").into()),
-        ("{{guarantees}}", GUARANTEES.map(summary).concat()),
-        (
-            "{{rows}}",
-            (1..).zip(all.iter().zip(solutions)).map(row).collect(),
-        ),
+        ("{{guarantees}}", guarantees.concat()),
+        ("{{rows}}", rows),
         ("{{sessions}}", format!("{SESSIONS}{sessions}</script>")),
     ];
     Ok(fill(include_str!("page/hand-in.html"), &parts))
 }
 
+/// Returns the table row of a task, with the learner's `words` about it.
+fn task_row(number: usize, repeated: &Repeated, words: &str) -> String {
+    let title = escape(&repeated.lesson.title);
+    let evidence: Vec<_> = repeated.evidence().map(|line| escape(&line)).collect();
+    let cells = [
+        number.to_string(),
+        format!("<b>{title}</b><br>{} servers", repeated.servers),
+        escape(&repeated.lesson.guarantees.join(", ")),
+        evidence.join("<br>"),
+        escape(words),
+    ];
+    format!("<tr><td>{}\n", cells.join("<td>"))
+}
+
+/// Returns the table row of a guarantee, with the numbers of the solved tasks that rest on it.
+fn guarantee_row(guarantee: &str, meaning: &str, results: &[Repeated]) -> String {
+    let mut numbers = Vec::new();
+    for (index, repeated) in results.iter().enumerate() {
+        let guarantees = &repeated.lesson.guarantees;
+        if repeated.is_solved() && guarantees.iter().any(|name| name == guarantee) {
+            numbers.push((index + 1).to_string());
+        }
+    }
+
+    let shown_in = if numbers.is_empty() {
+        "not shown".into()
+    } else {
+        numbers.join(", ")
+    };
+    format!("<tr><td><b>{guarantee}</b><td>{meaning}<td>{shown_in}\n")
+}
+
 /// Returns the sessions in a [`page`], whatever was changed around them. `None` if they are missing or damaged.
 pub fn solutions(page: &str) -> Option<Vec<Solution>> {
-    serde_json::from_str(page.split_once(SESSIONS)?.1.split_once("</script>")?.0).ok()
+    let (_, rest) = page.split_once(SESSIONS)?;
+    let (json, _) = rest.split_once("</script>")?;
+    serde_json::from_str(json).ok()
 }

@@ -3,6 +3,7 @@
 use raftlab_runner::simulated::spec;
 use raftlab_scenario::lesson::Line;
 use raftlab_scenario::{Command, Scenario};
+use raftlab_units::suggest::unknown;
 use serde::Serialize;
 
 use crate::goal::{self, Goal, Reached};
@@ -86,56 +87,64 @@ impl Lesson {
     ///
     /// The first mistake, with its line.
     pub fn open(source: &str) -> Result<Lesson, Refused> {
-        let text = match COURSE.iter().find(|(name, _)| *name == source) {
-            Some((_, text)) => text,
-            None if source.len() > QUESTION_BYTES_MAX => return Err(Refused::too_large()),
-            None if source.contains('\n') => source,
-            None => {
-                let names = COURSE.iter().map(|(name, _)| *name);
-                return Err(Refused::new(raftlab_units::suggest::unknown(
-                    "lesson", source, names,
-                )));
-            }
-        };
-        let title = session::parse(text)?.title().to_string();
+        let text = text_of(source)?;
         let mut lesson = Lesson {
-            title,
+            title: session::parse(text)?.title().to_string(),
             text: text.into(),
             ..Lesson::default()
         };
-        let (mut commands, mut marked, mut is_rewound) = (Vec::new(), 0, false);
-        for (line, text) in (1..).zip(text.lines()) {
-            match Line::parse(text) {
-                Some((Line::Mark, _)) => marked = commands.len(),
+
+        let mut commands = Vec::new();
+        let mut commands_at_mark = 0;
+        // After a `rewind`, the last slide keeps its ending. Further commands are for the next slide.
+        let mut is_slide_closed = false;
+        for (number, line) in (1..).zip(text.lines()) {
+            match Line::parse(line) {
+                Some((Line::Mark, _)) => commands_at_mark = commands.len(),
                 Some((Line::Rewind, _)) => {
-                    commands.truncate(marked);
-                    is_rewound = true;
+                    commands.truncate(commands_at_mark);
+                    is_slide_closed = true;
                 }
-                Some((kind, text)) => {
+                Some((kind, rest)) => {
+                    let slides_before = lesson.slides.len();
                     lesson
-                        .add(kind, text, line, commands.len())
-                        .map_err(|why| Refused::at(line, &why))?;
-                    is_rewound &= lesson.slides.last().is_some_and(|slide| slide.line < line);
+                        .add(kind, rest, number, commands.len())
+                        .map_err(|why| Refused::at(number, &why))?;
+                    if lesson.slides.len() > slides_before {
+                        is_slide_closed = false;
+                    }
                 }
-                None => match Command::parse_line(text) {
+                None => match Command::parse_line(line) {
+                    // The cluster must keep running for the learner, so `down` is left out like a comment.
                     Ok(None | Some(Command::Down)) => continue,
-                    _ => commands.push(text.trim()),
+                    _ => commands.push(line.trim()),
                 },
             }
-            if let Some(slide) = lesson.slides.last_mut().filter(|_| !is_rewound) {
+
+            if !is_slide_closed && let Some(slide) = lesson.slides.last_mut() {
                 slide.scenario = commands.join("\n");
             }
         }
+
         lesson.validate()?;
         Ok(lesson)
     }
 
-    /// Adds a line that comes after `earlier` commands.
+    /// Adds a line that is not a command. It has the number `line`, and comes after `earlier` commands.
     fn add(&mut self, kind: Line, text: &str, line: usize, earlier: usize) -> Result<(), String> {
-        let (is_full, last) = (
-            self.slides.len() >= SLIDES_MAX,
-            self.slides.last().map(|slide| slide.kind),
-        );
+        if text.is_empty() {
+            return Err("the text after this word is missing".into());
+        }
+        if self.slides.len() >= SLIDES_MAX {
+            return Err(format!(
+                "a lesson has fewer than {SLIDES_MAX} captions: split it"
+            ));
+        }
+
+        let is_in_task = self
+            .slides
+            .last()
+            .is_some_and(|slide| slide.kind == SlideKind::Task);
         let slide = |kind| Slide {
             kind,
             text: text.into(),
@@ -144,51 +153,50 @@ impl Lesson {
             earlier,
             line,
         };
-        match (kind, last) {
-            _ if text.is_empty() => return Err("the text after this word is missing".into()),
-            _ if is_full => {
-                return Err(format!(
-                    "a lesson has fewer than {SLIDES_MAX} captions: split it"
-                ));
+
+        match kind {
+            Line::Guarantee => {
+                let names = text.split(',').map(|name| name.trim().into());
+                self.guarantees.extend(names);
             }
-            (Line::Guarantee, _) => self
-                .guarantees
-                .extend(text.split(',').map(|name| name.trim().into())),
-            (Line::Goal | Line::Also, Some(SlideKind::Task)) => {
-                let rank = self
-                    .goals
-                    .last()
-                    .map_or(1, |last| last.rank + usize::from(kind == Line::Goal));
-                self.goals.push(Goal::parse(text, rank)?);
-            }
-            (Line::Hint, Some(SlideKind::Task)) => self.hint = text.into(),
-            (Line::Goal | Line::Also | Line::Hint, _) => {
+
+            Line::Goal | Line::Also | Line::Hint if !is_in_task => {
                 return Err("this line belongs below a `task`".into());
             }
-            (_, Some(SlideKind::Task)) => {
-                return Err("the task ends a lesson: move this line above it".into());
-            }
-            (Line::Say, _) => self.slides.push(slide(SlideKind::Say)),
-            (Line::Ask, _) => self.slides.push(slide(SlideKind::Ask)),
-            (Line::Conclude, _) => self.slides.push(slide(SlideKind::Conclude)),
-            (Line::Task, _) => self.slides.push(slide(SlideKind::Task)),
-            _ => {
-                let question = self
-                    .slides
-                    .last_mut()
-                    .filter(|slide| slide.kind == SlideKind::Ask);
-                let (text, reason) = text.split_once('|').unwrap_or((text, ""));
-                let answer = Answer {
-                    text: text.trim().into(),
-                    is_right: kind == Line::Right,
-                    reason: reason.trim().into(),
+            Line::Goal | Line::Also => {
+                let rank = match self.goals.last() {
+                    None => 1,
+                    Some(previous) if kind == Line::Also => previous.rank,
+                    Some(previous) => previous.rank + 1,
                 };
-                question
-                    .ok_or("an answer belongs below an `ask`")?
-                    .answers
-                    .push(answer);
+                self.goals.push(Goal::parse(text, rank)?);
             }
+            Line::Hint => self.hint = text.into(),
+
+            _ if is_in_task => return Err("the task ends a lesson: move this line above it".into()),
+            Line::Say => self.slides.push(slide(SlideKind::Say)),
+            Line::Ask => self.slides.push(slide(SlideKind::Ask)),
+            Line::Conclude => self.slides.push(slide(SlideKind::Conclude)),
+            Line::Task => self.slides.push(slide(SlideKind::Task)),
+            // Only `right` and `wrong` are left.
+            _ => self.add_answer(text, kind == Line::Right)?,
         }
+        Ok(())
+    }
+
+    /// Adds an answer of the form `TEXT | REASON` to the question on the last slide.
+    fn add_answer(&mut self, line: &str, is_right: bool) -> Result<(), String> {
+        let question = match self.slides.last_mut() {
+            Some(slide) if slide.kind == SlideKind::Ask => slide,
+            _ => return Err("an answer belongs below an `ask`".into()),
+        };
+
+        let (text, reason) = line.split_once('|').unwrap_or((line, ""));
+        question.answers.push(Answer {
+            text: text.trim().into(),
+            is_right,
+            reason: reason.trim().into(),
+        });
         Ok(())
     }
 
@@ -199,72 +207,110 @@ impl Lesson {
                 "a lesson needs a caption: add a line that starts with `say`",
             ));
         }
-        for Slide {
-            kind,
-            answers,
-            scenario,
-            line,
-            ..
-        } in &self.slides
-        {
-            let why = match kind {
-                _ if scenario.is_empty() => "this caption has no cluster: put `up 3` below it",
-                SlideKind::Ask if !answers.iter().any(|answer| answer.is_right) => {
+
+        for slide in &self.slides {
+            let has_right_answer = slide.answers.iter().any(|answer| answer.is_right);
+            let why = match slide.kind {
+                _ if slide.scenario.is_empty() => {
+                    "this caption has no cluster: put `up 3` below it"
+                }
+                SlideKind::Ask if !has_right_answer => {
                     "this question needs a `right` answer below it"
                 }
                 SlideKind::Task if self.goals.is_empty() => "this task needs a `goal` below it",
                 _ => continue,
             };
-            return Err(Refused::at(*line, why));
+            return Err(Refused::at(slide.line, why));
         }
         Ok(())
     }
 
     /// Returns for each goal when the learner's part of a session reaches it.
     pub fn reached(&self, session: &Session) -> Vec<Option<Reached>> {
-        goal::reached(
-            &self.goals,
-            session,
-            self.first_action_us(session).unwrap_or(u64::MAX),
-        )
+        let from_us = self.first_action_us(session).unwrap_or(u64::MAX);
+        goal::reached(&self.goals, session, from_us)
     }
 
     /// Returns the time of the first action in a session that is not the lesson's own. `None` if there is none, or if the
     /// session disables another rule than the lesson does.
     fn first_action_us(&self, session: &Session) -> Option<u64> {
         let task = Scenario::parse("task", &self.slides.last()?.scenario).ok()?;
-        let Command::Up { flags, .. } = &session.lines.first()?.step.command else {
+        let Command::Up { flags, .. } = &session.lines.first()?.statement.command else {
             return None;
         };
-        if spec::weakening(flags) != spec::weakening(&task.founding().1) {
+        let (_, task_flags) = task.founding();
+        if spec::weakening(flags) != spec::weakening(&task_flags) {
             return None;
         }
-        let is_action = |command: &&Command| {
-            !matches!(
-                command,
-                Command::Up { .. } | Command::Seed(_) | Command::Wait(_) | Command::Expect(_)
-            )
-        };
-        let given = task.statements.iter().map(|step| &step.command);
-        let played = session.lines.iter().map(|line| &line.step.command);
-        let mut scripted = given.clone().filter(is_action).count();
-        if !played
-            .clone()
-            .filter(is_action)
-            .take(scripted)
-            .eq(given.clone().filter(is_action))
-        {
-            // The learner has acted in the past, or on a new cluster. The page turns expectations into waits.
-            let common = played.zip(given).skip(1).take_while(|(played, given)| {
-                played == given || matches!(given, Command::Expect(_))
-            });
-            scripted = common.filter(|(_, given)| is_action(given)).count();
-        }
-        session
+
+        let scripted: Vec<_> = task
+            .statements
+            .iter()
+            .map(|statement| &statement.command)
+            .collect();
+        let played: Vec<_> = session
             .lines
             .iter()
-            .filter(|line| is_action(&&line.step.command))
-            .nth(scripted)
-            .map(|first| first.span.from_us)
+            .map(|line| &line.statement.command)
+            .collect();
+        let first_by_learner = session
+            .lines
+            .iter()
+            .filter(|line| is_action(&line.statement.command))
+            .nth(scripted_actions(&scripted, &played))?;
+        Some(first_by_learner.span.from_us)
     }
+}
+
+/// Returns the text of a lesson, given either that text or a name in the [`COURSE`].
+fn text_of(source: &str) -> Result<&str, Refused> {
+    if let Some((_, text)) = COURSE.iter().find(|(name, _)| *name == source) {
+        return Ok(text);
+    }
+    if source.len() > QUESTION_BYTES_MAX {
+        return Err(Refused::too_large());
+    }
+    if source.contains('\n') {
+        return Ok(source);
+    }
+
+    let names = COURSE.iter().map(|(name, _)| *name);
+    Err(Refused::new(unknown("lesson", source, names)))
+}
+
+/// Returns how many actions at the start of the `played` commands are the lesson's own.
+fn scripted_actions(scripted: &[&Command], played: &[&Command]) -> usize {
+    let all_scripted = actions(scripted);
+    if actions(played).starts_with(&all_scripted) {
+        return all_scripted.len();
+    }
+
+    // The learner has acted in the past, or on a new cluster, so count only up to the first difference. The `up` line may
+    // differ, and so may expectations, which the page turns into waits.
+    let mut count = 0;
+    for (scripted, played) in scripted.iter().zip(played).skip(1) {
+        if scripted != played && !matches!(scripted, Command::Expect(_)) {
+            break;
+        }
+        if is_action(scripted) {
+            count += 1;
+        }
+    }
+    count
+}
+
+fn actions<'a>(commands: &[&'a Command]) -> Vec<&'a Command> {
+    commands
+        .iter()
+        .copied()
+        .filter(|command| is_action(command))
+        .collect()
+}
+
+/// Returns whether a command does something to a running cluster.
+fn is_action(command: &Command) -> bool {
+    !matches!(
+        command,
+        Command::Up { .. } | Command::Seed(_) | Command::Wait(_) | Command::Expect(_)
+    )
 }

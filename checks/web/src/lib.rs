@@ -10,12 +10,12 @@
 //!
 //! | module | subject |
 //! |---|---|
-//! | [`catalogue`] | the stories and rules with which a session can start |
+//! | [`catalogue`] | the lessons, scenarios and rules with which a session can start |
 //! | [`session`] | plays a session in the simulator |
 //! | [`search`] | continues a session in the model checker |
 //! | [`lesson`], [`goal`] | the course, and the check of its tasks |
 //! | [`hand_in`] | the page with a learner's solutions |
-//! | `page/` | HTML, CSS and JavaScript, around `raftlab-viewer` |
+//! | `page/` | HTML, CSS and JavaScript, around `raftlab-viewer`; start with `session.js` and `lab.js` |
 
 pub mod catalogue;
 mod code;
@@ -38,15 +38,29 @@ use serde::{Deserialize, Serialize};
 /// Maximum length of a [`Question`] in bytes, as JSON. The host enforces it.
 pub const QUESTION_BYTES_MAX: usize = 64 << 10;
 
-/// The page's JavaScript modules. Only the last one does something when it is loaded.
-const SCRIPTS: [&str; 7] = [
-    include_str!("page/api.js"),
-    include_str!("page/scenario.js"),
-    include_str!("page/menus.js"),
-    include_str!("page/home.js"),
-    include_str!("page/panels.js"),
-    include_str!("page/lesson.js"),
-    include_str!("page/lab.js"),
+/// The page's JavaScript modules, besides those of the viewer.
+const MODULES: &[viewer::Module] = &[
+    ("#page/address.js", include_str!("page/address.js")),
+    ("#page/checker.js", include_str!("page/checker.js")),
+    ("#page/choices.js", include_str!("page/choices.js")),
+    ("#page/controls.js", include_str!("page/controls.js")),
+    ("#page/editor.js", include_str!("page/editor.js")),
+    ("#page/engine.js", include_str!("page/engine.js")),
+    ("#page/forms.js", include_str!("page/forms.js")),
+    ("#page/hand-in.js", include_str!("page/hand-in.js")),
+    ("#page/home.js", include_str!("page/home.js")),
+    ("#page/lab.js", include_str!("page/lab.js")),
+    ("#page/learner.js", include_str!("page/learner.js")),
+    ("#page/lesson.js", include_str!("page/lesson.js")),
+    ("#page/main.js", include_str!("page/main.js")),
+    ("#page/menus.js", include_str!("page/menus.js")),
+    ("#page/recorded.js", include_str!("page/recorded.js")),
+    ("#page/rules.js", include_str!("page/rules.js")),
+    ("#page/scenario.js", include_str!("page/scenario.js")),
+    ("#page/screen.js", include_str!("page/screen.js")),
+    ("#page/session.js", include_str!("page/session.js")),
+    ("#page/turns.js", include_str!("page/turns.js")),
+    ("#page/widgets.js", include_str!("page/widgets.js")),
 ];
 
 /// A function that receives the number of states that a search has found so far.
@@ -108,14 +122,12 @@ pub struct Refused {
 
 /// Returns the page. It calls its server, unless the WebAssembly module is appended to it, as `build.sh` does.
 pub fn page() -> String {
+    let style = [viewer::STYLE, include_str!("page/lab.css")].concat();
     let parts = [
         ("{{version}}", env!("CARGO_PKG_VERSION").into()),
-        (
-            "{{style}}",
-            [viewer::STYLE, include_str!("page/lab.css")].concat(),
-        ),
+        ("{{style}}", style),
         ("{{worker}}", include_str!("page/worker.js").into()),
-        ("{{script}}", viewer::script(&SCRIPTS)),
+        ("{{modules}}", viewer::import_map(MODULES)),
     ];
     viewer::fill(include_str!("page/index.html"), &parts)
 }
@@ -124,7 +136,7 @@ pub fn page() -> String {
 ///
 /// # Errors
 ///
-/// Those of the function that is called.
+/// Returns the error of the function that is called.
 pub fn answer(
     call: Call,
     question: &Question,
@@ -139,6 +151,7 @@ pub fn answer(
         name,
         solutions,
     } = question;
+
     // `to_string` reuses the viewer's code, which is optimized even in debug builds.
     let json = match call {
         Call::Catalogue => serde_json::to_string(&catalogue::catalogue()),

@@ -84,16 +84,16 @@ pub fn violation(
 ) -> Result<Searched, Refused> {
     let entry = gallery::find(rule)?;
     let setup = on_stage(scenario, entry.setup(), cancel)?;
-    let (timeout, max_memory) = (Some(DURATION_MAX), Some(bytes_max(&setup)));
     let plan = Plan {
-        timeout,
-        max_memory,
+        timeout: Some(DURATION_MAX),
+        max_memory: Some(bytes_max(&setup)),
         interrupt: Some(cancel.clone()),
         ..Plan::default()
     };
     let result = search(entry.name, setup.clone(), &plan, &|now| {
         progress(now.states)
     })?;
+
     let execution = match &result.violation {
         Some(violation) => show(Some(entry), &browse::model(setup), &violation.execution),
         None => ShownExecution {
@@ -101,15 +101,11 @@ pub fn violation(
             ..counterexample(rule)?
         },
     };
-    let (states, is_out_of_memory) = (
-        result.report.progress.states,
-        result.report.limit == Some(Limit::Memory),
-    );
     Ok(Searched {
         execution,
         holds: result.is_complete(),
-        states,
-        is_out_of_memory,
+        states: result.report.progress.states,
+        is_out_of_memory: result.report.limit == Some(Limit::Memory),
     })
 }
 
@@ -141,17 +137,14 @@ pub fn follow(
 /// If there is no such rule, or the scenario cannot be played.
 pub fn model(scenario: &str, rule: &str, cancel: &Cancel) -> Result<RaftModel, Refused> {
     let setup = if rule.is_empty() {
-        // The model starts without the messages that were in flight, so allow a retry.
-        let bounds = Bounds {
+        Setup::new(Bounds {
             max_term: 2,
             max_proposals: 1,
             max_heartbeats: 1,
-            ..Bounds::default()
-        };
-        Setup::new(Bounds {
+            // The model starts without the messages that were in flight, so allow a retry.
             max_retries: 1,
             max_crashes: 1,
-            ..bounds
+            ..Bounds::default()
         })
     } else {
         gallery::find(rule)?.setup()
@@ -162,21 +155,19 @@ pub fn model(scenario: &str, rule: &str, cancel: &Cancel) -> Result<RaftModel, R
 /// Returns the maximum size of the tables of a search. They do not include the logs in the states of servers, so they
 /// must be smaller if the logs are long.
 pub fn bytes_max(setup: &Setup) -> u64 {
-    BYTES_MAX / (1 + entries(&setup.start) / 64) as u64
+    BYTES_MAX / (1 + longest_history(&setup.start) / 64) as u64
 }
 
 /// Returns the number of entries in the longest history of a server, compacted or not.
-fn entries(servers: &[Server]) -> usize {
-    let entries = |server: &Server| {
-        server
-            .ghosts
-            .applied
-            .len()
-            .max(server.raft().log().entries().len())
+fn longest_history(servers: &[Server]) -> usize {
+    let length = |server: &Server| {
+        let in_log = server.raft().log().entries().len();
+        server.ghosts.applied.len().max(in_log)
     };
-    servers.iter().map(entries).max().unwrap_or(0)
+    servers.iter().map(length).max().unwrap_or(0)
 }
 
+/// Prepares an execution for the page. `entry` is the counterexample of the disabled rule, if there is one.
 fn show(
     entry: Option<&Counterexample>,
     model: &RaftModel,
@@ -186,12 +177,14 @@ fn show(
         describe: describe_command,
         ..execution.clone()
     };
-    let mut stream = entry.map_or_else(
-        || readable.stream("Steps that you choose", None),
-        |entry| entry.stream(&readable),
-    );
+    let mut stream = match entry {
+        Some(entry) => entry.stream(&readable),
+        None => readable.stream("Steps that you choose", None),
+    };
     decode_commands(&mut stream);
-    let path = browse::path(model, execution.steps.iter().map(|step| step.label.clone())).ok();
+
+    let labels = execution.steps.iter().map(|step| step.label.clone());
+    let path = browse::path(model, labels).ok();
     let next = model
         .successors(execution.last())
         .iter()
@@ -202,18 +195,22 @@ fn show(
 
 /// Returns the server of a step, and a description.
 fn describe(action: &Action) -> (String, String) {
-    match (action, at(action)) {
-        (_, Some((id, Event::Deliver { from, message }))) => {
-            let Message { kind, label, .. } = stream::message(0, from, id, &message);
-            (
-                id.to_string(),
-                format!("{id} receives {kind} from {from}: {label}"),
-            )
-        }
-        (_, Some((id, event))) => (id.to_string(), explain::describe(id, &event).1),
-        (Action::Drop(lost), None) => (node(lost.dst).to_string(), label(action)),
-        (_, None) => (String::new(), label(action)),
-    }
+    let Some((id, event)) = at(action) else {
+        // The step happens at no server. A lost message is listed with its receiver.
+        let server = match action {
+            Action::Drop(lost) => node(lost.dst).to_string(),
+            _ => String::new(),
+        };
+        return (server, label(action));
+    };
+
+    let description = if let Event::Deliver { from, message } = &event {
+        let Message { kind, label, .. } = stream::message(0, *from, id, message);
+        format!("{id} receives {kind} from {from}: {label}")
+    } else {
+        explain::describe(id, &event).1
+    };
+    (id.to_string(), description)
 }
 
 /// Returns the setup with the servers at the end of a scenario as its initial state. An empty scenario changes nothing.
@@ -221,16 +218,15 @@ fn on_stage(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refu
     if scenario.is_empty() {
         return Ok(setup);
     }
+
+    let scenario = session::parse(scenario)?;
     let mut running = Vec::new();
-    let run = session::simulate(
-        &session::parse(scenario)?,
-        Samples::None,
-        cancel,
-        async |cluster| {
-            running.extend(cluster.running());
-            cluster.finish()
-        },
-    )?;
+    let run = session::simulate(&scenario, Samples::None, cancel, async |cluster| {
+        running.extend(cluster.running());
+        cluster.finish()
+    })?;
+
+    // Replaying the journals in the model gives its servers the states of the simulated ones.
     if matches!(run.journals, Journals::Clusters(_)) {
         return Err(Refused::new(
             "a search cannot start from a cluster that `restore` or `new-cluster` has begun",
@@ -241,14 +237,14 @@ fn on_stage(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refu
     };
     let options = replay::options(&run.record);
     let mut servers = journals::last_servers(&inputs, &options, &running).map_err(Refused::new)?;
-    if entries(&servers) > ENTRIES_MAX {
+    if longest_history(&servers) > ENTRIES_MAX {
         return Err(Refused::too_large());
     }
-    if setup.bounds.max_compactions > 0
-        || servers
-            .iter()
-            .any(|server| server.raft().snapshot().is_some())
-    {
+
+    let has_snapshot = servers
+        .iter()
+        .any(|server| server.raft().snapshot().is_some());
+    if has_snapshot || setup.bounds.max_compactions > 0 {
         servers = snapshots::in_model_format(&servers).ok_or_else(Refused::too_large)?;
     }
     Ok(Setup {
@@ -260,20 +256,23 @@ fn on_stage(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refu
 
 /// Returns the bounds of `setup`, adapted to `servers`: the term limit counts from their highest term.
 fn bounds(setup: &Setup, servers: &[Server]) -> Bounds {
-    let term = servers
+    let highest_term = servers
         .iter()
         .map(|server| server.raft().term().0)
         .max()
         .unwrap_or(0);
     // Allow one extra term: the current leader can campaign again only after a newer term has deposed it.
-    let max_term = term + 1 + setup.bounds.max_term;
+    let max_term = highest_term + 1 + setup.bounds.max_term;
     let mut bounds = Bounds {
         servers: servers.len(),
         max_term,
         ..setup.bounds.clone()
     };
+
     // Use the servers' features only if no rule is disabled: a counterexample needs those of `setup`.
-    if let Some(server) = servers.first().filter(|_| setup.weakening.is_none()) {
+    if setup.weakening.is_none()
+        && let Some(server) = servers.first()
+    {
         // Do not copy the read mode: no clocks run in this search, so leases would never expire.
         bounds.features = Features {
             reads: bounds.features.reads,

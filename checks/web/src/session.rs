@@ -1,5 +1,6 @@
 //! Plays the scenario of a session in the simulator.
 
+use std::iter::zip;
 use std::time::Duration;
 
 use raftlab_judge::journals::Options;
@@ -26,7 +27,8 @@ const NEVER_US: u64 = 1 << 50;
 /// Maximum number of [steps](Limits::steps_max) of the simulator in a session. More would take seconds.
 const STEPS_MAX: u64 = 250_000;
 
-/// The same for a session with a load, whose steps are mostly not shown. The scenarios of `raftlab random` have one.
+/// Maximum number of steps in a session with a load, whose steps are mostly not shown. The scenarios of `raftlab random`
+/// have a load.
 const LOADED_STEPS_MAX: u64 = 500_000;
 
 /// Number of bytes in the keys and values of a scenario for which each step counts once more. Any event may quote them.
@@ -38,7 +40,7 @@ pub struct Session {
     /// Events until the end of the scenario. It has a verdict only after a violation, a panic, or a failed expectation.
     pub stream: Stream,
     /// Lines of the scenario that were carried out, before `down`.
-    pub lines: Vec<PlayedStep>,
+    pub lines: Vec<PlayedLine>,
     /// True if the scenario stops the cluster, so that it cannot be extended.
     pub is_final: bool,
     /// End of the scenario.
@@ -51,10 +53,10 @@ pub struct Session {
 
 /// A line of a scenario, and when it was carried out.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct PlayedStep {
+pub struct PlayedLine {
     /// Number of the line, and its command.
     #[serde(flatten)]
-    pub step: Statement,
+    pub statement: Statement,
     /// Start and end of the command.
     #[serde(flatten)]
     pub span: Span,
@@ -71,31 +73,29 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
     let is_final = scenario
         .statements
         .iter()
-        .any(|step| step.command == Command::Down);
+        .any(|statement| statement.command == Command::Down);
+
     // Metrics take most of the time of a simulation, and only the checks of a report need them.
     let samples = if has_load {
         Samples::Status
     } else {
         Samples::None
     };
-    let Run {
-        record, journals, ..
-    } = simulate(&scenario, samples, cancel, async |cluster| {
+    let run = simulate(&scenario, samples, cancel, async |cluster| {
         // Advance the clock, so that the shutdown comes after the session's end and can be cut from its events.
         cluster.backend.sleep(Duration::from_micros(1)).await;
         cluster.shut_down().await
     })?;
-    let end = record
-        .steps
-        .last()
-        .filter(|_| record.panics.is_empty())
-        .map_or(record.end_us, |last| last.until_us);
-    let lines = scenario
-        .statements
-        .into_iter()
-        .zip(&record.steps)
-        .map(|(step, &span)| PlayedStep { step, span });
-    let lines = lines.collect();
+
+    let record = &run.record;
+    let end = match record.steps.last() {
+        Some(last) if record.panics.is_empty() => last.until_us,
+        _ => record.end_us,
+    };
+    let lines = zip(scenario.statements, &record.steps)
+        .map(|(statement, &span)| PlayedLine { statement, span })
+        .collect();
+
     // Round down so that this time changes rarely: after each change, the page draws all events again.
     let all_events_from = if has_load {
         NEVER_US
@@ -105,19 +105,11 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
     let options = Options {
         all_events_from: Some(all_events_from),
         keeps_changes: !has_load,
-        ..replay::options(&record)
+        ..replay::options(record)
     };
-    let has_failed =
-        !record.panics.is_empty() || record.expectations.last().is_some_and(|last| !last.holds);
-    let mut stream = Report::with(record, &journals, &options).stream();
-    // Other verdicts are about checks that need metrics, or faults that have had no time to fire.
-    stream.verdict.take_if(|badge| {
-        !has_failed && !matches!(badge.name, Verdict::Violated | Verdict::ViolatedAsExpected)
-    });
-    // The results tell how the session ends, before the stage shows it.
-    stream.summary.truncate(1);
-    stream.details.clear();
+    let mut stream = stream_for_stage(run, &options);
     cut(&mut stream, end);
+
     Ok(Session {
         stream,
         lines,
@@ -128,48 +120,75 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
     })
 }
 
+/// Returns the stream of a run, without the parts of its report that do not suit a session that is still going on.
+fn stream_for_stage(run: Run, options: &Options) -> Stream {
+    let has_panicked = !run.record.panics.is_empty();
+    let has_failed_expectation = run
+        .record
+        .expectations
+        .last()
+        .is_some_and(|last| !last.holds);
+    let mut stream = Report::with(run.record, &run.journals, options).stream();
+
+    // Other verdicts are about checks that need metrics, or faults that have had no time to fire.
+    if !has_panicked && !has_failed_expectation {
+        stream.verdict.take_if(|badge| {
+            !matches!(badge.name, Verdict::Violated | Verdict::ViolatedAsExpected)
+        });
+    }
+
+    // The results would tell how the session ends before the stage shows it.
+    stream.summary.truncate(1);
+    stream.details.clear();
+    stream
+}
+
 /// Plays a scenario exactly as `raftlab run` does, and returns its report, for a page that can be shared.
 ///
 /// # Errors
 ///
-/// Those of [`play`].
+/// The same as for [`play`].
 pub fn report(text: &str, cancel: &Cancel) -> Result<Stream, Refused> {
     let run = simulate(&parse(text)?, Samples::All, cancel, async |cluster| {
         cluster.shut_down().await
     })?;
     let mut stream = Report::new(run.record, &run.journals).stream();
+
     // A session without clients is fine.
     stream
         .verdict
         .take_if(|badge| badge.name == Verdict::Vacuous);
+
     // Readers of the page do not have the file of the scenario.
-    stream.details.push(Detail::new(
-        "session.scenario",
-        text.lines().map(String::from).collect(),
-    ));
+    let lines = text.lines().map(String::from).collect();
+    stream.details.push(Detail::new("session.scenario", lines));
     Ok(stream)
 }
 
 /// Parses the text of a session, and gives it a title if it has none.
 pub(crate) fn parse(text: &str) -> Result<Scenario, Refused> {
-    let refused = |error: ScenarioError| {
-        let lines = error
-            .mistakes
-            .iter()
-            .map(|(line, mistake)| format!("Line {line}: {}", mistake.message));
-        Refused {
-            line: error.line(),
-            ..Refused::new(lines.collect::<Vec<_>>().join("\n"))
-        }
-    };
     if text.len() > crate::QUESTION_BYTES_MAX {
         return Err(Refused::too_large());
     }
-    let mut scenario = Scenario::parse("session", text).map_err(refused)?;
+
+    let mut scenario = Scenario::parse("session", text).map_err(|error| refusal(&error))?;
     if scenario.about.is_empty() {
         scenario.about = "A simulated cluster".into();
     }
     Ok(scenario)
+}
+
+/// Returns a refusal that lists all mistakes of a scenario.
+fn refusal(error: &ScenarioError) -> Refused {
+    let mistakes: Vec<_> = error
+        .mistakes
+        .iter()
+        .map(|(line, mistake)| format!("Line {line}: {}", mistake.message))
+        .collect();
+    Refused {
+        line: error.line(),
+        ..Refused::new(mistakes.join("\n"))
+    }
 }
 
 /// Plays the lines of a scenario within the limits, and then calls `end`.
@@ -184,24 +203,13 @@ pub(crate) fn simulate(
         samples,
         ..Setup::new(scenario.clone())
     };
-    let bytes = setup
-        .requests()
-        .map(|request| request.key.len() + request.action.value_bytes());
-    let steps_max = if has_load(scenario) {
-        LOADED_STEPS_MAX
-    } else {
-        STEPS_MAX
+    let limits = Limits {
+        steps_max: steps_max(scenario, &setup),
+        cancel: cancel.clone(),
     };
-    let steps_max = steps_max / (1 + bytes.sum::<usize>() / BYTES_PER_STEP) as u64;
-    let cluster = simulated::cluster(
-        setup,
-        Box::new(|_| {}),
-        Limits {
-            steps_max,
-            cancel: cancel.clone(),
-        },
-    )?;
-    let run = simulated::complete(&cluster, async {
+    let cluster = simulated::cluster(setup, Box::new(|_| {}), limits)?;
+
+    let outcome = simulated::complete(&cluster, async {
         // Continue even if no leader is elected: a disabled rule can cause that, and the user should see it.
         if let Err(failure) = cluster.bootstrap().await
             && failure.exit != exit::UNREACHABLE
@@ -211,41 +219,58 @@ pub(crate) fn simulate(
         raftlab_runner::play::play(&cluster).await;
         end(&cluster).await
     });
-    let line = |record: &Record| {
-        scenario
+
+    // A refusal names the first line that was not completed.
+    let refuse = |record: &Record, refused: Refused| {
+        let line = scenario
             .statements
             .get(record.steps.len())
-            .map(|step| step.line)
+            .map(|statement| statement.line);
+        Refused { line, ..refused }
     };
-    let run = run.ok_or_else(|| Refused {
-        line: line(&cluster.run.record()),
-        ..Refused::too_large()
-    })??;
+    let Some(result) = outcome else {
+        return Err(refuse(&cluster.run.record(), Refused::too_large()));
+    };
+    let run = result?;
     match run.record.stopped.clone() {
-        Some(failure) => Err(Refused {
-            line: line(&run.record),
-            ..failure.into()
-        }),
+        Some(failure) => Err(refuse(&run.record, failure.into())),
         None => Ok(run),
     }
+}
+
+/// Returns the number of steps that the simulator may take for a scenario. Long keys and values make it smaller.
+fn steps_max(scenario: &Scenario, setup: &Setup) -> u64 {
+    let budget = if has_load(scenario) {
+        LOADED_STEPS_MAX
+    } else {
+        STEPS_MAX
+    };
+    let bytes: usize = setup
+        .requests()
+        .map(|request| request.key.len() + request.action.value_bytes())
+        .sum();
+    let cost_per_step = 1 + bytes / BYTES_PER_STEP;
+    budget / cost_per_step as u64
 }
 
 fn has_load(scenario: &Scenario) -> bool {
     scenario
         .statements
         .iter()
-        .any(|step| matches!(step.command, Command::Load(_)))
+        .any(|statement| matches!(statement.command, Command::Load(_)))
 }
 
 /// Removes what happened after the end of the scenario, when its servers were stopped.
 fn cut(stream: &mut Stream, end: u64) {
     stream.events.retain(|event| event.at <= end);
+
     // Drop the explanations of faults: they name later consequences, which change with each new scenario line.
-    let faults = stream
-        .events
-        .iter_mut()
-        .filter(|event| matches!(event.kind, Kind::Fault | Kind::Crash));
-    faults.for_each(|event| event.because.clear());
+    for event in &mut stream.events {
+        if matches!(event.kind, Kind::Fault | Kind::Crash) {
+            event.because.clear();
+        }
+    }
+
     stream.faults.retain(|fault| fault.from <= end);
     for fault in &mut stream.faults {
         fault.to.take_if(|to| *to > end);

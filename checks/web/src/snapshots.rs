@@ -16,45 +16,59 @@ const TERM_MAX: u64 = 240;
 /// Returns the servers with short names for their commands, such as `#1`, and with snapshots in the model's format.
 /// Returns `None` if a term is too high for that.
 pub fn in_model_format(servers: &[Server]) -> Option<Vec<Server>> {
-    let numbers = RefCell::default();
-    let applied = servers
+    if servers
         .iter()
-        .map(|server| &server.ghosts.applied)
-        .max_by_key(|applied| applied.len());
-    let commands = Translation {
+        .any(|server| server.raft().term().0 > TERM_MAX)
+    {
+        return None;
+    }
+
+    // Every snapshot covers a prefix of the longest history of applied entries.
+    let numbers = RefCell::default();
+    let commands_only = Translation {
         numbers: &numbers,
         snapshot: None,
     };
-    let applied: Vec<_> = applied
+    let longest_history = servers
+        .iter()
+        .map(|server| &server.ghosts.applied)
+        .max_by_key(|applied| applied.len());
+    let applied: Vec<_> = longest_history
         .into_iter()
         .flatten()
-        .map(|entry| entry.renamed(&commands))
+        .map(|entry| entry.renamed(&commands_only))
         .collect();
-    let translate = |server: &Server| {
+
+    let mut translated = Vec::new();
+    for server in servers {
         let snapshot = server.raft().snapshot().map(|real| {
             let covered = applied.partition_point(|entry| entry.id.index <= real.last.index);
-            (&**real, encode_state(&applied[..covered]).into())
+            EncodedSnapshot {
+                real,
+                state: encode_state(&applied[..covered]).into(),
+            }
         });
-        server.renamed(
-            Arc::new(server.raft().config().clone()),
-            &Translation {
-                numbers: &numbers,
-                snapshot,
-            },
-        )
-    };
-    servers
-        .iter()
-        .map(|server| (server.raft().term().0 <= TERM_MAX).then(|| translate(server)))
-        .collect()
+        let config = Arc::new(server.raft().config().clone());
+        let translation = Translation {
+            numbers: &numbers,
+            snapshot,
+        };
+        translated.push(server.renamed(config, &translation));
+    }
+    Some(translated)
+}
+
+/// A server's snapshot, and its state in the model's format.
+struct EncodedSnapshot<'a> {
+    real: &'a Snapshot,
+    state: Arc<[u8]>,
 }
 
 /// Replacements for the commands and the snapshot of one server.
 struct Translation<'a> {
     /// Number of each command, the same for all servers.
     numbers: &'a RefCell<BTreeMap<Command, usize>>,
-    /// The server's snapshot, and its state in the model's format.
-    snapshot: Option<(&'a Snapshot, Arc<[u8]>)>,
+    snapshot: Option<EncodedSnapshot<'a>>,
 }
 
 impl Names for Translation<'_> {
@@ -66,6 +80,7 @@ impl Names for Translation<'_> {
         let mut numbers = self.numbers.borrow_mut();
         let next = numbers.len() + 1;
         let number = *numbers.entry(command.clone()).or_insert(next);
+
         // Four hexadecimal digits are enough for the longest session.
         let name = if number < 1000 {
             format!("#{number}")
@@ -78,12 +93,12 @@ impl Names for Translation<'_> {
     fn snapshot_length(&self, length: u64) -> u64 {
         self.snapshot
             .as_ref()
-            .map_or(length, |(_, encoded)| encoded.len() as u64)
+            .map_or(length, |snapshot| snapshot.state.len() as u64)
     }
 
     fn state(&self, state: &[u8]) -> Arc<[u8]> {
         match &self.snapshot {
-            Some((real, encoded)) if *real.reference == *state => Arc::clone(encoded),
+            Some(snapshot) if *snapshot.real.reference == *state => Arc::clone(&snapshot.state),
             // The chunks of an unfinished transfer are lost, like messages on their way.
             _ => Arc::default(),
         }

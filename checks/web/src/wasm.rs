@@ -28,6 +28,7 @@ thread_local! {
 /// Answers a request of `length` bytes: a [`Call`] and its [`Question`], as a JSON array.
 #[unsafe(no_mangle)]
 extern "C" fn answer(length: usize) {
+    // Only the first request of an instance installs the hooks.
     if CATCHER.set(catch).is_ok() {
         std::panic::set_hook(Box::new(|panic| {
             let message = panic_message(panic.payload());
@@ -35,18 +36,23 @@ extern "C" fn answer(length: usize) {
             LAST_PANIC.set(message);
         }));
     }
+
     let mut bytes = vec![0; length];
     // SAFETY: the worker writes the `length` bytes that it has announced.
     unsafe { request(bytes.as_mut_ptr()) };
-    let json = serde_json::from_slice::<(Call, Question)>(&bytes)
-        .map_err(Refused::new)
-        .and_then(|(call, question)| {
-            crate::answer(call, &question, &Cancel::default(), &|states| {
-                progress(states)
-            })
-        })
-        .unwrap_or_else(|refused| serde_json::json!(refused).to_string());
+
+    let json = match try_answer(&bytes) {
+        Ok(json) => json,
+        Err(refused) => serde_json::json!(refused).to_string(),
+    };
     respond(json.as_ptr(), json.len());
+}
+
+fn try_answer(request: &[u8]) -> Result<String, Refused> {
+    let (call, question): (Call, Question) =
+        serde_json::from_slice(request).map_err(Refused::new)?;
+    let report = |states| progress(states);
+    crate::answer(call, &question, &Cancel::default(), &report)
 }
 
 /// Calls a function, and returns the message of its panic, if any. A core without one of its rules may panic.
@@ -75,13 +81,10 @@ unsafe extern "Rust" fn __getrandom_v03_custom(
     bytes: *mut u8,
     length: usize,
 ) -> Result<(), getrandom::Error> {
-    for at in 0..length {
+    for index in 0..length {
+        let byte = (index as u8).wrapping_mul(167).wrapping_add(13);
         // SAFETY: the caller has room for `length` bytes.
-        unsafe {
-            bytes
-                .add(at)
-                .write((at as u8).wrapping_mul(167).wrapping_add(13))
-        };
+        unsafe { bytes.add(index).write(byte) };
     }
     Ok(())
 }

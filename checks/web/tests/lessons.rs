@@ -4,50 +4,46 @@ use raftlab_runner::Verdict;
 use raftlab_viewer::stream::ServerState;
 use raftlab_web::lesson::{COURSE, Lesson, SlideKind};
 
-use crate::play;
+use crate::{events, play, verdict};
 
 #[test]
 fn every_lesson_meets_its_expectations_and_does_not_solve_its_own_task() {
     for (name, _) in COURSE {
         let lesson = Lesson::open(name).expect(name);
-        let kinds = lesson
-            .slides
-            .iter()
-            .map(|slide| slide.kind)
-            .filter(|kind| *kind != SlideKind::Say);
-        assert!(
-            kinds.eq([SlideKind::Ask, SlideKind::Conclude, SlideKind::Task])
-                && !lesson.guarantees.is_empty(),
+        let mut kinds: Vec<_> = lesson.slides.iter().map(|slide| slide.kind).collect();
+        kinds.retain(|kind| *kind != SlideKind::Say);
+        assert_eq!(
+            kinds,
+            [SlideKind::Ask, SlideKind::Conclude, SlideKind::Task],
             "{name}"
         );
+        assert!(!lesson.guarantees.is_empty(), "{name}");
+
         for slide in &lesson.slides {
-            let verdict = play(&slide.scenario).stream.verdict.map(|badge| badge.name);
-            let expected = slide
-                .scenario
-                .contains("violates")
-                .then_some(Verdict::ViolatedAsExpected);
-            assert_eq!(verdict, expected, "{name}: {}", slide.text);
+            let violates = slide.scenario.contains("violates");
+            let expected = violates.then_some(Verdict::ViolatedAsExpected);
+            assert_eq!(
+                verdict(&play(&slide.scenario)),
+                expected,
+                "{name}: {}",
+                slide.text
+            );
         }
+
+        // A small change to the lesson's own commands reaches no goal.
         let task = &lesson.slides.last().expect("a task").scenario;
         for (from, to) in [
             ("--pre-vote", "--without persist-vote --pre-vote"),
             ("wait 100ms", "wait 101ms"),
         ] {
-            assert!(
-                lesson
-                    .reached(&play(&task.replacen(from, to, 1)))
-                    .iter()
-                    .all(Option::is_none),
-                "{name}: {to}"
-            );
+            let reached = lesson.reached(&play(&task.replacen(from, to, 1)));
+            assert!(reached.iter().all(Option::is_none), "{name}: {to}");
         }
+
+        // Waiting, or a harmless request, does not solve the task.
         for idle in ["wait 9s", "get y\nwait 9s", "put y 1\nwait 9s"] {
-            assert!(
-                lesson
-                    .reached(&play(&format!("{task}\n{idle}")))
-                    .contains(&None),
-                "{name}: {idle}"
-            );
+            let reached = lesson.reached(&play(&format!("{task}\n{idle}")));
+            assert!(reached.contains(&None), "{name}: {idle}");
         }
     }
 }
@@ -63,6 +59,7 @@ fn figure_8_has_the_logs_of_the_paper() {
             .map(|entry| entry.term.to_string())
             .collect::<String>()
     };
+
     for (part, logs) in [
         ("(a)", "11 11 1 1 1"),
         ("(b)", "11 11 1 1 12"),
@@ -70,37 +67,23 @@ fn figure_8_has_the_logs_of_the_paper() {
         ("(d)", "124 124 124 124 124"),
         ("(e)", "113 113 113 1 12"),
     ] {
-        let mut stream = play(
-            &slides
-                .iter()
-                .find(|slide| slide.text.starts_with(part))
-                .expect(part)
-                .scenario,
-        )
-        .stream;
-        stream
-            .initial
-            .extend(stream.events.into_iter().flat_map(|event| event.after));
-        assert_eq!(
-            stream
-                .initial
-                .into_values()
-                .map(terms)
-                .collect::<Vec<_>>()
-                .join(" "),
-            logs,
-            "{part}"
-        );
+        let slide = slides.iter().find(|slide| slide.text.starts_with(part));
+        let stream = play(&slide.expect(part).scenario).stream;
+        let mut states = stream.initial;
+        for event in stream.events {
+            states.extend(event.after);
+        }
+
+        let actual: Vec<_> = states.into_values().map(terms).collect();
+        assert_eq!(actual.join(" "), logs, "{part}");
     }
 }
 
 #[test]
 fn the_latencies_of_reads_are_those_in_the_captions() {
     let lesson = Lesson::open("reads").expect("a lesson");
-    let events = play(&lesson.slides.last().expect("a task").scenario)
-        .stream
-        .events;
-    let reads = events
+    let task = lesson.slides.last().expect("a task");
+    let reads = events(&task.scenario)
         .into_iter()
         .filter_map(|event| event.request)
         .filter(|read| read.is_done && !read.is_write);
@@ -142,40 +125,30 @@ fn a_mistake_in_a_lesson_is_refused_with_its_line() {
 #[test]
 fn without_its_rule_figure_8_loses_a_committed_command() {
     let slides = Lesson::open("figure-8").expect("a lesson").slides;
-    let commit = |flags| {
-        let events = play(&slides[3].scenario.replacen("up 5", flags, 1))
-            .stream
-            .events;
-        events
-            .iter()
-            .filter_map(|event| Some(event.after.get("n1")?.commit))
-            .max()
+    let highest_commit_of_n1 = |up_line| {
+        let events = events(&slides[3].scenario.replacen("up 5", up_line, 1));
+        let states = events.iter().filter_map(|event| event.after.get("n1"));
+        states.map(|state| state.commit).max()
     };
+    assert_eq!(highest_commit_of_n1("up 5"), Some(1));
     assert_eq!(
-        (commit("up 5"), commit("up 5 --without commit-own-term")),
-        (Some(1), Some(2))
+        highest_commit_of_n1("up 5 --without commit-own-term"),
+        Some(2)
     );
 }
 
 #[test]
 fn goals_have_an_order_unless_the_lesson_says_also() {
+    // The goals are a read and a write, but the session writes first.
     let is_solved = |word, flags| {
-        let lesson = Lesson::open(&format!(
-            "up 3\ntask Do it.\ngoal a read is answered\n{word} a write is confirmed"
-        ));
-        !lesson
-            .expect(word)
-            .reached(&play(&format!(
-                "up 3 {flags}\nput x 1\nwait 1s\nget x\nwait 1s"
-            )))
-            .contains(&None)
+        let text =
+            format!("up 3\ntask Do it.\ngoal a read is answered\n{word} a write is confirmed");
+        let lesson = Lesson::open(&text).expect(word);
+        let session = play(&format!("up 3 {flags}\nput x 1\nwait 1s\nget x\nwait 1s"));
+        !lesson.reached(&session).contains(&None)
     };
-    assert_eq!(
-        [
-            is_solved("goal", ""),
-            is_solved("also", ""),
-            is_solved("also", "--without persist-vote")
-        ],
-        [false, true, false]
-    );
+
+    assert!(!is_solved("goal", ""));
+    assert!(is_solved("also", ""));
+    assert!(!is_solved("also", "--without persist-vote"));
 }

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use raftlab_runner::Verdict;
 use raftlab_web::{Call, Cancel, Question, answer, search, session};
 
+use crate::verdict;
+
 fn is_too_large(call: Call, scenario: &str) -> bool {
     let question = Question {
         scenario: scenario.into(),
@@ -39,11 +41,10 @@ fn a_session_is_limited_by_the_size_of_its_messages() {
     let up = "up 3 --heartbeat-interval 5ms --check-quorum false";
     let start = format!("{up}\nmove-leader n1\npartition n2,n3 | n1 one-way\n");
     let writes = |count, bytes| {
-        format!(
-            "{start}{}wait 30s",
-            format!("put x {} to n1\n", "v".repeat(bytes)).repeat(count)
-        )
+        let write = format!("put x {} to n1\n", "v".repeat(bytes));
+        format!("{start}{}wait 30s", write.repeat(count))
     };
+
     assert!(!is_too_large(Call::Play, &writes(1, 1)));
     assert!(is_too_large(Call::Play, &writes(1, 50_000)));
     assert!(
@@ -118,26 +119,22 @@ fn extreme_numbers_cause_no_panic() {
         u64::MAX - 1,
         u64::MAX,
     ];
+
     let mut played = 0;
     for line in lines {
-        // A long measurement would only run into the limit of steps.
-        for number in numbers
-            .into_iter()
-            .filter(|number| *number <= 200 || !line.contains("measure m: 1 clients"))
-        {
-            let text = format!(
-                "up 3\n{}\nput x 1\nwait 200ms",
-                line.replace('N', &number.to_string())
-            );
+        for number in numbers {
+            // A long measurement would only run into the limit of steps.
+            if number > 200 && line.contains("measure m: 1 clients") {
+                continue;
+            }
+
+            let extreme = line.replace('N', &number.to_string());
+            let text = format!("up 3\n{extreme}\nput x 1\nwait 200ms");
             let Ok(session) = session::play(&text, &Cancel::default()) else {
                 continue;
             };
             // A session shows a panic as the verdict ERROR.
-            assert_ne!(
-                session.stream.verdict.map(|badge| badge.name),
-                Some(Verdict::Error),
-                "{text}"
-            );
+            assert_ne!(verdict(&session), Some(Verdict::Error), "{text}");
             played += 1;
         }
     }

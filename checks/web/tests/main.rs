@@ -1,14 +1,26 @@
 //! Integration tests of the web lab's functions. The tests of `raftlab` try its server, and its page in a browser.
+//! The tests in `page/` are JavaScript, and `.ci/page` runs them.
 
 mod lessons;
 mod limits;
 mod searches;
 mod sessions;
 
+use raftlab_runner::Verdict;
+use raftlab_viewer::stream::Event;
 use raftlab_web::Cancel;
 use raftlab_web::session::{self, Session};
 
 /// Plays a session that has no mistake.
 fn play(text: &str) -> Session {
     session::play(text, &Cancel::default()).unwrap_or_else(|refused| panic!("{text}\n{refused:?}"))
+}
+
+/// Plays a session, and returns its events.
+fn events(text: &str) -> Vec<Event> {
+    play(text).stream.events
+}
+
+fn verdict(session: &Session) -> Option<Verdict> {
+    session.stream.verdict.as_ref().map(|badge| badge.name)
 }

@@ -7,7 +7,8 @@ use raftlab_web::search::{ShownExecution, counterexample, follow, violation};
 /// Returns the property that is violated at the end of an execution which starts with the servers of its session.
 fn violated(execution: &ShownExecution) -> Option<&str> {
     execution.path.as_ref()?;
-    Some(&execution.stream.events.last()?.violation.as_ref()?.property)
+    let last = execution.stream.events.last()?;
+    Some(&last.violation.as_ref()?.property)
 }
 
 fn search(scenario: &str, rule: &str) -> ShownExecution {
@@ -19,15 +20,8 @@ fn search(scenario: &str, rule: &str) -> ShownExecution {
 #[test]
 fn every_counterexample_opens() {
     for entry in gallery::all() {
-        assert!(
-            counterexample(entry.name)
-                .expect(entry.name)
-                .stream
-                .verdict
-                .is_some(),
-            "{}",
-            entry.name
-        );
+        let execution = counterexample(entry.name).expect(entry.name);
+        assert!(execution.stream.verdict.is_some(), "{}", entry.name);
     }
 }
 
@@ -41,9 +35,10 @@ fn a_running_cluster_breaks_without_a_rule() {
     let lagging = "isolate n2\nput x 1 as w1\nwait 100ms\n";
     // The indexes are higher than in any new cluster.
     let writes: Vec<_> = (1..=8)
-        .map(|at| format!("put x {at} as w{at}\nwait 50ms\n"))
+        .map(|value| format!("put x {value} as w{value}\nwait 50ms\n"))
         .collect();
     let writes = writes.concat();
+
     for ((rule, property), leader, rest) in [
         (one_vote, "n1", "wait 1s\n"),
         (one_vote, "n3", "wait 1s\n"),
@@ -90,13 +85,7 @@ fn a_running_cluster_breaks_without_a_rule_for_client_sessions() {
 fn a_snapshot_on_the_stage_is_no_violation() {
     let scenario = "up 3 --snapshot-count 5\nload 1 clients rate 20\nwait 1s\nstop-load\nwait 1s\n";
     for rule in ["majority-commits", "chunks-in-order"] {
-        assert_eq!(
-            follow(scenario, rule, "/0", &Cancel::default())
-                .expect(rule)
-                .stream
-                .verdict,
-            None,
-            "{rule}"
-        );
+        let execution = follow(scenario, rule, "/0", &Cancel::default()).expect(rule);
+        assert_eq!(execution.stream.verdict, None, "{rule}");
     }
 }

@@ -5,21 +5,19 @@ use std::time::Duration;
 use raftlab_runner::{Report, Setup, Verdict, simulate};
 use raftlab_scenario::Scenario;
 use raftlab_scenario::plan::Plan;
-use raftlab_web::catalogue::{Story, catalogue};
+use raftlab_web::catalogue::{BuiltInScenario, catalogue};
 use raftlab_web::{Cancel, session};
 
-use crate::play;
+use crate::{events, play, verdict};
 
-/// The web lab reduces the load of its stories. Their expectations must still hold.
+/// The web lab reduces the load of its built-in scenarios. Their expectations must still hold.
 #[test]
-fn a_story_plays_to_its_end() {
-    for Story { name, scenario, .. } in catalogue().stories {
+fn a_built_in_scenario_plays_to_its_end() {
+    for BuiltInScenario { name, scenario, .. } in catalogue().stories {
         // This line is reached only if the last expectation holds.
         let text = scenario.replace("\ndown", "\nwait 1ms");
-        let (steps, lines) = (
-            Scenario::parse(name, &text).expect(name).statements,
-            play(&text).lines,
-        );
+        let steps = Scenario::parse(name, &text).expect(name).statements;
+        let lines = play(&text).lines;
         assert_eq!(
             lines.len(),
             steps.len(),
@@ -32,11 +30,10 @@ fn a_story_plays_to_its_end() {
 #[test]
 fn every_rule_has_a_line_of_code() {
     let rules = catalogue().rules;
-    assert!(
-        raftlab_core::Rule::ALL
-            .iter()
-            .all(|rule| rules.iter().any(|listed| listed.name == rule.name()))
-    );
+    for rule in raftlab_core::Rule::ALL {
+        let name = rule.name();
+        assert!(rules.iter().any(|listed| listed.name == name), "{name}");
+    }
     for rule in rules {
         assert!(rule.code.is_some(), "{}", rule.name);
     }
@@ -53,18 +50,14 @@ fn a_failure_of_random_repeats_exactly() {
     };
     // Seed 1 is the default.
     let (text, expected) = (2..50).find_map(failure).expect("a failure");
-    assert_eq!(
-        session::report(&text, &Cancel::default())
-            .expect("it can be played")
-            .events,
-        expected.events
-    );
-    let on_stage = play(&text).stream;
-    assert_eq!(
-        on_stage.verdict.map(|badge| badge.name),
-        Some(Verdict::Violated)
-    );
-    let [shown, expected] = [on_stage.events, expected.events].map(|events| {
+
+    let report = session::report(&text, &Cancel::default()).expect("it can be played");
+    assert_eq!(report.events, expected.events);
+
+    // The stage has other events than the report, but the same violation at the same time.
+    let on_stage = play(&text);
+    assert_eq!(verdict(&on_stage), Some(Verdict::Violated));
+    let [shown, expected] = [on_stage.stream.events, expected.events].map(|events| {
         events
             .into_iter()
             .find_map(|event| Some((event.at, event.violation?)))
@@ -76,23 +69,18 @@ fn a_failure_of_random_repeats_exactly() {
 #[test]
 fn a_request_has_no_answer_before_the_end_of_a_session() {
     let answers = |rest| {
-        let events = play(&format!("up 3\nmove-leader n1\nput x 1 to n1\n{rest}"))
-            .stream
-            .events;
-        events
+        events(&format!("up 3\nmove-leader n1\nput x 1 to n1\n{rest}"))
             .into_iter()
             .filter_map(|event| Some(event.request?.is_done))
             .collect::<Vec<_>>()
     };
-    assert_eq!(
-        (answers(""), answers("wait 1s")),
-        (vec![false], vec![false, true])
-    );
+    assert_eq!(answers(""), [false]);
+    assert_eq!(answers("wait 1s"), [false, true]);
 }
 
 #[test]
 fn a_request_names_only_its_own_server() {
-    let events = play("up 3\nput x 1 to n1\nget x\n").stream.events;
+    let events = events("up 3\nput x 1 to n1\nget x\n");
     let servers: Vec<_> = events
         .into_iter()
         .filter_map(|event| Some(event.request?.server))
@@ -103,12 +91,8 @@ fn a_request_names_only_its_own_server() {
 #[test]
 fn a_mistake_is_refused_with_its_line() {
     for text in ["up 3\nwait 1s\nkil n1", "up 3\nkill n1\nkill n1"] {
-        assert_eq!(
-            session::play(text, &Cancel::default())
-                .expect_err(text)
-                .line,
-            Some(3)
-        );
+        let refused = session::play(text, &Cancel::default()).expect_err(text);
+        assert_eq!(refused.line, Some(3));
     }
 }
 
@@ -116,7 +100,7 @@ fn a_mistake_is_refused_with_its_line() {
 #[test]
 fn an_election_under_load_says_how_long_the_timer_ran() {
     let text = "up 3\nload 1 clients rate 20\nwait 5s\nkill leader\nwait 3s\n";
-    let events = play(text).stream.events;
+    let events = events(text);
     let timeout = events
         .iter()
         .filter(|event| event.at > 5_000_000)
@@ -147,6 +131,7 @@ fn a_shared_page_contains_the_scenario_and_no_path() {
             .any(|detail| detail.lines.iter().eq(text.lines())),
         "{details:?}"
     );
+
     let dir = std::env::temp_dir().display().to_string();
     let lines = details.iter().flat_map(|detail| &detail.lines);
     assert_eq!(
@@ -161,7 +146,7 @@ fn a_server_forgets_its_vote_without_a_rule_of_the_host() {
     for (flags, vote) in [("", Some("n1")), ("--without persist-vote", None)] {
         let scenario =
             format!("up 3 {flags}\nmove-leader n1\nwait 1s\nkill n3\nstart n3\nwait 1ms\n");
-        let events = play(&scenario).stream.events;
+        let events = events(&scenario);
         let state = events
             .iter()
             .rev()
@@ -192,13 +177,9 @@ fn an_outage_under_load_shows_votes_and_no_latency() {
     let scenario = "up 3\nload 8 clients rate 400\nwait 2s\nkill follower\nkill leader\nwait 3s\n";
     let stream = play(scenario).stream;
     assert!(!stream.notes.is_empty(), "only key steps are shown");
-    assert!(
-        stream
-            .events
-            .iter()
-            .flat_map(|event| &event.sent)
-            .any(|message| message.kind == "VoteReply")
-    );
+    let mut messages = stream.events.iter().flat_map(|event| &event.sent);
+    assert!(messages.any(|message| message.kind == "VoteReply"));
+
     let median = stream
         .curves
         .iter()
@@ -213,13 +194,9 @@ fn an_outage_under_load_shows_votes_and_no_latency() {
 #[test]
 fn a_failed_expectation_is_the_last_line_of_a_session() {
     let session = play("up 3\nexpect no leader within 1s\nwait 1s\n");
-    assert_eq!(
-        session
-            .lines
-            .last()
-            .map(|last| (last.step.line, last.span.until_us)),
-        Some((2, session.end))
-    );
+    let last = session.lines.last().expect("a line");
+    assert_eq!(last.statement.line, 2);
+    assert_eq!(last.span.until_us, session.end);
 }
 
 /// Heartbeats are equal, so their content does not tell which one has arrived.

@@ -27,74 +27,123 @@ pub struct Selection {
     pub only: Vec<String>,
 }
 
-/// Removes from a stream what is not selected, and adds notes that say so.
-pub fn select(stream: &mut Stream, Selection { to, hide, only }: &Selection) {
-    if let Some(to) = to.filter(|to| *to < stream.events.len()) {
-        stream.notes.push(format!(
-            "This page ends at step {to} of {}.",
-            stream.events.len()
-        ));
-        stream.events.truncate(to);
-        stream.ending = None;
+impl Selection {
+    fn shows_server(&self, server: &String) -> bool {
+        !self.hide.contains(server)
     }
-    let is_visible = |server: &String| !hide.contains(server);
-    let has_kind = |message: &Message| only.is_empty() || only.contains(&message.kind);
-    let is_shown = |message: &Message| {
-        has_kind(message) && is_visible(&message.from) && is_visible(&message.to)
-    };
-    let ids = |keep: &dyn Fn(&Message) -> bool| -> BTreeSet<u64> {
-        messages(stream)
-            .into_iter()
-            .filter(|(_, (_, message))| keep(message))
-            .map(|(id, _)| id)
-            .collect()
-    };
-    let (of_kind, shown) = (ids(&has_kind), ids(&is_shown));
-    stream.servers.retain(is_visible);
-    stream.initial.retain(|server, _| is_visible(server));
-    stream.in_flight.retain(is_shown);
-    let (count, last) = (
-        stream.events.len(),
-        stream.events.last().cloned().unwrap_or_default(),
-    );
-    stream.events.retain_mut(|event| {
-        event.sent.retain(is_shown);
-        event.after.retain(|server, _| is_visible(server));
-        let is_hidden = event
-            .delivered
-            .is_some_and(|id| !of_kind.contains(&id) && event.after.is_empty())
-            || event.dropped.is_some_and(|id| !shown.contains(&id));
-        event.delivered.take_if(|id| !shown.contains(id));
-        !is_hidden && event.server.iter().all(is_visible)
-    });
-    // The violation stays, even if its step is hidden.
-    if let Some(shown) = stream
-        .events
-        .last_mut()
-        .filter(|_| last.violation.is_some())
-    {
-        (shown.mark, shown.violation) = (last.mark, last.violation);
+
+    fn shows_kind(&self, message: &Message) -> bool {
+        self.only.is_empty() || self.only.contains(&message.kind)
     }
-    if stream.events.len() < count {
-        stream
-            .notes
-            .push(format!("{} steps are hidden.", count - stream.events.len()));
+
+    fn shows_message(&self, message: &Message) -> bool {
+        self.shows_kind(message)
+            && self.shows_server(&message.from)
+            && self.shows_server(&message.to)
     }
 }
 
-/// Returns all messages by their ids, each with the event that sent it, unless it was on its way at the start.
-fn messages(stream: &Stream) -> BTreeMap<u64, (Option<&Event>, &Message)> {
-    let sent = stream
-        .events
-        .iter()
-        .flat_map(|event| event.sent.iter().map(move |sent| (Some(event), sent)));
-    let all = stream
+/// Removes from a stream what is not selected, and adds notes that say so.
+pub fn select(stream: &mut Stream, selection: &Selection) {
+    let total = stream.events.len();
+    if let Some(to) = selection.to
+        && to < total
+    {
+        stream
+            .notes
+            .push(format!("This page ends at step {to} of {total}."));
+        stream.events.truncate(to);
+        stream.ending = None;
+    }
+
+    let steps = stream.events.len();
+    let last = stream.events.last().cloned().unwrap_or_default();
+    hide_unselected(stream, selection);
+
+    // The violation stays, even if its step is hidden.
+    if last.violation.is_some()
+        && let Some(last_shown) = stream.events.last_mut()
+    {
+        last_shown.mark = last.mark;
+        last_shown.violation = last.violation;
+    }
+
+    let hidden = steps - stream.events.len();
+    if hidden > 0 {
+        stream.notes.push(format!("{hidden} steps are hidden."));
+    }
+}
+
+/// Removes the servers and messages that are not selected, and the events that only concern those.
+fn hide_unselected(stream: &mut Stream, selection: &Selection) {
+    // Events name the messages that they deliver or drop only by their ids.
+    let mut of_shown_kind = BTreeSet::new();
+    let mut shown = BTreeSet::new();
+    for (id, sent) in messages(stream) {
+        if selection.shows_kind(sent.message) {
+            of_shown_kind.insert(id);
+        }
+        if selection.shows_message(sent.message) {
+            shown.insert(id);
+        }
+    }
+
+    stream
+        .servers
+        .retain(|server| selection.shows_server(server));
+    stream
+        .initial
+        .retain(|server, _| selection.shows_server(server));
+    stream
         .in_flight
-        .iter()
-        .map(|message| (None, message))
-        .chain(sent);
-    all.map(|(sender, message)| (message.id, (sender, message)))
-        .collect()
+        .retain(|message| selection.shows_message(message));
+
+    stream.events.retain_mut(|event| {
+        event
+            .sent
+            .retain(|message| selection.shows_message(message));
+        event
+            .after
+            .retain(|server, _| selection.shows_server(server));
+
+        let delivers_hidden_kind = event
+            .delivered
+            .is_some_and(|id| !of_shown_kind.contains(&id));
+        let drops_hidden_message = event.dropped.is_some_and(|id| !shown.contains(&id));
+        let is_at_hidden_server = event
+            .server
+            .as_ref()
+            .is_some_and(|server| !selection.shows_server(server));
+        let is_hidden = is_at_hidden_server
+            || drops_hidden_message
+            || (delivers_hidden_kind && event.after.is_empty());
+
+        event.delivered.take_if(|id| !shown.contains(id));
+        !is_hidden
+    });
+}
+
+/// A message, and the event that sent it.
+#[derive(Clone, Copy)]
+struct Sent<'a> {
+    message: &'a Message,
+    /// `None` if the message was already on its way at the start.
+    by: Option<&'a Event>,
+}
+
+/// Returns all messages by their ids.
+fn messages(stream: &Stream) -> BTreeMap<u64, Sent<'_>> {
+    let mut messages = BTreeMap::new();
+    for message in &stream.in_flight {
+        messages.insert(message.id, Sent { message, by: None });
+    }
+    for event in &stream.events {
+        let by = Some(event);
+        for message in &event.sent {
+            messages.insert(message.id, Sent { message, by });
+        }
+    }
+    messages
 }
 
 /// An event, and the states of the servers around it, in the order of [`Stream::servers`].
@@ -115,25 +164,30 @@ fn initial(stream: &Stream) -> Vec<&ServerState> {
         .collect()
 }
 
+/// Returns a frame for each event.
 fn frames(stream: &Stream) -> Vec<Frame<'_>> {
+    let mut frames = Vec::new();
     let mut states = initial(stream);
-    let frames = stream.events.iter().map(|event| {
+    for event in &stream.events {
         let before = states.clone();
         for (state, server) in states.iter_mut().zip(&stream.servers) {
-            *state = event.after.get(server).unwrap_or(state);
+            if let Some(changed) = event.after.get(server) {
+                *state = changed;
+            }
         }
+
         let lane = stream
             .servers
             .iter()
             .position(|server| event.server.as_ref() == Some(server));
-        Frame {
+        frames.push(Frame {
             event,
             lane,
             before,
             after: states.clone(),
-        }
-    });
-    frames.collect()
+        });
+    }
+    frames
 }
 
 impl Frame<'_> {
@@ -151,19 +205,20 @@ impl Frame<'_> {
 /// Describes a log: `[1@1 2@1=a1]`, or `..2 [3@1]` after a snapshot up to index 2.
 fn log(server: &ServerState) -> String {
     let entries: Vec<_> = server.log.iter().map(ToString::to_string).collect();
-    let base = server
-        .snapshot
-        .map_or(String::new(), |index| format!("..{index} "));
-    format!("{base}[{}]", entries.join(" "))
+    let entries = entries.join(" ");
+    match server.snapshot {
+        Some(index) => format!("..{index} [{entries}]"),
+        None => format!("[{entries}]"),
+    }
 }
 
 /// Describes term and vote on disk: `disk: term 1 vote=n2`.
-fn disk(ServerState { disk, .. }: &ServerState) -> String {
-    let vote = disk
-        .vote
-        .as_ref()
-        .map_or(String::new(), |vote| format!(" vote={vote}"));
-    format!("disk: term {}{vote}", disk.term)
+fn disk(server: &ServerState) -> String {
+    let term = server.disk.term;
+    match &server.disk.vote {
+        Some(vote) => format!("disk: term {term} vote={vote}"),
+        None => format!("disk: term {term}"),
+    }
 }
 
 /// Describes all that survived a crash: `disk: term 1 vote=n2 [1@1]`.

@@ -3,9 +3,8 @@
 //! A [`Stream`] describes the execution: the servers, and one event after the other. [`page`] returns the page,
 //! and [`draw`] has formats that stand still: text, SVG and Mermaid.
 //!
-//! The modules in `viewer/` run without a build step. A page of your own has [`STYLE`] and [`script`], and calls
-//! `mount` from `main.js`. The modules are joined, because browsers load no modules from files.
-//! For that, every import is on one line, and top-level names differ between modules.
+//! The JavaScript in `viewer/` runs without a build step. To embed the viewer in a page of your own, include [`STYLE`] and
+//! the [`import_map`], and import `mount` from `#viewer/main.js`.
 
 pub mod draw;
 pub mod overview;
@@ -15,6 +14,8 @@ pub mod stream;
 #[doc = include_str!("../README.md")]
 struct Readme;
 
+use std::fmt::Write as _;
+
 use crate::stream::Stream;
 
 /// Maximum size of the page of a model execution, in bytes, so that it can be mailed.
@@ -23,19 +24,38 @@ pub const BYTES_MAX: usize = 2_000_000;
 /// Text of the style sheet `viewer.css`.
 pub const STYLE: &str = include_str!("viewer/viewer.css");
 
-/// Text of each JavaScript module. A module follows those that it imports.
-const MODULES: [&str; 11] = [
-    include_str!("viewer/dom.js"),
-    include_str!("viewer/words.js"),
-    include_str!("viewer/timeline.js"),
-    include_str!("viewer/axis.js"),
-    include_str!("viewer/stage.js"),
-    include_str!("viewer/grid.js"),
-    include_str!("viewer/lanes.js"),
-    include_str!("viewer/events.js"),
-    include_str!("viewer/curves.js"),
-    include_str!("viewer/player.js"),
-    include_str!("viewer/main.js"),
+/// A JavaScript module: the name by which other modules import it, and its text.
+pub type Module = (&'static str, &'static str);
+
+/// The viewer's modules. `package.json` gives them the same names, for the tools that check them.
+const MODULES: &[Module] = &[
+    ("#viewer/axis.js", include_str!("viewer/axis.js")),
+    ("#viewer/changes.js", include_str!("viewer/changes.js")),
+    ("#viewer/client.js", include_str!("viewer/client.js")),
+    ("#viewer/curves.js", include_str!("viewer/curves.js")),
+    ("#viewer/dom.js", include_str!("viewer/dom.js")),
+    ("#viewer/events.js", include_str!("viewer/events.js")),
+    ("#viewer/film.js", include_str!("viewer/film.js")),
+    ("#viewer/geometry.js", include_str!("viewer/geometry.js")),
+    ("#viewer/grid.js", include_str!("viewer/grid.js")),
+    ("#viewer/inspector.js", include_str!("viewer/inspector.js")),
+    (
+        "#viewer/lane-drawing.js",
+        include_str!("viewer/lane-drawing.js"),
+    ),
+    ("#viewer/lanes.js", include_str!("viewer/lanes.js")),
+    ("#viewer/main.js", include_str!("viewer/main.js")),
+    ("#viewer/network.js", include_str!("viewer/network.js")),
+    ("#viewer/numbers.js", include_str!("viewer/numbers.js")),
+    ("#viewer/player.js", include_str!("viewer/player.js")),
+    ("#viewer/raft.js", include_str!("viewer/raft.js")),
+    ("#viewer/sections.js", include_str!("viewer/sections.js")),
+    ("#viewer/shapes.js", include_str!("viewer/shapes.js")),
+    ("#viewer/stage.js", include_str!("viewer/stage.js")),
+    ("#viewer/timeline.js", include_str!("viewer/timeline.js")),
+    ("#viewer/timers.js", include_str!("viewer/timers.js")),
+    ("#viewer/traffic.js", include_str!("viewer/traffic.js")),
+    ("#viewer/words.js", include_str!("viewer/words.js")),
 ];
 
 /// Returns a self-contained page that shows a stream.
@@ -50,10 +70,11 @@ pub fn page(stream: &Stream) -> String {
         .replace('<', "\\u003c")
         .replace('>', "\\u003e")
         .replace('&', "\\u0026");
+
     let parts = [
         ("{{title}}", escape(&stream.title)),
         ("{{style}}", STYLE.to_string()),
-        ("{{script}}", script(&[])),
+        ("{{modules}}", import_map(&[])),
         ("{{data}}", data),
     ];
     fill(include_str!("viewer/index.html"), &parts)
@@ -62,40 +83,66 @@ pub fn page(stream: &Stream) -> String {
 /// Returns a [`page`] with less than `bytes_max` bytes, such as [`BYTES_MAX`]. If necessary, it leaves out the first
 /// steps and says so, because the last ones show what went wrong. The very last one always stays.
 pub fn page_within(mut stream: Stream, bytes_max: usize) -> String {
-    let notes = stream.notes.clone();
+    let original_notes = stream.notes.clone();
     loop {
-        let (page, count) = (page(&stream), stream.events.len());
-        if page.len() < bytes_max || count < 2 {
+        let page = page(&stream);
+        let steps = stream.events.len();
+        if page.len() < bytes_max || steps < 2 {
             return page;
         }
-        for event in stream.events.drain(..count.div_ceil(10)) {
-            stream.initial.extend(event.after);
-            stream.in_flight.extend(event.sent);
-        }
-        stream.in_flight.retain(|message| {
-            stream
-                .events
-                .iter()
-                .any(|event| event.delivered == Some(message.id))
-        });
-        let note = format!(
-            "Steps 1 to {} are not shown, to keep this page small.",
-            stream.events[0].at - 1
-        );
-        stream.notes = [&[note], &notes[..]].concat();
+
+        skip_events(&mut stream, steps.div_ceil(10));
+        let last_skipped = stream.events[0].at - 1;
+        stream.notes = vec![format!(
+            "Steps 1 to {last_skipped} are not shown, to keep this page small."
+        )];
+        stream.notes.extend_from_slice(&original_notes);
     }
 }
 
-/// Returns the viewer's JavaScript modules and `others` as one, without their imports and exports.
-pub fn script(others: &[&str]) -> String {
-    let lines = MODULES
-        .iter()
-        .chain(others)
-        .flat_map(|text| text.lines())
-        .filter(|line| !line.starts_with("import "));
-    lines
-        .flat_map(|line| [line.strip_prefix("export ").unwrap_or(line), "\n"])
-        .collect()
+/// Removes the first `count` events, and makes the state after them the initial one.
+fn skip_events(stream: &mut Stream, count: usize) {
+    for event in stream.events.drain(..count) {
+        stream.initial.extend(event.after);
+        stream.in_flight.extend(event.sent);
+    }
+
+    let is_delivered = |id| {
+        stream
+            .events
+            .iter()
+            .any(|event| event.delivered == Some(id))
+    };
+    stream.in_flight.retain(|message| is_delivered(message.id));
+}
+
+/// Returns a `<script type="importmap">` element that contains the viewer's modules and `others`.
+///
+/// Browsers load no modules from files on disk, so the map gives each module a `data:` URL with its whole text. A relative
+/// path means nothing inside such a URL, which is why modules import each other by names such as `#viewer/dom.js`.
+pub fn import_map(others: &[Module]) -> String {
+    let mut imports = serde_json::Map::new();
+    for (name, text) in MODULES.iter().chain(others) {
+        // Without this comment, stack traces and the debugger would name a module by its whole URL.
+        let source = format!("{text}//# sourceURL={}", name.trim_start_matches('#'));
+        imports.insert((*name).to_string(), data_url(&source).into());
+    }
+
+    let map = serde_json::json!({ "imports": imports });
+    format!("<script type=\"importmap\">\n{map:#}\n</script>")
+}
+
+/// Returns a URL that contains a script. Only the characters that would confuse a URL or HTML are encoded.
+fn data_url(script: &str) -> String {
+    let mut url = String::from("data:text/javascript;charset=utf-8,");
+    for c in script.chars() {
+        if c.is_ascii_control() || matches!(c, '%' | '#' | '?' | '<') {
+            let _ = write!(url, "%{:02X}", u32::from(c));
+        } else {
+            url.push(c);
+        }
+    }
+    url
 }
 
 /// Replaces the placeholders of a template, such as `{{title}}`, by their values in `parts`. Placeholders inside a
@@ -107,13 +154,16 @@ pub fn script(others: &[&str]) -> String {
 pub fn fill(template: &str, parts: &[(&str, String)]) -> String {
     let mut page = String::new();
     let mut rest = template;
-    while let Some(at) = rest.find("{{") {
-        page.push_str(&rest[..at]);
-        rest = &rest[at..];
-        let part = parts.iter().find(|(name, _)| rest.starts_with(name));
-        let (name, part) = part.expect("the template has no unknown placeholders");
-        page.push_str(part);
-        rest = &rest[name.len()..];
+    while let Some(start) = rest.find("{{") {
+        page.push_str(&rest[..start]);
+        rest = &rest[start..];
+
+        let (placeholder, value) = parts
+            .iter()
+            .find(|(placeholder, _)| rest.starts_with(placeholder))
+            .expect("the template has no unknown placeholders");
+        page.push_str(value);
+        rest = &rest[placeholder.len()..];
     }
     page.push_str(rest);
     page

@@ -60,16 +60,16 @@ impl Part {
 
 /// Escapes a text for HTML. What is between backquotes becomes code.
 fn marked(text: &str) -> String {
-    let parts = text.split('`').map(escape).enumerate();
-    parts
-        .map(|(at, part)| {
-            if at % 2 == 0 {
-                part
-            } else {
-                format!("<code>{part}</code>")
-            }
-        })
-        .collect()
+    let mut html = String::new();
+    for (index, part) in text.split('`').map(escape).enumerate() {
+        let is_code = index % 2 == 1;
+        html += &if is_code {
+            format!("<code>{part}</code>")
+        } else {
+            part
+        };
+    }
+    html
 }
 
 /// Returns a page that needs no other files, except those that it links.
@@ -83,99 +83,116 @@ pub fn page(title: &str, intro: &[String], parts: &[Part]) -> String {
     fill(include_str!("overview.html"), &fields)
 }
 
-fn paragraphs(all: &[String]) -> String {
-    let all: Vec<_> = all
+fn paragraphs(texts: &[String]) -> String {
+    let paragraphs: Vec<_> = texts
         .iter()
         .map(|text| format!("<p>{}</p>\n", marked(text)))
         .collect();
-    all.concat()
+    paragraphs.concat()
 }
 
 fn section(part: &Part) -> String {
-    let verdict = part.verdict.map_or(String::new(), |verdict| {
-        let tone = match verdict {
-            Verdict::Verified => "good",
-            Verdict::ViolatedAsExpected => "expected",
-            _ => "bad",
-        };
-        format!("<b class=\"{tone}\">{verdict}</b> ")
-    });
-    let text = paragraphs(&part.text);
-    let evidence = evidence(part) + &systems(&part.systems);
-    let table = match &part.table[..] {
-        [] => String::new(),
-        [head, rows @ ..] => {
-            let rows: String = rows.iter().map(|cells| row("td", cells)).collect();
-            format!("<table>\n{}{rows}</table>\n", row("th", head))
-        }
-    };
-    let links = part
-        .links
-        .iter()
-        .map(|(name, to)| format!("<a href=\"{}\">{}</a>", escape(to), escape(name)));
-    let links = links.collect::<Vec<_>>().join(" · ");
-    let links = if links.is_empty() {
-        links
-    } else {
-        format!("<p>{links}</p>\n")
-    };
+    let badge = part.verdict.map(badge).unwrap_or_default();
     let title = marked(&part.title);
-    format!("<section>\n<h2>{verdict}{title}</h2>\n{text}{evidence}{table}{links}</section>\n")
+    let body = [
+        paragraphs(&part.text),
+        evidence(part),
+        side_by_side(&part.systems),
+        table(&part.table),
+        links(&part.links),
+    ]
+    .concat();
+    format!("<section>\n<h2>{badge}{title}</h2>\n{body}</section>\n")
+}
+
+fn badge(verdict: Verdict) -> String {
+    let tone = match verdict {
+        Verdict::Verified => "good",
+        Verdict::ViolatedAsExpected => "expected",
+        _ => "bad",
+    };
+    format!("<b class=\"{tone}\">{verdict}</b> ")
 }
 
 /// Returns the lines of evidence as HTML, collapsed if the verdict is VERIFIED.
-fn evidence(
-    Part {
-        evidence,
-        has_columns,
-        verdict,
-        ..
-    }: &Part,
-) -> String {
-    if evidence.is_empty() {
+fn evidence(part: &Part) -> String {
+    if part.evidence.is_empty() {
         return String::new();
     }
-    let class = if *has_columns {
+
+    let attributes = if part.has_columns {
         " class=\"columns\" tabindex=\"0\""
     } else {
         ""
     };
-    let lines: Vec<_> = evidence.iter().map(|line| escape(line)).collect();
-    let text = format!("<pre{class}>{}</pre>\n", lines.join("\n"));
-    if *verdict != Some(Verdict::Verified) {
-        return text;
-    }
-    format!("<details><summary>Evidence</summary>\n{text}</details>\n")
-}
+    let lines: Vec<_> = part.evidence.iter().map(|line| escape(line)).collect();
+    let text = format!("<pre{attributes}>{}</pre>\n", lines.join("\n"));
 
-fn systems(all: &[Evidence]) -> String {
-    let system = |Evidence {
-                      system,
-                      lines,
-                      story,
-                  }: &Evidence| {
-        let name = match story.as_str() {
-            "" => escape(system),
-            story => format!("<a href=\"{}\">{}</a>", escape(story), escape(system)),
-        };
-        let lines: Vec<_> = lines.iter().map(|line| escape(line.trim_start())).collect();
-        format!(
-            "<div><h3>{name}</h3>\n<pre>{}</pre></div>\n",
-            lines.join("\n")
-        )
-    };
-    let systems: String = all.iter().map(system).collect();
-    if systems.is_empty() {
-        systems
+    if part.verdict == Some(Verdict::Verified) {
+        format!("<details><summary>Evidence</summary>\n{text}</details>\n")
     } else {
-        format!("<div class=\"systems\">\n{systems}</div>\n")
+        text
     }
 }
 
-fn row(cell: &str, Row { cells, differs }: &Row) -> String {
-    let class = if *differs { " class=\"differs\"" } else { "" };
-    let cells = cells
+/// Returns the evidence of several systems, with a column for each.
+fn side_by_side(systems: &[Evidence]) -> String {
+    if systems.is_empty() {
+        return String::new();
+    }
+    let columns: String = systems.iter().map(column).collect();
+    format!("<div class=\"systems\">\n{columns}</div>\n")
+}
+
+fn column(evidence: &Evidence) -> String {
+    let heading = if evidence.story.is_empty() {
+        escape(&evidence.system)
+    } else {
+        link(&evidence.system, &evidence.story)
+    };
+    let lines: Vec<_> = evidence
+        .lines
+        .iter()
+        .map(|line| escape(line.trim_start()))
+        .collect();
+    let text = lines.join("\n");
+    format!("<div><h3>{heading}</h3>\n<pre>{text}</pre></div>\n")
+}
+
+fn table(rows: &[Row]) -> String {
+    let [head, body @ ..] = rows else {
+        return String::new();
+    };
+    let head = table_row("th", head);
+    let body: String = body.iter().map(|row| table_row("td", row)).collect();
+    format!("<table>\n{head}{body}</table>\n")
+}
+
+/// Returns a row whose cells are elements with this `tag`.
+fn table_row(tag: &str, row: &Row) -> String {
+    let class = if row.differs {
+        " class=\"differs\""
+    } else {
+        ""
+    };
+    let cells = row
+        .cells
         .each_ref()
-        .map(|text| format!("<{cell}>{}</{cell}>", marked(text)));
+        .map(|text| format!("<{tag}>{}</{tag}>", marked(text)));
     format!("<tr{class}>{}</tr>\n", cells.concat())
+}
+
+fn links(links: &[(String, String)]) -> String {
+    if links.is_empty() {
+        return String::new();
+    }
+    let links: Vec<_> = links
+        .iter()
+        .map(|(text, address)| link(text, address))
+        .collect();
+    format!("<p>{}</p>\n", links.join(" · "))
+}
+
+fn link(text: &str, address: &str) -> String {
+    format!("<a href=\"{}\">{}</a>", escape(address), escape(text))
 }

@@ -356,15 +356,15 @@ impl Role {
     /// Returns the role that this name contains, such as `StateLeader` or `PreCandidate`. By default, a server is a
     /// follower.
     pub fn named(name: &str) -> Role {
-        let roles = [
-            ("PreCandidate", Role::PreCandidate),
-            ("Candidate", Role::Candidate),
-            ("Leader", Role::Leader),
-        ];
-        roles
-            .into_iter()
-            .find(|(role, _)| name.contains(role))
-            .map_or(Role::Follower, |(_, role)| role)
+        if name.contains("PreCandidate") {
+            Role::PreCandidate
+        } else if name.contains("Candidate") {
+            Role::Candidate
+        } else if name.contains("Leader") {
+            Role::Leader
+        } else {
+            Role::Follower
+        }
     }
 }
 

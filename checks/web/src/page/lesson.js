@@ -1,120 +1,212 @@
-// The caption of a lesson, and the tasks that the learner has solved.
+// The current slide of a lesson: its caption, its question or task, and its buttons.
 
-import { html, marked } from "../viewer/dom.js";
-import { call } from "./api.js";
-import { address } from "./home.js";
-import { openMenu } from "./menus.js";
-import { disabledRule } from "./scenario.js";
-import { download, find, openPanel, say, tool } from "./panels.js";
+/** @import { AddressBar } from "#page/address.js" */
+/** @import { Lesson, Run } from "#page/answers.js" */
+/** @import { Learner } from "#page/learner.js" */
+import { openMenu } from "#page/menus.js";
+import { disabledRule, resizedCluster } from "#page/scenario.js";
+import { button, find } from "#page/widgets.js";
+import { html, withCode } from "#viewer/dom.js";
 
-// Maximum length of a learner's explanation, so that all of them fit on one printed page.
-const WORDS_MAX = 200;
+export class SlideView {
+  #lesson;
+  #learner;
+  #addressBar;
+  /** The line that answers the learner. */
+  #response = html("p", { id: "response" });
+  #nextButton;
+  /** An item for each goal, if the slide is the task. */
+  #goalItems;
 
-let work = { name: "", solved: {} };
-let canStore = true;
+  /**
+   * Draws the slide at which a lesson is open.
+   * @param {Lesson} lesson
+   * @param {object} surroundings
+   * @param {Learner} surroundings.learner
+   * @param {AddressBar} surroundings.addressBar
+   * @param {string | undefined} surroundings.nextLesson The name of the course's next lesson.
+   * @param {() => void} surroundings.onCheck Is called if the learner asks for a check of the task.
+   */
+  constructor(lesson, { learner, addressBar, nextLesson, onCheck }) {
+    const { kind, text } = lesson.slide;
+    this.#lesson = lesson;
+    this.#learner = learner;
+    this.#addressBar = addressBar;
+    this.#goalItems = kind === "task" ? lesson.goals.map(() => html("li")) : [];
 
-// Returns the learner's `name`, and the `solved` tasks by their lessons. `change` may modify them. The browser keeps them
-// for all its tabs; if it refuses, they last as long as this page.
-export function learner(change) {
-  try {
-    const stored = canStore && JSON.parse(localStorage.getItem("raftlab"));
-    if (stored?.solved) work = stored;
-  } catch { /* What this page has stays. */ }
-  if (!change) return work;
-  change(work);
-  try {
-    localStorage.setItem("raftlab", JSON.stringify(work));
-  } catch {
-    if (canStore) say("This browser does not keep your solutions. Save your hand-in before you close the page.");
-    canStore = false;
+    // "Next" stands out only if the slide asks nothing of the learner.
+    const isOnlyText = kind === "say" || kind === "conclude";
+    this.#nextButton = this.#createNextButton(nextLesson);
+    this.#nextButton.id = "next";
+    this.#nextButton.className = isOnlyText ? "main" : "";
+
+    const prefix = kind === "task" && html("b", {}, "Your turn. ");
+    const caption = html("p", { class: "caption", tabindex: -1 }, prefix, withCode(text));
+    const section = find("#lesson");
+    section.className = kind;
+    section.replaceChildren(
+      html("div", {}, caption, this.#content(), this.#response),
+      this.#navigation(onCheck),
+    );
+
+    const focused = isOnlyText ? this.#nextButton : caption;
+    focused.focus({ preventScroll: true });
   }
-  return work;
-}
 
-// Shows the current slide of a lesson. `following` is the name of the next lesson, and `check` judges the session.
-export function drawSlide(lesson, following, check) {
-  const { source, slides, number, guarantees, goals, hint } = lesson;
-  const { kind, text, answers, scenario } = slides[number - 1];
-  const visit = (parts) => () => (location.hash = parts ? address({ lesson: source, ...parts }) : "");
-  const next = number < slides.length ? tool("Next", visit({ slide: number + 1 })) : tool(following ? "Next lesson" : "Finish", visit(following && { lesson: following }));
-  const choose = ({ is_right: isRight, reason }) => ({ target }) => {
-    target.className = isRight ? "right" : "wrong";
-    respond(isRight, isRight ? "Right." : "No.", reason);
-  };
-  const founding = [scenario.split("\n")[0], ...(scenario.match(/(?<=^restart all ).*/gm) || [])].map((line) => line.replace(/#.*/, "")).join(" ");
-  const anew = (size) => [`A new cluster of ${size}`, visit({ scenario: `${founding.replace(/\d+/, size)}\nwait 500ms\n`, slide: number })];
-  const startOver = ({ target }) => openMenu(target.getBoundingClientRect(), { title: "Solve the task with", more: [anew(3), anew(5), ["The lesson's cluster", visit({ slide: number })]] });
-  const content = {
-    ask: html("p", { class: "tools" }, answers.map((answer) => tool(answer.text, choose(answer)))),
-    conclude: guarantees.length > 0 && html("p", {}, "The guarantee behind it: ", html("b", {}, guarantees.join(" · "))),
-    task: html("ol", { class: "tools", "aria-label": "Goals" }, goals.map(() => html("li"))),
-  };
-  const taskTools = kind === "task" && [tool("Hint", () => find("#response").replaceChildren(hint), { disabled: !hint && "" }), tool("Check", check, { class: "main" })];
-  next.className = kind === "say" || kind === "conclude" ? "main" : "";
-  next.id = "next";
-  find("#lesson").className = kind;
-  find("#lesson").replaceChildren(
-    html("div", {}, html("p", { class: "caption", tabindex: -1 }, kind === "task" && html("b", {}, "Your turn. "), marked(text)), content[kind], html("p", { id: "response" })),
-    html("nav", {}, taskTools, tool("Back", visit({ slide: number - 1 }), { disabled: number === 1 && "" }), next,
-      html("span", {}, kind === "task" ? tool("Start over", startOver) : `${number} of ${slides.length}`)));
-  (next.className ? next : find("#lesson .caption")).focus({ preventScroll: true });
-}
+  /**
+   * Ticks the goals that are reached up to a time. With the last one, the task is solved.
+   * @param {Run} run
+   */
+  drawGoals(run, time) {
+    const isReached = (goal) => goal?.at <= time;
+    const hadOpenGoal = this.#goalItems.some((item) => item.className !== "right");
+    if (hadOpenGoal && run.reached.every(isReached)) this.#learner.solve(this.#lesson, run);
 
-// Tells the learner whether an answer or a solution is right.
-function respond(isRight, verdict, reason) {
-  find("#response").replaceChildren(html("b", { class: isRight ? "right" : "wrong" }, verdict), " ", ...marked(reason));
-  if (!isRight) return;
-  find("#lesson .main")?.classList.remove("main");
-  find("#next").className = "main";
-  find("#next").focus({ preventScroll: true });
-}
+    for (const [index, item] of this.#goalItems.entries()) {
+      const goal = this.#lesson.goals[index];
+      const isDone = isReached(run.reached[index]);
+      const text = isDone ? `✓ ${goal.text}` : `${goal.rank}. ${goal.text}`;
+      // Screen readers announce every change, so leave an item alone if it is the same.
+      if (item.textContent === text) continue;
+      item.textContent = text;
+      item.className = isDone ? "right" : "";
+      item.title = isDone ? run.reached[index].evidence : "";
+    }
+  }
 
-// Ticks the goals that are reached up to a time. With the last one, the session goes into the hand-in.
-export function drawGoals(lesson, run, time) {
-  const [{ goals }, { reached }] = [lesson, run];
-  if (find("#lesson li:not(.right)") && reached.every((goal) => goal?.at <= time)) keep(lesson, run);
-  document.querySelectorAll("#lesson li").forEach((item, at) => {
-    const isReached = reached[at]?.at <= time;
-    const text = `${isReached ? "✓" : `${goals[at].rank}.`} ${goals[at].text}`;
-    // Screen readers announce each change.
-    if (item.textContent !== text) Object.assign(item, { textContent: text, className: isReached ? "right" : "", title: isReached ? reached[at].evidence : "" });
-  });
-}
+  /**
+   * Says whether a run solves the task, and if so, keeps it for the hand-in.
+   * @param {Run} run
+   */
+  check(run) {
+    const lesson = this.#lesson;
+    if (disabledRule(run.text) !== disabledRule(lesson.slide.scenario)) {
+      this.#reject("Not yet.", "A task counts only with the rules that the lesson has.");
+      return;
+    }
 
-// Says whether a session solves the task, and if so, keeps it for the hand-in.
-export function judge(lesson, run) {
-  const missing = lesson.goals.find((_, at) => !run.reached[at]);
-  if (disabledRule(run.text) !== disabledRule(lesson.slide.scenario)) return respond(false, "Not yet.", "A task counts only with the rules that the lesson has.");
-  if (missing) return respond(false, "Not yet.", `Missing${missing.rank > 1 ? ` after goal ${missing.rank - 1}` : ""}: ${missing.text}. Go on, or press play to let time pass.`);
-  keep(lesson, run);
-  respond(true, "Solved.", "This session is now in your hand-in, where you can explain it.");
-}
+    const missing = lesson.goals.find((_, index) => !run.reached[index]);
+    if (missing) {
+      const order = missing.rank > 1 ? ` after goal ${missing.rank - 1}` : "";
+      this.#reject(
+        "Not yet.",
+        `Missing${order}: ${missing.text}. Go on, or press play to let time pass.`,
+      );
+      return;
+    }
 
-function keep({ source, title }, { reached, text }) {
-  learner(({ solved }) => (solved[source] = { words: "", ...solved[source], title, scenario: text, evidence: reached.map(({ evidence }) => evidence).join(" → ") }));
-}
+    this.#learner.solve(lesson, run);
+    this.#accept("Solved.", "This session is now in your hand-in, where you can explain it.");
+  }
 
-// Returns the lessons of the course, and then all others whose tasks are solved.
-const lessonsOf = (course) => [...new Set([...course.map(([name]) => name), ...Object.keys(learner().solved)])];
+  /** Responds to an action of the learner, which is expected only in the task. */
+  noteAction() {
+    const isTask = this.#lesson.slide.kind === "task";
+    this.#response.textContent = isTask
+      ? ""
+      : "You have changed the story. “Next” returns to the lesson.";
+  }
 
-export function openHandIn(course) {
-  const { name, solved } = learner();
-  const item = (lesson, at) => {
-    if (!solved[lesson]) return html("li", {}, html("a", { href: address({ lesson }) }, course[at][1]), ": not solved yet");
-    const { title, evidence, words } = solved[lesson];
-    const oninput = ({ target }) => learner((work) => (work.solved[lesson].words = target.value));
-    return html("li", {}, html("b", {}, `✓ ${title}`), html("p", {}, evidence),
-      html("textarea", { "aria-label": title, maxlength: WORDS_MAX, placeholder: `Why did Raft behave like this? (up to ${WORDS_MAX} characters)`, oninput }, words));
-  };
-  Object.assign(find("#hand-in input"), { value: name, oninput: ({ target }) => learner((work) => (work.name = target.value)) });
-  find("#hand-in .main").disabled = !Object.keys(solved).length;
-  find("#hand-in ul").replaceChildren(...lessonsOf(course).map(item));
-  openPanel("#hand-in");
-}
+  /** Returns what is below the caption, if anything. */
+  #content() {
+    const { slide, guarantees } = this.#lesson;
+    switch (slide.kind) {
+      case "ask":
+        return html(
+          "p",
+          { class: "tools" },
+          slide.answers.map((answer) => this.#answerButton(answer)),
+        );
+      case "conclude":
+        if (guarantees.length === 0) return null;
+        return html("p", {}, "The guarantee behind it: ", html("b", {}, guarantees.join(" · ")));
+      case "task":
+        return html("ol", { class: "tools", "aria-label": "Goals" }, this.#goalItems);
+      case "say":
+        return null;
+    }
+  }
 
-export async function saveHandIn(course) {
-  const { name, solved } = learner();
-  const solutions = lessonsOf(course).filter((lesson) => solved[lesson]).map((lesson) => ({ lesson, ...solved[lesson] }));
-  download(await call("hand-in", { name, solutions }), "hand-in.html");
-  say("Saved as `hand-in.html`. Open it to print it.");
+  #answerButton({ text, is_right: isRight, reason }) {
+    return button(text, (event) => {
+      event.target.className = isRight ? "right" : "wrong";
+      if (isRight) {
+        this.#accept("Right.", reason);
+      } else {
+        this.#reject("No.", reason);
+      }
+    });
+  }
+
+  #navigation(onCheck) {
+    const { slide, slides, number, hint } = this.#lesson;
+    const back = button("Back", () => this.#visit({ slide: number - 1 }), {
+      disabled: number === 1,
+    });
+    if (slide.kind !== "task") {
+      return html(
+        "nav",
+        {},
+        back,
+        this.#nextButton,
+        html("span", {}, `${number} of ${slides.length}`),
+      );
+    }
+
+    return html(
+      "nav",
+      {},
+      button("Hint", () => this.#response.replaceChildren(hint), { disabled: !hint }),
+      button("Check", onCheck, { class: "main" }),
+      back,
+      this.#nextButton,
+      html(
+        "span",
+        {},
+        button("Start over", (event) => this.#offerClusters(event.target)),
+      ),
+    );
+  }
+
+  #createNextButton(nextLesson) {
+    const { slides, number } = this.#lesson;
+    if (number < slides.length) return button("Next", () => this.#visit({ slide: number + 1 }));
+    if (nextLesson) return button("Next lesson", () => this.#visit({ lesson: nextLesson }));
+    return button("Finish", () => this.#addressBar.visit({}));
+  }
+
+  /** Opens a menu with the clusters on which the task can be started again. */
+  #offerClusters(anchor) {
+    const { slide, number } = this.#lesson;
+    const actions = [3, 5].map((size) => ({
+      label: `A new cluster of ${size}`,
+      action: () => this.#visit({ scenario: resizedCluster(slide.scenario, size), slide: number }),
+    }));
+    actions.push({ label: "The lesson's cluster", action: () => this.#visit({ slide: number }) });
+    openMenu(anchor.getBoundingClientRect(), { title: "Solve the task with", actions });
+  }
+
+  #visit(parts) {
+    this.#addressBar.visit({ lesson: this.#lesson.source, ...parts });
+  }
+
+  #reject(verdict, reason) {
+    this.#response.replaceChildren(
+      html("b", { class: "wrong" }, verdict),
+      " ",
+      ...withCode(reason),
+    );
+  }
+
+  /** Confirms an answer or a solution, and makes "Next" the main button. */
+  #accept(verdict, reason) {
+    this.#response.replaceChildren(
+      html("b", { class: "right" }, verdict),
+      " ",
+      ...withCode(reason),
+    );
+    find("#lesson .main")?.classList.remove("main");
+    this.#nextButton.className = "main";
+    this.#nextButton.focus({ preventScroll: true });
+  }
 }

@@ -1,59 +1,152 @@
-// The text of a session. Every click becomes a line of it.
+// Reads and edits the text of a scenario. Every click of the user becomes a line of it.
 
-// Returns the session of a new cluster. It has the paper's plain election, and messages that are slow enough to follow.
+/** @import { PlayedLine, Run } from "#page/answers.js" */
+
+/** The paper's plain election, and messages that are slow enough to follow. */
+const TEACHING_FLAGS = [
+  "--pre-vote false",
+  "--check-quorum false",
+  "--heartbeat-interval 400ms",
+  "--link-latency 10ms",
+  "--sync-latency 5ms",
+];
+
+/** Returns the scenario of a new cluster, followed by the lines in `rest`. */
 export function newCluster(size, rest = "wait 3s") {
-  return `up ${size} --pre-vote false --check-quorum false --heartbeat-interval 400ms --link-latency 10ms --sync-latency 5ms\n${rest}\n`;
+  return `up ${size} ${TEACHING_FLAGS.join(" ")}\n${rest}\n`;
 }
 
-// Returns the value that the session has given to a flag of the servers up to a time, if any.
-export function flagAt({ lines }, time, name) {
-  const words = lines.filter((line) => line.from_us <= time).flatMap(({ command }) => (command.up || command.restart)?.flags || []).flatMap((word) => word.split("="));
-  return words.findLast((_, at) => words[at - 1] === `--${name}`);
+/**
+ * Returns a new cluster of another size, with the flags that the servers of a scenario end with.
+ */
+export function resizedCluster(text, size) {
+  const [upLine] = text.split("\n");
+  const laterFlags = text.match(/(?<=^restart all ).*/gm) ?? [];
+  const withoutComments = [upLine, ...laterFlags].map((part) => part.replace(/#.*/, ""));
+  return `${withoutComments.join(" ").replace(/\d+/, size)}\nwait 500ms\n`;
 }
 
-// Returns a duration in the notation of scenarios.
-function duration(us) {
-  if (us % 1e6 === 0) return `${us / 1e6}s`;
-  return us % 1000 === 0 ? `${us / 1000}ms` : `${us}us`;
+/** Returns whether a text has captions, which make a scenario a lesson. */
+export function isLesson(text) {
+  return /^\s*(say|ask|conclude|task)\b/m.test(text);
 }
 
-// Returns whether the command of a played line is of one of these kinds, such as `wait`.
-export const isKind = ({ command }, ...kinds) => kinds.some((kind) => command[kind] !== undefined);
+/**
+ * Returns whether the command of a line is of one of these kinds, such as `wait`.
+ * @param {PlayedLine} line
+ */
+function isKind(line, ...kinds) {
+  return kinds.some((kind) => line.command[kind] !== undefined);
+}
 
-// Returns the scenario's `text` up to `time` (microseconds), and `isPast`: whether commands that act were cut
-// off. `expect` lines become waits: they may no longer hold, and waiting is faster to simulate.
-export function upTo({ text, lines }, time) {
-  const rows = text.split("\n");
-  for (const { line, from_us: from, until_us: until } of lines.filter((line) => isKind(line, "expect"))) {
-    rows[line - 1] = `${until > from ? `wait ${duration(until - from)}  ` : ""}# ${rows[line - 1]}`;
+function waitLine(us) {
+  if (us % 1e6 === 0) return `wait ${us / 1e6}s`;
+  return us % 1000 === 0 ? `wait ${us / 1000}ms` : `wait ${us}us`;
+}
+
+/**
+ * Returns the last value that a flag of the servers was given up to a time, if any.
+ * @param {Run} run
+ */
+export function flagAt(run, time, name) {
+  const words = run.lines
+    .filter((line) => line.from_us <= time)
+    .flatMap(({ command }) => (command.up ?? command.restart)?.flags ?? [])
+    .flatMap((word) => word.split("="));
+  return words.findLast((_, index) => words[index - 1] === `--${name}`);
+}
+
+/**
+ * Returns the time at which the last line that is not a `wait` ends.
+ * @param {Run} run
+ */
+export function lastActionTime(run) {
+  return run.lines.findLast((line) => !isKind(line, "wait"))?.until_us ?? 0;
+}
+
+/**
+ * Cuts a scenario off at a time in microseconds. Returns the remaining `text`, and `isPast`, which
+ * is true if any action was cut off.
+ * @param {Run} run
+ */
+export function upTo(run, time) {
+  // Expectations become waits: they may no longer hold, and waiting is faster to simulate.
+  const rows = run.text.split("\n");
+  for (const expectation of run.lines.filter((line) => isKind(line, "expect"))) {
+    const duration = expectation.until_us - expectation.from_us;
+    const comment = `# ${rows[expectation.line - 1]}`;
+    rows[expectation.line - 1] = duration > 0 ? `${waitLine(duration)}  ${comment}` : comment;
   }
-  // The seed applies from the start, whenever its line has its turn.
-  const isBefore = (line) => isKind(line, "seed") || (isKind(line, "wait", "expect") ? line.until_us <= time && line.from_us < time : line.from_us < time);
-  const later = lines.filter((line) => !isBefore(line));
-  const kept = rows.slice(0, lines.findLast(isBefore).line);
-  if (later[0]?.from_us < time) kept.push(`wait ${duration(time - later[0].from_us)}`);
-  return { text: kept.join("\n").trimEnd(), isPast: later.some((line) => !isKind(line, "wait", "expect", "violates")) };
+
+  const lastKept = run.lines.findLast((line) => isBefore(line, time));
+  const kept = rows.slice(0, lastKept.line);
+
+  // A wait that is still going on at that time is shortened.
+  const dropped = run.lines.filter((line) => !isBefore(line, time));
+  if (dropped.length > 0 && dropped[0].from_us < time)
+    kept.push(waitLine(time - dropped[0].from_us));
+
+  const isPast = dropped.some((line) => !isKind(line, "wait", "expect", "violates"));
+  return { text: kept.join("\n").trimEnd(), isPast };
 }
 
-// Returns the scenario with more time at its end, or `null` if it stops the cluster or ends with an expectation.
-export function extended({ text, lines, is_final: isFinal }, us) {
-  const last = lines.at(-1);
-  if (isFinal || isKind(last, "expect")) return null;
-  if (!isKind(last, "wait")) return `${text.trimEnd()}\nwait ${duration(us)}\n`;
-  return [...text.split("\n").slice(0, last.line - 1), `wait ${duration(last.until_us - last.from_us + us)}`, ""].join("\n");
+/** @param {PlayedLine} line */
+function isBefore(line, time) {
+  // The seed applies from the start, wherever its line is.
+  if (isKind(line, "seed")) return true;
+  if (isKind(line, "wait", "expect") && line.until_us > time) return false;
+  return line.from_us < time;
 }
 
-// Returns the name of the disabled rule, if there is one.
-export const disabledRule = (text) => /^up\b.*--without[ =](\S+)/m.exec(text)?.[1];
+/**
+ * Returns the scenario with more time at its end, or `null` if it stops the cluster or ends with an
+ * expectation.
+ * @param {Run} run
+ */
+export function extended(run, us) {
+  const last = run.lines.at(-1);
+  if (run.is_final || isKind(last, "expect")) return null;
+  if (!isKind(last, "wait")) return `${run.text.trimEnd()}\n${waitLine(us)}\n`;
 
-// Returns the scenario with this rule disabled and all others enabled. `null` enables all.
+  const earlierRows = run.text.split("\n").slice(0, last.line - 1);
+  const longerWait = waitLine(last.until_us - last.from_us + us);
+  return `${[...earlierRows, longerWait].join("\n")}\n`;
+}
+
+/** Returns the name of the disabled rule, if there is one. */
+export function disabledRule(text) {
+  return /^up\b.*--without[ =](\S+)/m.exec(text)?.[1];
+}
+
+/** Returns the scenario with this rule disabled and all others enabled. `null` enables all. */
 export function withoutRule(text, rule) {
-  return text.replace(/^up\b.*$/m, (line) => line.replace(/ --without[ =]\S+/g, "") + (rule ? ` --without ${rule}` : ""));
+  return text.replace(/^up\b.*$/m, (upLine) => {
+    const withAllRules = upLine.replace(/ --without[ =]\S+/g, "");
+    return rule ? `${withAllRules} --without ${rule}` : withAllRules;
+  });
 }
 
-// Returns the line for a client's request: `put x 3 to n2 as w3`. Each write has a new value.
-export function clientLine({ lines }, verb, server) {
-  const count = lines.filter(({ command: { operate } }) => operate && (operate.action === "get") === (verb === "get")).length + 1;
-  const to = server ? ` to ${server}` : "";
-  return verb === "put" ? `put x ${count}${to} as w${count}` : `get x${to} as r${count}`;
+/**
+ * Returns the line for a client's next write, such as `put x 3 to n2 as w3`. Each has a new value.
+ * @param {Run} run
+ */
+export function writeLine(run, server) {
+  const number = clientActions(run).filter((action) => action !== "get").length + 1;
+  return `put x ${number}${server ? ` to ${server}` : ""} as w${number}`;
+}
+
+/**
+ * Returns the line for a client's next read, such as `get x to n2 as r1`.
+ * @param {Run} run
+ */
+export function readLine(run, server) {
+  const number = clientActions(run).filter((action) => action === "get").length + 1;
+  return `get x${server ? ` to ${server}` : ""} as r${number}`;
+}
+
+/** @param {Run} run */
+function clientActions(run) {
+  return run.lines
+    .filter((line) => line.command.operate)
+    .map((line) => line.command.operate.action);
 }

@@ -1,40 +1,79 @@
-// A worker that runs the WebAssembly module; `wasm.rs` is the other side. Its first message is the module. Each later
-// one is a request, and gets its answer as JSON.
+// A worker that runs the WebAssembly module; `wasm.rs` is the other side. Its first message is the
+// module. Each later one is a request, and gets its answer as JSON.
 
-let [compiled, engine, current, panic] = [];
-// True from the message of a panic until its trap is caught. Any other trap means that the memory is full.
-let isPanicking = false;
+class Host {
+  #module;
+  /** The exports of the running instance, or `null` if a new one is needed. */
+  #engine = null;
+  /** The request that is being answered: its `id`, and its JSON as `bytes`. */
+  #request;
+  /** The message of the first panic during this request, if there was one. */
+  #panic = null;
+  /** True from a panic until its trap is caught. Any other trap means that the memory is full. */
+  #isPanicking = false;
 
-const bytesAt = (start, length) => new Uint8Array(engine.memory.buffer, start, length);
-const textAt = (start, length) => new TextDecoder().decode(bytesAt(start, length));
-const page = {
-  request: (start) => bytesAt(start, current.bytes.length).set(current.bytes),
-  respond: (start, length) => postMessage({ id: current.id, json: textAt(start, length) }),
-  panicked: (start, length) => ([panic, isPanicking] = [panic || textAt(start, length), true]),
-  attempt(pointer) {
+  load(bytes) {
+    this.#module = new WebAssembly.Module(bytes);
+  }
+
+  answer({ id, json }) {
+    this.#request = { id, bytes: new TextEncoder().encode(json) };
+    this.#panic = null;
+    this.#isPanicking = false;
+    this.#engine ??= new WebAssembly.Instance(this.#module, { page: this.#imports() }).exports;
+
+    // After any trap, even one that was caught, the memory of the instance may be in any state.
     try {
-      engine.invoke(pointer);
+      this.#engine.answer(this.#request.bytes.length);
+      if (this.#panic) this.#engine = null;
+    } catch {
+      this.#engine = null;
+      postMessage({ id, json: JSON.stringify({ error: this.#explainTrap() }) });
+    }
+  }
+
+  /** Returns the functions that `wasm.rs` imports. */
+  #imports() {
+    const bytesAt = (start, length) => new Uint8Array(this.#engine.memory.buffer, start, length);
+    const textAt = (start, length) => new TextDecoder().decode(bytesAt(start, length));
+    return {
+      request: (start) => bytesAt(start, this.#request.bytes.length).set(this.#request.bytes),
+      respond: (start, length) =>
+        postMessage({ id: this.#request.id, json: textAt(start, length) }),
+      progress: (states) => postMessage({ id: this.#request.id, states: Number(states) }),
+      attempt: (pointer) => this.#attempt(pointer),
+      panicked: (start, length) => {
+        this.#panic ||= textAt(start, length);
+        this.#isPanicking = true;
+      },
+    };
+  }
+
+  /** Calls a function of the module, and returns false if it panics. */
+  #attempt(pointer) {
+    try {
+      this.#engine.invoke(pointer);
       return true;
     } catch (trap) {
-      if (!isPanicking) throw trap;
-      return (isPanicking = false);
+      if (!this.#isPanicking) throw trap;
+      this.#isPanicking = false;
+      return false;
     }
-  },
-  progress: (states) => postMessage({ id: current.id, states: Number(states) }),
-};
-
-onmessage = ({ data }) => {
-  if (!data.id) return void (compiled = new WebAssembly.Module(data));
-  [current, panic, isPanicking] = [{ id: data.id, bytes: new TextEncoder().encode(data.json) }, null, false];
-  engine ||= new WebAssembly.Instance(compiled, { page }).exports;
-  try {
-    engine.answer(current.bytes.length);
-    if (panic) engine = null;
-  } catch {
-    // The module has aborted, so its memory may be in any state.
-    engine = null;
-    const error = isPanicking ? `An assertion in the program fails: ${panic}. The page cannot go past it, but \`raftlab serve\` can.`
-      : "This has reached the page's limit of memory. Try it with fewer servers, or with shorter logs.";
-    postMessage({ id: data.id, json: JSON.stringify({ error }) });
   }
-};
+
+  #explainTrap() {
+    if (this.#isPanicking) {
+      return `An assertion in the program fails: ${this.#panic}. The page cannot go past it, but \`raftlab serve\` can.`;
+    }
+    return "This has reached the page's limit of memory. Try it with fewer servers, or with shorter logs.";
+  }
+}
+
+const host = new Host();
+addEventListener("message", ({ data }) => {
+  if (data.id) {
+    host.answer(data);
+  } else {
+    host.load(data);
+  }
+});

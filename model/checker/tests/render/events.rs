@@ -179,7 +179,7 @@ fn a_page_is_self_contained() {
     let page = page.replace("http://www.w3.org/2000/svg", "");
     assert!(!page.contains("http:") && !page.contains("https:") && !page.contains("src="));
     assert!(page.contains("<title>a &lt;b&gt; &amp; &quot;c&quot; &lt;/script&gt;"));
-    assert_eq!(page.matches("</script>").count(), 2);
+    assert_eq!(page.matches("</script>").count(), 3);
 }
 
 #[test]
@@ -191,8 +191,8 @@ fn a_long_page_omits_its_first_steps_and_says_so() {
         "{}",
         whole.len()
     );
-    let short = page_within(nasty(&execution), 150_000);
-    assert!(short.len() < 150_000, "{}", short.len());
+    let short = page_within(nasty(&execution), 210_000);
+    assert!(short.len() < 210_000, "{}", short.len());
     let stream = data(&short);
     let first = usize::try_from(stream.events[0].at).expect("it is a small number") - 1;
     assert_follows(&stream, &execution, first);

@@ -3,15 +3,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Frame, disk, frames, initial, messages, wrap};
-use crate::stream::{Event, LogEntry, Message, ServerState, Stream};
+use super::{Frame, Sent, disk, frames, initial, messages, wrap};
+use crate::stream::{LogEntry, Message, ServerState, Stream};
 
 /// Margin around the picture.
 pub const MARGIN: i32 = 16;
 /// Horizontal position at which a step's label starts, after its number.
 pub const LABEL: i32 = 52;
-/// Width and height of an entry's box.
-pub const SLOT: (i32, i32) = (50, 18);
+/// Width of an entry's box.
+pub const SLOT_WIDTH: i32 = 50;
+/// Height of an entry's box.
+pub const SLOT_HEIGHT: i32 = 18;
 /// Distance between the left edges of two boxes.
 pub const SLOT_PITCH: i32 = 54;
 /// Maximum number of entries that are drawn for one log. Older ones become an ellipsis.
@@ -28,8 +30,8 @@ const CHAR_TENTHS: usize = 67;
 /// Positions of everything in a picture.
 pub struct Layout<'a> {
     pub stream: &'a Stream,
-    /// Messages by their ids, each with the event that sent it.
-    pub messages: BTreeMap<u64, (Option<&'a Event>, &'a Message)>,
+    /// Messages by their ids.
+    pub messages: BTreeMap<u64, Sent<'a>>,
     pub width: i32,
     pub title: Vec<String>,
     /// Baseline of the legend.
@@ -58,6 +60,35 @@ pub struct Row<'a> {
     pub lost: [Vec<&'a Message>; 2],
 }
 
+/// The arrows of one step on one side of its lane.
+#[derive(Default)]
+struct Arrows<'a> {
+    /// Number of messages that are sent to this side, and delivered later.
+    leaving: usize,
+    /// Messages that are sent to this side, but never delivered.
+    lost: Vec<&'a Message>,
+    /// True if the step delivers a message from this side.
+    has_arrival: bool,
+}
+
+impl Arrows<'_> {
+    /// Returns a key by which the side with more room for a note is the smaller one.
+    fn crowding(&self) -> (usize, usize, bool) {
+        (self.leaving, self.lost.len(), self.has_arrival)
+    }
+
+    /// Returns the distance from the event down to the first baseline that is clear of these arrows.
+    fn clearance(&self) -> i32 {
+        if !self.lost.is_empty() {
+            stub_depth(self.lost.len()) + 18
+        } else if self.has_arrival {
+            16
+        } else {
+            4
+        }
+    }
+}
+
 /// Text and log next to a lane, where a server changed.
 #[derive(Default)]
 pub struct Note<'a> {
@@ -74,49 +105,39 @@ pub struct Note<'a> {
 
 impl<'a> Layout<'a> {
     pub fn new(stream: &'a Stream) -> Layout<'a> {
-        let (frames, count) = (frames(stream), stream.servers.len());
+        let frames = frames(stream);
         let changes: Vec<_> = frames.iter().map(Note::of_change).collect();
-        // Room for the widest note on either side of a lane.
-        let widest = changes.iter().flatten().map(Note::width).max().unwrap_or(0);
-        let side = widest.max(text_width("follower @0")) + 2 * BESIDE;
-        let first =
-            LABEL + px(LABEL_CHARS * CHAR_TENTHS / 10) + MARGIN + if count > 1 { side } else { 20 };
+
+        // From left to right: the labels, and then the lanes, with room for the widest note on either side of each.
+        let widest_note = changes.iter().flatten().map(Note::width).max().unwrap_or(0);
+        let note_room = widest_note.max(text_width("follower @0")) + 2 * BESIDE;
+        let count = stream.servers.len();
+        let labels_end = LABEL + px(LABEL_CHARS * CHAR_TENTHS / 10) + MARGIN;
+        let first_lane = labels_end + if count > 1 { note_room } else { 20 };
         // With two lanes, notes are on the outside, and the space between the lanes only needs room for arrow labels.
-        let pitch = if count == 2 { 180 } else { side.max(170) };
-        let lanes: Vec<_> = (0..count).map(|lane| first + px(lane) * pitch).collect();
-        let width = (lanes.last().unwrap_or(&first) + side + MARGIN).max(760);
+        let pitch = if count == 2 { 180 } else { note_room.max(170) };
+        let lanes: Vec<_> = (0..count)
+            .map(|lane| first_lane + px(lane) * pitch)
+            .collect();
+        let last_lane = lanes.last().copied().unwrap_or(first_lane);
+        let width = (last_lane + note_room + MARGIN).max(760);
+
+        // From top to bottom: the title, the legend, the initial states, and then a row for each step.
         let title = wrap(&stream.title, chars_in(width - 2 * MARGIN, 15));
         let legend = MARGIN + 12 + px(title.len()) * 22;
         let top = legend + 48;
-        let notes = initial(stream)
-            .into_iter()
-            .enumerate()
-            .map(|(lane, server)| {
-                let (is_left, log) = (
-                    lane == 0 && count > 1,
-                    Some(server).filter(|_| !server.log.is_empty()),
-                );
-                Note {
-                    lane,
-                    is_left,
-                    y: top + 12,
-                    lines: vec![standing(server, &stream.servers[lane])],
-                    dropped: None,
-                    log,
-                }
-            });
-        let notes: Vec<_> = notes.collect();
+        let notes = Note::of_initial_states(stream, top + 12);
         let bottom = notes.iter().map(Note::bottom).fold(top + 16, i32::max) + 8;
-        let (messages, rows) = (messages(stream), Vec::new());
+
         let mut layout = Layout {
             stream,
-            messages,
+            messages: messages(stream),
             width,
             title,
             legend,
             top,
             lanes,
-            rows,
+            rows: Vec::new(),
             notes,
             bottom,
         };
@@ -133,52 +154,38 @@ impl<'a> Layout<'a> {
 
     /// Returns the horizontal center of a server's lane.
     pub fn x_of(&self, server: &str) -> i32 {
-        self.stream
-            .servers
-            .iter()
-            .position(|name| name == server)
-            .map_or(0, |lane| self.lanes[lane])
+        let lane = self.stream.servers.iter().position(|name| name == server);
+        lane.map_or(0, |lane| self.lanes[lane])
     }
 
     /// Adds a row below the others. `delivered` has the ids of all messages that ever arrive.
     fn add_row(&mut self, frame: Frame<'a>, note: Option<Note<'a>>, delivered: &BTreeSet<u64>) {
-        let (event, top, y) = (frame.event, self.bottom, self.bottom + 16);
+        let top = self.bottom;
+        let y = top + 16;
         let label = wrap(frame.label(), LABEL_CHARS);
-        let reasons: Vec<_> = event
+        let reasons: Vec<_> = frame
+            .event
             .decisions
             .iter()
             .flat_map(|reason| wrap(reason, LABEL_CHARS - 2))
             .collect();
-        let side = |server: &str| {
-            usize::from(self.x_of(server) < frame.lane.map_or(0, |lane| self.lanes[lane]))
-        };
-        let (mut leaving, mut lost) = ([0; 2], [Vec::new(), Vec::new()]);
-        for message in &event.sent {
-            if delivered.contains(&message.id) {
-                leaving[side(&message.to)] += 1;
-            } else {
-                lost[side(&message.to)].push(message);
-            }
-        }
-        let arrival = event
-            .delivered
-            .and_then(|id| self.messages.get(&id))
-            .map(|(_, message)| side(&message.from));
+        let [left, right] = self.arrows(&frame, delivered);
+
+        // The row must be high enough for its text, for the stubs of lost messages, and for its note.
         let text_height = LEADING * px(label.len() - 1 + reasons.len()) + 10;
-        self.bottom = y + text_height.max(stub_depth(lost[0].len().max(lost[1].len())) + 6);
+        let stubs_height = stub_depth(left.lost.len().max(right.lost.len())) + 6;
+        self.bottom = y + text_height.max(stubs_height);
+
         if let Some(mut note) = note {
             // The note goes on the side with fewer arrows, which is the outer side for the first and the last server.
-            let arrows = |side: usize| (leaving[side], lost[side].len(), arrival == Some(side));
-            note.is_left =
-                note.lane + 1 < self.lanes.len() && (note.lane == 0 || arrows(1) < arrows(0));
-            note.y = match arrows(usize::from(note.is_left)) {
-                (_, 0, false) => y + 4,
-                (_, 0, true) => y + 16,
-                (_, stubs, _) => y + stub_depth(stubs) + 18,
-            };
+            let is_last_lane = note.lane + 1 == self.lanes.len();
+            note.is_left = !is_last_lane && (note.lane == 0 || left.crowding() < right.crowding());
+            let arrows = if note.is_left { &left } else { &right };
+            note.y = y + arrows.clearance();
             self.bottom = self.bottom.max(note.bottom() + 6);
             self.notes.push(note);
         }
+
         self.rows.push(Row {
             frame,
             top,
@@ -186,48 +193,85 @@ impl<'a> Layout<'a> {
             bottom: self.bottom,
             label,
             reasons,
-            lost,
+            lost: [right.lost, left.lost],
         });
+    }
+
+    /// Returns the arrows of a step on the left of its lane, and those on the right.
+    fn arrows(&self, frame: &Frame<'a>, delivered: &BTreeSet<u64>) -> [Arrows<'a>; 2] {
+        let x = frame.lane.map_or(0, |lane| self.lanes[lane]);
+        let is_left = |server: &str| self.x_of(server) < x;
+        let mut left = Arrows::default();
+        let mut right = Arrows::default();
+
+        for message in &frame.event.sent {
+            let side = if is_left(&message.to) {
+                &mut left
+            } else {
+                &mut right
+            };
+            if delivered.contains(&message.id) {
+                side.leaving += 1;
+            } else {
+                side.lost.push(message);
+            }
+        }
+
+        if let Some(id) = frame.event.delivered
+            && let Some(arrived) = self.messages.get(&id)
+        {
+            left.has_arrival = is_left(&arrived.message.from);
+            right.has_arrival = !left.has_arrival;
+        }
+        [left, right]
     }
 }
 
 impl<'a> Note<'a> {
+    /// Returns a note about the initial state of each server, with its first baseline at `y`.
+    fn of_initial_states(stream: &'a Stream, y: i32) -> Vec<Note<'a>> {
+        let note = |(lane, server): (usize, &'a ServerState)| Note {
+            lane,
+            is_left: lane == 0 && stream.servers.len() > 1,
+            y,
+            lines: vec![standing(server, &stream.servers[lane])],
+            dropped: None,
+            log: (!server.log.is_empty()).then_some(server),
+        };
+        initial(stream).into_iter().enumerate().map(note).collect()
+    }
+
     /// Returns the note about what a step changed at its server, without a position.
     fn of_change(frame: &Frame<'a>) -> Option<Note<'a>> {
-        let (lane, name) = frame.lane.zip(frame.event.server.as_ref())?;
-        let (was, is, crashes) = (frame.before[lane], frame.after[lane], frame.crashes(lane));
-        let waiting = is.unsynced.len();
-        let lines = [
-            crashes.then(|| disk(is)),
-            Some(standing(is, name)).filter(|now| !crashes && *now != standing(was, name)),
-            (!crashes && was.commit != is.commit).then(|| format!("commit {}", is.commit)),
-            (waiting > 0 && waiting != was.unsynced.len()).then(|| format!("{waiting} not synced")),
-        ];
-        let is_kept = |entry: &LogEntry| {
-            is.log
-                .iter()
-                .any(|kept| kept.to_string() == entry.to_string())
-        };
-        let dropped = match was
-            .log
-            .iter()
-            .filter(|entry| !is_kept(entry))
-            .collect::<Vec<_>>()[..]
-        {
-            [] => None,
-            [only] => Some(format!("dropped {only}")),
-            [first, .., last] => Some(format!(
-                "dropped {}@{} to {}@{}",
-                first.index, first.term, last.index, last.term
-            )),
-        };
-        let has_changed = crashes || (&was.log, was.commit) != (&is.log, is.commit);
-        let log = (has_changed && !is.log.is_empty()).then_some(is);
+        let lane = frame.lane?;
+        let name = frame.event.server.as_ref()?;
+        let before = frame.before[lane];
+        let after = frame.after[lane];
+
+        let mut lines = Vec::new();
+        if frame.crashes(lane) {
+            lines.push(disk(after));
+        } else {
+            if standing(before, name) != standing(after, name) {
+                lines.push(standing(after, name));
+            }
+            if before.commit != after.commit {
+                lines.push(format!("commit {}", after.commit));
+            }
+        }
+        let unsynced = after.unsynced.len();
+        if unsynced > 0 && unsynced != before.unsynced.len() {
+            lines.push(format!("{unsynced} not synced"));
+        }
+
+        let has_changed =
+            frame.crashes(lane) || before.log != after.log || before.commit != after.commit;
+        let shows_log = has_changed && !after.log.is_empty();
         let note = Note {
             lane,
-            lines: lines.into_iter().flatten().collect(),
-            dropped,
-            log,
+            lines,
+            dropped: dropped_entries(before, after),
+            log: shows_log.then_some(after),
             ..Note::default()
         };
         (note.width() > 0).then_some(note)
@@ -239,30 +283,47 @@ impl<'a> Note<'a> {
     }
 
     fn bottom(&self) -> i32 {
-        self.log_top() + self.log.map_or(0, |_| SLOT.1)
+        let log_height = if self.log.is_some() { SLOT_HEIGHT } else { 0 };
+        self.log_top() + log_height
     }
 
     fn width(&self) -> i32 {
-        let log = self.log.map_or(0, |server| {
-            px(server.log.len().min(SLOTS_MAX)) * SLOT_PITCH + 16
-        });
-        self.lines
-            .iter()
-            .chain(&self.dropped)
-            .map(|line| text_width(line))
-            .fold(log, i32::max)
+        let log_width = match self.log {
+            Some(server) => px(server.log.len().min(SLOTS_MAX)) * SLOT_PITCH + 16,
+            None => 0,
+        };
+        let lines = self.lines.iter().chain(&self.dropped);
+        lines.map(|line| text_width(line)).fold(log_width, i32::max)
+    }
+}
+
+/// Describes the entries that a server had `before` and no longer has `after`, if there are any.
+fn dropped_entries(before: &ServerState, after: &ServerState) -> Option<String> {
+    // Entries are compared as text, because it does not matter whether they are on disk.
+    let kept: Vec<_> = after.log.iter().map(LogEntry::to_string).collect();
+    let dropped: Vec<_> = before
+        .log
+        .iter()
+        .filter(|entry| !kept.contains(&entry.to_string()))
+        .collect();
+
+    match dropped[..] {
+        [] => None,
+        [only] => Some(format!("dropped {only}")),
+        [first, .., last] => Some(format!(
+            "dropped {}@{} to {}@{}",
+            first.index, first.term, last.index, last.term
+        )),
     }
 }
 
 /// Describes role, term and vote of the server `name`: `candidate @1`, `follower @1 vote=n2`.
 fn standing(server: &ServerState, name: &str) -> String {
-    let vote = server.vote.as_ref().filter(|vote| *vote != name);
-    format!(
-        "{} @{}{}",
-        server.role.name(),
-        server.term,
-        vote.map_or(String::new(), |vote| format!(" vote={vote}"))
-    )
+    let role = server.role.name();
+    match &server.vote {
+        Some(vote) if vote != name => format!("{role} @{} vote={vote}", server.term),
+        _ => format!("{role} @{}", server.term),
+    }
 }
 
 /// Returns the vertical distance from an event to the tip of an undelivered message's short arrow. `place` is 1 for the

@@ -2,7 +2,9 @@
 //!
 //! Arrows in Mermaid are horizontal, so a message appears only at its delivery.
 
-use super::{frames, log, messages, survived, wrap};
+use std::collections::BTreeMap;
+
+use super::{Frame, Sent, frames, log, messages, survived, wrap};
 use crate::stream::{Message, ServerState, Stream};
 
 /// Maximum width of a note. Mermaid does not wrap notes itself.
@@ -12,87 +14,88 @@ const NOTE_CHARS: usize = 60;
 pub fn mermaid(stream: &Stream) -> String {
     let mut lines = Vec::new();
     if !stream.title.is_empty() {
-        // A JSON string is also valid YAML. Mermaid removes tags from a title, and does not decode character codes in
-        // it.
-        let title = stream.title.replace('<', "‹").replace('>', "›");
-        lines.push(format!(
-            "---\ntitle: {}\n---",
-            serde_json::Value::from(title)
-        ));
+        lines.push(front_matter(&stream.title));
     }
     lines.push("sequenceDiagram".to_string());
-    lines.extend(
-        stream
-            .servers
-            .iter()
-            .map(|server| format!("  participant {server}")),
-    );
+    for server in &stream.servers {
+        lines.push(format!("  participant {server}"));
+    }
+
+    // Each step is an arrow or a note, followed by a note for each server that it changes.
     let messages = messages(stream);
     for frame in frames(stream) {
-        let (event, step, label) = (frame.event, frame.event.at, frame.label());
-        if let Some((_, message)) = event
-            .delivered
-            .or(event.dropped)
-            .and_then(|id| messages.get(&id))
-        {
-            let Message {
-                from,
-                to,
-                term,
-                text,
-                ..
-            } = message;
-            let (arrow, lost) = if event.dropped.is_some() {
-                ("-x", "lost ")
-            } else {
-                ("->>", "")
-            };
-            lines.push(format!(
-                "  {from}{arrow}{to}: {step} · {lost}@{term} {}",
-                escape(text)
-            ));
-        } else if let Some(lane) = frame.lane {
-            let crashed = frame
-                .crashes(lane)
-                .then(|| format!("✗ {label} ({})", survived(frame.after[lane])));
-            lines.push(note(
-                &stream.servers[lane],
-                &format!("{step} · {}", crashed.as_deref().unwrap_or(label)),
-            ));
-        }
+        lines.extend(arrow(&frame, &messages).or_else(|| event_note(&frame, &stream.servers)));
         for (lane, server) in stream.servers.iter().enumerate() {
-            lines.extend(
-                changes(frame.before[lane], frame.after[lane]).map(|text| note(server, &text)),
-            );
+            let changes = changes(frame.before[lane], frame.after[lane]);
+            if !changes.is_empty() {
+                lines.push(note(server, &changes.join(" · ")));
+            }
         }
     }
-    if let (Some(ending), Some(first), Some(last)) = (
-        &stream.ending,
-        stream.servers.first(),
-        stream.servers.last(),
-    ) {
-        let over = if first == last {
-            first.clone()
-        } else {
-            format!("{first},{last}")
-        };
-        lines.push(note(&over, &format!("✗ {ending}")));
+
+    // The violation is a note across all servers.
+    if let Some(ending) = &stream.ending {
+        let text = format!("✗ {ending}");
+        match &stream.servers[..] {
+            [] => {}
+            [only] => lines.push(note(only, &text)),
+            [first, .., last] => lines.push(note(&format!("{first},{last}"), &text)),
+        }
     }
     lines.join("\n") + "\n"
 }
 
+/// Returns the YAML block that gives a diagram its title.
+fn front_matter(title: &str) -> String {
+    // Mermaid removes tags from a title, and does not decode character codes in it.
+    let title = title.replace('<', "‹").replace('>', "›");
+    // A JSON string is also valid YAML.
+    let quoted = serde_json::Value::from(title);
+    format!("---\ntitle: {quoted}\n---")
+}
+
+/// Returns the arrow of the message that a step delivers or drops, if there is one.
+fn arrow(frame: &Frame, messages: &BTreeMap<u64, Sent>) -> Option<String> {
+    let event = frame.event;
+    let id = event.delivered.or(event.dropped)?;
+    let message = messages.get(&id)?.message;
+
+    let Message { from, to, .. } = message;
+    let step = event.at;
+    let content = format!("@{} {}", message.term, escape(&message.text));
+    Some(if event.dropped.is_some() {
+        format!("  {from}-x{to}: {step} · lost {content}")
+    } else {
+        format!("  {from}->>{to}: {step} · {content}")
+    })
+}
+
+/// Returns a note with the label of a step, if it happens at a server.
+fn event_note(frame: &Frame, servers: &[String]) -> Option<String> {
+    let lane = frame.lane?;
+    let step = frame.event.at;
+    let label = frame.label();
+    let text = if frame.crashes(lane) {
+        format!("{step} · ✗ {label} ({})", survived(frame.after[lane]))
+    } else {
+        format!("{step} · {label}")
+    };
+    Some(note(&servers[lane], &text))
+}
+
 /// Returns the changes of a server, such as `⇨ leader @1`.
-fn changes(was: &ServerState, is: &ServerState) -> Option<String> {
-    let parts = [
-        ((was.term, was.role) != (is.term, is.role))
-            .then(|| format!("⇨ {} @{}", is.role.name(), is.term)),
-        (log(was) != log(is)).then(|| format!("log {}", log(is))),
-        (was.commit != is.commit).then(|| format!("commit {}", is.commit)),
-    ];
-    parts
-        .into_iter()
-        .flatten()
-        .reduce(|all, part| all + " · " + &part)
+fn changes(before: &ServerState, after: &ServerState) -> Vec<String> {
+    let mut changes = Vec::new();
+    if before.term != after.term || before.role != after.role {
+        changes.push(format!("⇨ {} @{}", after.role.name(), after.term));
+    }
+    if log(before) != log(after) {
+        changes.push(format!("log {}", log(after)));
+    }
+    if before.commit != after.commit {
+        changes.push(format!("commit {}", after.commit));
+    }
+    changes
 }
 
 fn note(over: &str, text: &str) -> String {

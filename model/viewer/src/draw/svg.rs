@@ -9,15 +9,14 @@
 //! hand, so that the same execution always gives the same bytes.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 
 use super::layout::{
-    BESIDE, LABEL, LEADING, Layout, MARGIN, Note, Row, SLOT, SLOT_PITCH, SLOTS_MAX, chars_in, px,
-    stub_depth, text_width,
+    BESIDE, LABEL, LEADING, Layout, MARGIN, Note, Row, SLOT_HEIGHT, SLOT_PITCH, SLOT_WIDTH,
+    SLOTS_MAX, chars_in, px, stub_depth, text_width,
 };
-use super::{initial, wrap};
+use super::{Sent, initial, wrap};
 use crate::escape;
-use crate::stream::{Message, Role, ServerState, Stream};
+use crate::stream::{LogEntry, Message, Role, ServerState, Stream};
 
 /// Number of rows after which a message counts as late.
 const LATE_ROWS: usize = 20;
@@ -31,318 +30,346 @@ const FONT: &str = r##"font-family="ui-monospace, Menlo, Consolas, 'DejaVu Sans 
 const FAINT: &str = r##"fill="#7a828c""##;
 const RED: &str = r##"fill="#b3261e""##;
 const BOLD: &str = r#"font-weight="bold""#;
+/// Text starts at its position by default.
+const START: &str = "";
 const END: &str = r#"text-anchor="end""#;
 const MIDDLE: &str = r#"text-anchor="middle""#;
 /// An outline in the background color, which keeps text readable on top of an arrow.
 const HALO: &str = r##"stroke="#ffffff" stroke-width="3" paint-order="stroke""##;
 
-type Point = (i32, i32);
+#[derive(Clone, Copy)]
+struct Point {
+    x: i32,
+    y: i32,
+}
+
+fn point(x: i32, y: i32) -> Point {
+    Point { x, y }
+}
+
+/// The border of an entry's box.
+#[derive(Clone, Copy)]
+struct Border {
+    is_thick: bool,
+    is_dashed: bool,
+}
+
+/// The line of a message's arrow, as values of SVG attributes.
+struct Stroke {
+    color: &'static str,
+    dashes: &'static str,
+}
 
 /// Returns the stream as one SVG element, for a file or for a page.
 pub fn svg(stream: &Stream) -> String {
     let layout = &Layout::new(stream);
-    let Layout { width, bottom, .. } = *layout;
-    let mut body = lines(
-        (MARGIN, MARGIN + 12),
-        20,
-        &[BOLD, r#"font-size="15""#],
-        &layout.title,
-    ) + &legend(layout);
+    let title_style = [BOLD, r#"font-size="15""#];
+    let mut body = lines(point(MARGIN, MARGIN + 12), 20, &title_style, &layout.title);
+    body += &legend(layout);
+
+    // The layers go from back to front. Stubs are behind arrows, whose labels are more important.
     body.extend(layout.rows.iter().map(|row| gutter(layout, row)));
     body.extend((0..layout.lanes.len()).map(|lane| bar(layout, lane)));
-    // Stubs are drawn first, because the labels of arrows are more important.
     body.extend(layout.rows.iter().map(|row| stubs(layout, row)));
     body.extend((0..layout.rows.len()).filter_map(|row| arrow(layout, row)));
     body.extend(layout.notes.iter().map(|note| beside(layout, note)));
     body.extend(layout.rows.iter().filter_map(|row| event(layout, row)));
-    let mut height = bottom + 16;
+
+    let width = layout.width;
+    let mut height = layout.bottom + 16;
     if let Some(ending) = &stream.ending {
         let ending = wrap(ending, chars_in(width - 4 * MARGIN, 13));
-        let size = (width - 2 * MARGIN, 18 * px(ending.len()) + 14);
-        let style = [RED, BOLD, r#"font-size="12""#];
-        body += &rect(
-            (MARGIN, bottom + 14),
-            size,
-            r##"class="violation" rx="4" fill="#fdecea" stroke="#b3261e""##,
-        );
-        body += &text((MARGIN + 12, bottom + 34), &style, "✗ ");
-        body += &lines((MARGIN + 30, bottom + 34), 18, &style, &ending);
-        height += size.1 + 14;
+        let box_height = 18 * px(ending.len()) + 14;
+        body += &violation(layout, &ending, box_height);
+        height += box_height + 14;
     }
+
     let size = format!(r#"viewBox="0 0 {width} {height}" width="{width}" height="{height}""#);
-    let ground = rect((0, 0), (width, height), r##"fill="#ffffff""##);
+    let ground = rect(point(0, 0), width, height, r##"fill="#ffffff""##);
     format!("<svg xmlns=\"http://www.w3.org/2000/svg\" {size} {FONT}>\n{ground}{body}</svg>\n")
 }
 
+/// Draws the lines about the violation in a red box below the last row.
+fn violation(layout: &Layout, ending: &[String], height: i32) -> String {
+    let top = layout.bottom + 14;
+    let paint = r##"class="violation" rx="4" fill="#fdecea" stroke="#b3261e""##;
+    let mut drawn = rect(point(MARGIN, top), layout.width - 2 * MARGIN, height, paint);
+
+    let style = [RED, BOLD, r#"font-size="12""#];
+    drawn += &text(point(MARGIN + 12, top + 20), &style, "✗ ");
+    drawn += &lines(point(MARGIN + 30, top + 20), 18, &style, ending);
+    drawn
+}
+
+/// Draws a sample of each color and border that the picture uses, with its meaning.
 fn legend(layout: &Layout) -> String {
-    let roles = [Role::Follower, Role::Candidate, Role::Leader];
-    let mut items = roles
-        .map(|role| (role_paint(role), role.name().to_string()))
-        .to_vec();
-    let logs = layout
-        .notes
-        .iter()
-        .filter_map(|note| note.log)
-        .flat_map(|server| &server.log);
-    let terms: BTreeSet<_> = logs.map(|entry| entry.term).collect();
-    items.extend(
-        terms
-            .iter()
-            .take(8)
-            .map(|term| (slot_paint(Some(*term), false, true), format!("term {term}"))),
-    );
-    if !terms.is_empty() {
-        items.push((slot_paint(None, true, true), "committed".to_string()));
-        items.push((
-            slot_paint(None, false, false),
-            "not on its disk".to_string(),
-        ));
+    let mut samples = Vec::new();
+    for role in [Role::Follower, Role::Candidate, Role::Leader] {
+        samples.push((role_paint(role), role.name().to_string()));
     }
-    let (mut drawn, mut x, y) = (String::new(), MARGIN, layout.legend);
-    for (paint, word) in items {
-        drawn += &(rect((x, y - 9), (14, 11), &paint) + &text((x + 19, y), &[FAINT], &word));
-        x += text_width(&word) + 35;
+
+    let drawn_logs = layout.notes.iter().filter_map(|note| note.log);
+    let terms: BTreeSet<_> = drawn_logs
+        .flat_map(|server| &server.log)
+        .map(|entry| entry.term)
+        .collect();
+    let plain = Border {
+        is_thick: false,
+        is_dashed: false,
+    };
+    for &term in terms.iter().take(TERMS.len()) {
+        samples.push((slot_paint(Some(term), plain), format!("term {term}")));
+    }
+    if !terms.is_empty() {
+        let thick = Border {
+            is_thick: true,
+            ..plain
+        };
+        let dashed = Border {
+            is_dashed: true,
+            ..plain
+        };
+        samples.push((slot_paint(None, thick), "committed".to_string()));
+        samples.push((slot_paint(None, dashed), "not on its disk".to_string()));
+    }
+
+    let mut drawn = String::new();
+    let mut x = MARGIN;
+    for (paint, meaning) in samples {
+        drawn += &rect(point(x, layout.legend - 9), 14, 11, &paint);
+        drawn += &text(point(x + 19, layout.legend), &[FAINT], &meaning);
+        x += text_width(&meaning) + 35;
     }
     drawn
 }
 
 /// Draws a step's background, number, label and reasons, and the thin line to its lane.
-fn gutter(
-    layout: &Layout,
-    Row {
-        frame,
-        top,
-        y,
-        bottom,
-        label,
-        reasons,
-        ..
-    }: &Row,
-) -> String {
+fn gutter(layout: &Layout, row: &Row) -> String {
+    let step = row.frame.event.at;
     let mut drawn = String::new();
-    if frame.event.at % 2 == 0 {
+    if step.is_multiple_of(2) {
+        let stripe = r##"fill="#f6f7f9""##;
         drawn += &rect(
-            (0, *top),
-            (layout.width, bottom - top),
-            r##"fill="#f6f7f9""##,
+            point(0, row.top),
+            layout.width,
+            row.bottom - row.top,
+            stripe,
         );
     }
-    if let Some(lane) = frame.lane {
-        drawn += &line(
-            (LABEL + text_width(&label[0]) + 8, *y),
-            (layout.lanes[lane], *y),
-            r##"stroke="#e3e6ea""##,
-        );
+    if let Some(lane) = row.frame.lane {
+        let label_end = point(LABEL + text_width(&row.label[0]) + 8, row.y);
+        let event = point(layout.lanes[lane], row.y);
+        drawn += &line(label_end, event, r##"stroke="#e3e6ea""##);
     }
+
+    let baseline = row.y + 4;
     drawn += &text(
-        (LABEL - 10, y + 4),
+        point(LABEL - 10, baseline),
         &[FAINT, END],
-        &frame.event.at.to_string(),
+        &step.to_string(),
     );
-    drawn += &lines((LABEL, y + 4), LEADING, &[], label);
+    drawn += &lines(point(LABEL, baseline), LEADING, &[], &row.label);
+
+    let below_label = point(LABEL + 12, baseline + LEADING * px(row.label.len()));
+    drawn += &lines(below_label, LEADING, &[r##"fill="#8a5a00""##], &row.reasons);
     drawn
-        + &lines(
-            (LABEL + 12, y + 4 + LEADING * px(label.len())),
-            LEADING,
-            &[r##"fill="#8a5a00""##],
-            reasons,
-        )
 }
 
-/// Draws a lane, in the colors of the server's roles. Each new role is drawn over the rest of the lane.
+/// Draws a lane, in the colors of the server's roles.
 fn bar(layout: &Layout, lane: usize) -> String {
-    let (x, name) = (layout.lanes[lane], &layout.stream.servers[lane]);
-    let part = |y: i32, role| rect((x - 5, y), (10, layout.bottom + 8 - y), &role_paint(role));
-    let mut drawn = text(
-        (x, layout.top - 10),
-        &[BOLD, MIDDLE, r#"font-size="14""#],
-        name,
-    );
-    drawn += &part(layout.top, initial(layout.stream)[lane].role);
-    let changes = layout
-        .rows
-        .iter()
-        .filter(|row| row.frame.before[lane].role != row.frame.after[lane].role);
-    drawn.extend(changes.map(|row| part(row.y, row.frame.after[lane].role)));
+    let x = layout.lanes[lane];
+    let name = &layout.stream.servers[lane];
+    let name_style = [BOLD, MIDDLE, r#"font-size="14""#];
+    let mut drawn = text(point(x, layout.top - 10), &name_style, name);
+
+    // Each new role is painted over the rest of the lane.
+    let paint_from = |y, role| {
+        rect(
+            point(x - 5, y),
+            10,
+            layout.bottom + 8 - y,
+            &role_paint(role),
+        )
+    };
+    drawn += &paint_from(layout.top, initial(layout.stream)[lane].role);
+    for row in &layout.rows {
+        let role = row.frame.after[lane].role;
+        if role != row.frame.before[lane].role {
+            drawn += &paint_from(row.y, role);
+        }
+    }
     group("lane", name, &drawn)
 }
 
-/// Draws the starts of the messages of a row that are never delivered, below each other.
+/// Draws a short line for each message of a row that is never delivered, one below the other.
 fn stubs(layout: &Layout, row: &Row) -> String {
-    let stub = |(above, message): (usize, &&Message)| {
-        let (x, to) = (layout.x_of(&message.from), &message.to);
-        let side = (layout.x_of(to) - x).signum();
-        let end = (x + 26 * side, row.y + stub_depth(above + 1));
-        let (anchor, label) = if side < 0 {
-            (END, format!("{to} ⇤"))
-        } else {
-            ("", format!("⇥ {to}"))
-        };
-        let paint = format!(r#"stroke="{}" stroke-opacity="0.6""#, stroke(message).0);
-        let drawn = line((x + 5 * side, row.y), end, &paint)
-            + &text(
-                (end.0 + 2 * side, end.1 + 4),
-                &[FAINT, HALO, anchor],
-                &label,
-            );
-        group(
-            "lost",
-            &format!(
-                "{message}, sent at step {}, never delivered here",
-                row.frame.event.at
-            ),
-            &drawn,
-        )
-    };
-    row.lost
-        .iter()
-        .flat_map(|side| side.iter().enumerate().map(stub))
-        .collect()
+    let mut drawn = String::new();
+    for side in &row.lost {
+        for (place, message) in (1..).zip(side) {
+            drawn += &stub(layout, row, message, stub_depth(place));
+        }
+    }
+    drawn
 }
 
-/// Draws the message that arrives in a row, with a label near the head of its arrow.
-fn arrow(layout: &Layout, at: usize) -> Option<String> {
-    let (Row { frame, y, .. }, rows) = (&layout.rows[at], &layout.rows);
-    let (sender, message) = layout.messages.get(&frame.event.delivered?)?;
-    let sent = sender.map(|sender| rows.partition_point(|row| row.frame.event.at < sender.at));
-    let (from, to, (color, dash)) = (
-        layout.x_of(&message.from),
-        layout.x_of(&message.to),
-        stroke(message),
-    );
-    let side = (to - from).signum();
-    let (mut tail, head) = (
-        (from + 5 * side, sent.map_or(y - 20, |sent| rows[sent].y)),
-        (to - 7 * side, *y),
-    );
-    let (mut drawn, mut label) = (
-        String::new(),
-        format!("@{} {}", message.term, message.label),
-    );
-    if let Some(sent) = sent.filter(|sent| at - sent > LATE_ROWS) {
-        // A late message is a faint line, and a normal arrow at its end.
+/// Draws the start of a message that is never delivered, which ends `depth` below its event.
+fn stub(layout: &Layout, row: &Row, message: &Message, depth: i32) -> String {
+    let x = layout.x_of(&message.from);
+    let direction = (layout.x_of(&message.to) - x).signum();
+    let start = point(x + 5 * direction, row.y);
+    let end = point(x + 26 * direction, row.y + depth);
+    let paint = format!(r#"stroke="{}" stroke-opacity="0.6""#, stroke(message).color);
+    let mut drawn = line(start, end, &paint);
+
+    let beyond = point(end.x + 2 * direction, end.y + 4);
+    drawn += &if direction < 0 {
+        text(beyond, &[FAINT, HALO, END], &format!("{} ⇤", message.to))
+    } else {
+        text(beyond, &[FAINT, HALO, START], &format!("⇥ {}", message.to))
+    };
+
+    let step = row.frame.event.at;
+    let title = format!("{message}, sent at step {step}, never delivered here");
+    group("lost", &title, &drawn)
+}
+
+/// Draws the message that arrives in the row with this index, if there is one.
+fn arrow(layout: &Layout, index: usize) -> Option<String> {
+    let rows = &layout.rows;
+    let row = &rows[index];
+    let Sent { message, by } = *layout.messages.get(&row.frame.event.delivered?)?;
+    let Stroke { color, dashes } = stroke(message);
+
+    // A message that was on its way at the start has no row, and begins just above its arrival.
+    let sent_index = by.map(|event| rows.partition_point(|row| row.frame.event.at < event.at));
+    let sent_y = sent_index.map_or(row.y - 20, |sent| rows[sent].y);
+    let from = layout.x_of(&message.from);
+    let to = layout.x_of(&message.to);
+    let direction = (to - from).signum();
+    let mut tail = point(from + 5 * direction, sent_y);
+    let head = point(to - 7 * direction, row.y);
+
+    // A late message would be too steep for its label. It is a faint line, and an arrow only at its end.
+    let mut drawn = String::new();
+    let mut label = format!("@{} {}", message.term, message.label);
+    if let Some(sent) = sent_index
+        && index - sent > LATE_ROWS
+    {
         label = format!("{label}, from {}", rows[sent].frame.event.at);
-        let bend = (
-            head.0 - side * (text_width(&label) + 16).min((head.0 - tail.0).abs() - 12),
-            y - 14,
-        );
-        drawn += &line(
-            tail,
-            bend,
-            &format!(r#"stroke="{color}" stroke-opacity="0.3""#),
-        );
+        let length = (text_width(&label) + 16).min((head.x - tail.x).abs() - 12);
+        let bend = point(head.x - direction * length, row.y - 14);
+        let faint = format!(r#"stroke="{color}" stroke-opacity="0.3""#);
+        drawn += &line(tail, bend, &faint);
         tail = bend;
     }
-    drawn += &line(
-        tail,
-        head,
-        &format!(r#"stroke="{color}" stroke-width="1.5" stroke-dasharray="{dash}""#),
-    );
-    // The head and the label are drawn level, and then turned around the head.
-    let turn = (f64::from(head.1 - tail.1) / f64::from(head.0 - tail.0))
-        .atan()
-        .to_degrees();
-    let ((x, y), back) = (head, head.0 - 9 * side);
-    let turned = format!(r#"fill="{color}" transform="rotate({turn:.1} {x} {y})""#);
-    let _ = writeln!(
-        drawn,
-        r#"<polygon points="{x},{y} {back},{} {back},{}" {turned}/>"#,
-        y - 4,
-        y + 4
-    );
-    drawn += &text(
-        (x - 14 * side, y - 4),
-        &[&turned, HALO, if side > 0 { END } else { "" }],
-        &label,
-    );
-    let sent = sender.map_or(String::new(), |sender| {
-        format!(", sent at step {}", sender.at)
-    });
-    Some(group(
-        "delivered",
-        &format!("{message}{sent}, delivered at step {}", frame.event.at),
-        &drawn,
-    ))
+
+    let paint = format!(r#"stroke="{color}" stroke-width="1.5" stroke-dasharray="{dashes}""#);
+    drawn += &line(tail, head, &paint);
+    drawn += &labelled_head(tail, head, direction, color, &label);
+
+    let step = row.frame.event.at;
+    let title = match by {
+        Some(event) => format!(
+            "{message}, sent at step {}, delivered at step {step}",
+            event.at
+        ),
+        None => format!("{message}, delivered at step {step}"),
+    };
+    Some(group("delivered", &title, &drawn))
+}
+
+/// Draws the head of an arrow, and a label next to it. `direction` is 1 for an arrow to the right, and -1 to the left.
+fn labelled_head(tail: Point, head: Point, direction: i32, color: &str, label: &str) -> String {
+    // Both are drawn level, and then turned around the tip.
+    let Point { x, y } = head;
+    let slope = f64::from(y - tail.y) / f64::from(x - tail.x);
+    let angle = slope.atan().to_degrees();
+    let turned = format!(r#"fill="{color}" transform="rotate({angle:.1} {x} {y})""#);
+
+    let base = x - 9 * direction;
+    let corners = format!("{x},{y} {base},{} {base},{}", y - 4, y + 4);
+    let triangle = format!("<polygon points=\"{corners}\" {turned}/>\n");
+
+    let anchor = if direction > 0 { END } else { START };
+    let behind_head = point(x - 14 * direction, y - 4);
+    triangle + &text(behind_head, &[&turned, HALO, anchor], label)
 }
 
 /// Draws the text and log next to a lane.
 fn beside(layout: &Layout, note: &Note) -> String {
-    let lane = layout.lanes[note.lane];
-    let (x, anchor) = if note.is_left {
-        (lane - BESIDE, END)
-    } else {
-        (lane + BESIDE, "")
-    };
-    let below = note.y + LEADING * px(note.lines.len());
-    lines((x, note.y), LEADING, &[HALO, anchor], &note.lines)
-        + &lines(
-            (x, below),
-            LEADING,
-            &[HALO, RED, anchor],
-            note.dropped.as_slice(),
-        )
-        + &note.log.map_or(String::new(), |server| {
-            log((x, note.log_top()), note.is_left, server)
-        })
-}
+    let x = layout.lanes[note.lane] + if note.is_left { -BESIDE } else { BESIDE };
+    let anchor = if note.is_left { END } else { START };
+    let mut drawn = lines(point(x, note.y), LEADING, &[HALO, anchor], &note.lines);
 
-/// Draws the newest entries of a log, from left to right. The log ends at `x` if `ends_at_x` is true, and starts there
-/// otherwise.
-fn log((x, y): Point, ends_at_x: bool, server: &ServerState) -> String {
-    let shown = &server.log[server.log.len().saturating_sub(SLOTS_MAX)..];
-    let has_older = shown.len() < server.log.len() || server.snapshot.is_some();
-    let width = px(shown.len() - 1) * SLOT_PITCH + SLOT.0;
-    let mut left = if ends_at_x {
-        x - width
-    } else {
-        x + 16 * i32::from(has_older)
-    };
-    let mut drawn = if has_older {
-        text((left - 4, y + 12), &[FAINT, END], "…")
-    } else {
-        String::new()
-    };
-    for entry in shown {
-        let is_committed = entry.index <= server.commit;
-        let place = if entry.durable {
-            "on disk"
-        } else {
-            "not on disk"
-        };
-        let title = format!(
-            "{entry}, {place}{}",
-            if is_committed { ", committed" } else { "" }
-        );
-        let mut label = format!("{} {}", entry.index, entry.value);
-        if label.chars().count() > 7 {
-            label = label.chars().take(6).chain(['…']).collect();
-        }
-        let slot = rect(
-            (left, y),
-            SLOT,
-            &slot_paint(Some(entry.term), is_committed, entry.durable),
-        ) + &text(
-            (left + SLOT.0 / 2, y + 13),
-            &[MIDDLE, r#"font-size="10""#],
-            &label,
-        );
-        drawn += &group("entry", &title, &slot);
-        left += SLOT_PITCH;
+    if let Some(dropped) = &note.dropped {
+        let below = point(x, note.y + LEADING * px(note.lines.len()));
+        drawn += &text(below, &[HALO, RED, anchor], dropped);
+    }
+    if let Some(server) = note.log {
+        drawn += &log(point(x, note.log_top()), note.is_left, server);
     }
     drawn
 }
 
-/// Draws the event on its lane.
+/// Draws the newest entries of a log, from left to right. `corner` is the top right corner of the log if that is on the
+/// left of its lane, and the top left corner otherwise.
+fn log(corner: Point, is_left: bool, server: &ServerState) -> String {
+    let shown = &server.log[server.log.len().saturating_sub(SLOTS_MAX)..];
+    let has_older = shown.len() < server.log.len() || server.snapshot.is_some();
+
+    let width = px(shown.len() - 1) * SLOT_PITCH + SLOT_WIDTH;
+    let ellipsis_width = if has_older { 16 } else { 0 };
+    let mut x = if is_left {
+        corner.x - width
+    } else {
+        corner.x + ellipsis_width
+    };
+
+    let mut drawn = String::new();
+    if has_older {
+        drawn += &text(point(x - 4, corner.y + 12), &[FAINT, END], "…");
+    }
+    for entry in shown {
+        drawn += &slot(point(x, corner.y), entry, entry.index <= server.commit);
+        x += SLOT_PITCH;
+    }
+    drawn
+}
+
+/// Draws the box of a log entry, with its top left corner at a point.
+fn slot(corner: Point, entry: &LogEntry, is_committed: bool) -> String {
+    let border = Border {
+        is_thick: is_committed,
+        is_dashed: !entry.durable,
+    };
+    let paint = slot_paint(Some(entry.term), border);
+    let mut drawn = rect(corner, SLOT_WIDTH, SLOT_HEIGHT, &paint);
+
+    let mut label = format!("{} {}", entry.index, entry.value);
+    if label.chars().count() > 7 {
+        label = label.chars().take(6).chain(['…']).collect();
+    }
+    let middle = point(corner.x + SLOT_WIDTH / 2, corner.y + 13);
+    drawn += &text(middle, &[MIDDLE, r#"font-size="10""#], &label);
+
+    let place = if entry.durable {
+        "on disk"
+    } else {
+        "not on disk"
+    };
+    let committed = if is_committed { ", committed" } else { "" };
+    group("entry", &format!("{entry}, {place}{committed}"), &drawn)
+}
+
+/// Draws the event on its lane: a cross for a crash, and otherwise a dot.
 fn event(layout: &Layout, Row { frame, y, .. }: &Row) -> Option<String> {
     let lane = frame.lane?;
-    let (x, paint) = (layout.lanes[lane], role_paint(frame.after[lane].role));
+    let x = layout.lanes[lane];
     let drawn = if frame.crashes(lane) {
-        text(
-            (x, y + 8),
-            &[RED, BOLD, HALO, MIDDLE, r#"font-size="22""#],
-            "✗",
-        )
+        let style = [RED, BOLD, HALO, MIDDLE, r#"font-size="22""#];
+        text(point(x, y + 8), &style, "✗")
     } else {
+        let paint = role_paint(frame.after[lane].role);
         format!(
             r##"<circle cx="{x}" cy="{y}" r="5" {paint} stroke="#1b1f24" stroke-width="1.5"/>"##
         )
@@ -360,28 +387,31 @@ fn role_paint(role: Role) -> String {
 }
 
 /// Returns the attributes of an entry's box. Without a term, it is not filled.
-fn slot_paint(term: Option<u64>, is_committed: bool, is_durable: bool) -> String {
+fn slot_paint(term: Option<u64>, border: Border) -> String {
     let fill = term.map_or("none", |term| TERMS[(term.saturating_sub(1) % 8) as usize]);
-    let rim = if is_committed { "2.5" } else { "1" };
-    let dash = if is_durable {
-        ""
-    } else {
+    let rim = if border.is_thick { "2.5" } else { "1" };
+    let dash = if border.is_dashed {
         r#" stroke-dasharray="3 2""#
+    } else {
+        ""
     };
     format!(r##"rx="2" fill="{fill}" stroke="#1b1f24" stroke-width="{rim}"{dash}"##)
 }
 
 /// Returns color and dashes of a kind of message: elections, replication and the rest differ in color, and replies are
 /// dashed.
-fn stroke(message: &Message) -> (&'static str, &'static str) {
-    match message.kind.as_str() {
-        "RequestVote" | "PreVote" => ("#7b4fb5", "none"),
-        "VoteReply" | "PreVoteReply" => ("#7b4fb5", "5 3"),
-        "AppendEntries" | "InstallSnapshot" => ("#12745a", "none"),
-        "AppendReply" | "SnapshotReply" => ("#12745a", "5 3"),
-        "NewerTerm" => ("#b0521a", "5 3"),
-        _ => ("#b0521a", "none"),
-    }
+fn stroke(message: &Message) -> Stroke {
+    let kind = message.kind.as_str();
+    let color = match kind {
+        "RequestVote" | "PreVote" | "VoteReply" | "PreVoteReply" => "#7b4fb5",
+        "AppendEntries" | "InstallSnapshot" | "AppendReply" | "SnapshotReply" => "#12745a",
+        _ => "#b0521a",
+    };
+    let dashes = match kind {
+        "VoteReply" | "PreVoteReply" | "AppendReply" | "SnapshotReply" | "NewerTerm" => "5 3",
+        _ => "none",
+    };
+    Stroke { color, dashes }
 }
 
 /// Returns a group of elements with a tooltip.
@@ -392,16 +422,18 @@ fn group(class: &str, title: &str, elements: &str) -> String {
     )
 }
 
-fn rect((x, y): Point, (width, height): Point, paint: &str) -> String {
+fn rect(Point { x, y }: Point, width: i32, height: i32, paint: &str) -> String {
     format!("<rect x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{height}\" {paint}/>\n")
 }
 
-fn line((x1, y1): Point, (x2, y2): Point, paint: &str) -> String {
+fn line(from: Point, to: Point, paint: &str) -> String {
+    let Point { x: x1, y: y1 } = from;
+    let Point { x: x2, y: y2 } = to;
     format!("<line x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\" {paint}/>\n")
 }
 
 /// Returns a text with its baseline at `y`.
-fn text((x, y): Point, style: &[&str], text: &str) -> String {
+fn text(Point { x, y }: Point, style: &[&str], text: &str) -> String {
     format!(
         "<text x=\"{x}\" y=\"{y}\" {}>{}</text>\n",
         style.join(" "),
@@ -410,9 +442,10 @@ fn text((x, y): Point, style: &[&str], text: &str) -> String {
 }
 
 /// Returns lines of text, `leading` pixels below each other.
-fn lines((x, y): Point, leading: i32, style: &[&str], lines: &[String]) -> String {
-    (0..)
-        .zip(lines)
-        .map(|(at, line)| text((x, y + at * leading), style, line))
-        .collect()
+fn lines(first: Point, leading: i32, style: &[&str], lines: &[String]) -> String {
+    let mut drawn = String::new();
+    for (index, line) in lines.iter().enumerate() {
+        drawn += &text(point(first.x, first.y + px(index) * leading), style, line);
+    }
+    drawn
 }

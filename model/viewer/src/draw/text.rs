@@ -3,6 +3,8 @@
 //! A column shows the whole state of a server where it changed, and `·` where it did not. If the columns are too wide,
 //! the changed servers are listed below the event instead.
 
+use std::fmt::Write as _;
+
 use super::{Frame, frames, initial, log, survived, wrap};
 use crate::stream::{Role, ServerState, Stream};
 
@@ -21,104 +23,39 @@ struct Row<'a> {
     because: &'a [String],
 }
 
+/// Widths of the columns, in characters.
+struct Columns {
+    /// Width of the whole text.
+    total: usize,
+    event: usize,
+    /// Width of each server's column.
+    servers: Vec<usize>,
+    /// True if the servers' columns fit next to that of the events.
+    servers_fit: bool,
+}
+
 /// Returns the stream as text with at most `width` columns, unless a single state is wider.
 pub fn text(stream: &Stream, width: usize) -> String {
     let frames = frames(stream);
-    let cells = initial(stream)
-        .into_iter()
-        .map(|server| Some(cell(server)))
-        .collect();
-    let start = Row {
-        step: 0,
-        event: "start",
-        cells,
-        because: &[],
-    };
-    let rows: Vec<_> = [start]
-        .into_iter()
-        .chain(frames.iter().map(Row::new))
-        .collect();
-
-    let longest_cell = |lane: usize| {
-        rows.iter()
-            .filter_map(|row| Some(row.cells[lane].as_ref()?.chars().count()))
-            .max()
-    };
-    let widths: Vec<_> = (0..stream.servers.len())
-        .map(|lane| longest_cell(lane).unwrap_or(0))
-        .collect();
-    let rest = STEP + widths.iter().map(|width| width + 2).sum::<usize>();
-    let longest = rows
-        .iter()
-        .map(|row| row.event.chars().count())
-        .max()
-        .unwrap_or(0);
-    let event_width = longest.min(width.saturating_sub(rest).max(EVENT_MIN));
-    let has_columns = rest + event_width <= width;
-    let columns = |event: &str, cells: Vec<&str>| -> String {
-        let cells = cells
-            .iter()
-            .zip(&widths)
-            .map(|(cell, width)| format!("  {cell:width$}"));
-        [format!("{event:event_width$}")]
-            .into_iter()
-            .chain(cells.filter(|_| has_columns))
-            .collect()
-    };
+    let mut rows = vec![Row::start(stream)];
+    rows.extend(frames.iter().map(Row::new));
+    let columns = Columns::new(&rows, stream.servers.len(), width);
 
     let mut lines = Vec::new();
     if !stream.title.is_empty() {
-        lines.extend(
-            wrap(&stream.title, width)
-                .into_iter()
-                .chain([String::new()]),
-        );
+        lines.extend(wrap(&stream.title, width));
+        lines.push(String::new());
     }
-    lines.push(format!(
-        " step  {}",
-        columns("event", stream.servers.iter().map(String::as_str).collect())
-    ));
-    for Row {
-        step,
-        event,
-        cells,
-        because,
-    } in &rows
-    {
-        let mut event = wrap(
-            event,
-            if has_columns {
-                event_width
-            } else {
-                width.saturating_sub(STEP)
-            },
-        );
-        event[0] = columns(
-            &event[0],
-            cells
-                .iter()
-                .map(|cell| cell.as_deref().unwrap_or("·"))
-                .collect(),
-        );
-        lines.extend(hanging(&format!("{step:>4}   "), event));
-        if !has_columns {
-            let changed = stream.servers.iter().zip(cells);
-            lines.extend(
-                changed.filter_map(|(name, cell)| {
-                    Some(format!("         {name}  {}", cell.as_ref()?))
-                }),
-            );
-        }
-        for reason in *because {
-            lines.extend(hanging(
-                "         because ",
-                wrap(reason, width.saturating_sub(STEP + 10)),
-            ));
-        }
+
+    let names = stream.servers.iter().map(String::as_str);
+    lines.push(format!(" step  {}", columns.line("event", names)));
+    for row in &rows {
+        lines.extend(row.lines(&columns, &stream.servers));
     }
+
     if let Some(ending) = &stream.ending {
         lines.push(String::new());
-        lines.extend(hanging("     ✗  ", wrap(ending, width.saturating_sub(8))));
+        lines.extend(hanging("     ✗  ", &wrap(ending, width.saturating_sub(8))));
     }
     lines
         .iter()
@@ -126,56 +63,126 @@ pub fn text(stream: &Stream, width: usize) -> String {
         .collect()
 }
 
+impl Columns {
+    /// Makes each server's column as wide as its longest state, and gives the rest to the events.
+    fn new(rows: &[Row], server_count: usize, total: usize) -> Columns {
+        let mut servers = vec![0; server_count];
+        let mut longest_event = 0;
+        for row in rows {
+            longest_event = longest_event.max(row.event.chars().count());
+            for (width, cell) in servers.iter_mut().zip(&row.cells) {
+                if let Some(cell) = cell {
+                    *width = cell.chars().count().max(*width);
+                }
+            }
+        }
+
+        let others = STEP + servers.iter().map(|width| width + 2).sum::<usize>();
+        let available = total.saturating_sub(others).max(EVENT_MIN);
+        let event = longest_event.min(available);
+        Columns {
+            total,
+            event,
+            servers,
+            servers_fit: others + event <= total,
+        }
+    }
+
+    /// Returns an event, followed by a cell for each server if those fit.
+    fn line<'a>(&self, event: &str, cells: impl Iterator<Item = &'a str>) -> String {
+        let mut line = format!("{event:width$}", width = self.event);
+        if self.servers_fit {
+            for (cell, width) in cells.zip(&self.servers) {
+                let _ = write!(line, "  {cell:width$}");
+            }
+        }
+        line
+    }
+}
+
 impl<'a> Row<'a> {
+    /// Returns the row with the initial states.
+    fn start(stream: &Stream) -> Row<'a> {
+        let cells = initial(stream).into_iter().map(cell).map(Some).collect();
+        Row {
+            step: 0,
+            event: "start",
+            cells,
+            because: &[],
+        }
+    }
+
     fn new(frame: &'a Frame) -> Row<'a> {
-        let cells =
-            frame
-                .before
-                .iter()
-                .zip(&frame.after)
-                .enumerate()
-                .map(|(lane, (before, after))| {
-                    let crashed = frame
-                        .crashes(lane)
-                        .then(|| format!("✗ {}", survived(after)));
-                    crashed.or(Some(cell(after)).filter(|now| *now != cell(before)))
-                });
+        let changed_cell = |lane: usize| {
+            if frame.crashes(lane) {
+                return Some(format!("✗ {}", survived(frame.after[lane])));
+            }
+            let after = cell(frame.after[lane]);
+            (after != cell(frame.before[lane])).then_some(after)
+        };
         Row {
             step: frame.event.at,
             event: frame.label(),
-            cells: cells.collect(),
+            cells: (0..frame.after.len()).map(changed_cell).collect(),
             because: &frame.event.because,
         }
+    }
+
+    /// Returns the lines of this row: the event, the servers that it changes, and its reasons.
+    fn lines(&self, columns: &Columns, servers: &[String]) -> Vec<String> {
+        let event_width = if columns.servers_fit {
+            columns.event
+        } else {
+            columns.total.saturating_sub(STEP)
+        };
+        let mut event = wrap(self.event, event_width);
+        let cells = self.cells.iter().map(|cell| cell.as_deref().unwrap_or("·"));
+        event[0] = columns.line(&event[0], cells);
+        let mut lines = hanging(&format!("{:>4}   ", self.step), &event);
+
+        if !columns.servers_fit {
+            for (name, cell) in servers.iter().zip(&self.cells) {
+                if let Some(cell) = cell {
+                    lines.push(format!("         {name}  {cell}"));
+                }
+            }
+        }
+
+        let reason_width = columns.total.saturating_sub(STEP + 10);
+        for reason in self.because {
+            lines.extend(hanging("         because ", &wrap(reason, reason_width)));
+        }
+        lines
     }
 }
 
 /// Describes a server, without empty parts: `F 1 vote=n2 [1@1] commit=1`.
 fn cell(server: &ServerState) -> String {
-    let ServerState {
-        role,
-        term,
-        vote,
-        commit,
-        unsynced,
-        ..
-    } = server;
-    let parts = [
-        Some(format!("{} {term}", role.name()[..1].to_uppercase())),
-        vote.as_ref()
-            .filter(|_| *role != Role::Leader)
-            .map(|vote| format!("vote={vote}")),
-        (!server.log.is_empty()).then(|| log(server)),
-        (*commit > 0).then(|| format!("commit={commit}")),
-        (!unsynced.is_empty()).then(|| format!("unsynced={}", unsynced.len())),
-    ];
-    parts.into_iter().flatten().collect::<Vec<_>>().join(" ")
+    let role_letter = server.role.name()[..1].to_uppercase();
+    let mut parts = vec![role_letter, server.term.to_string()];
+    if let Some(vote) = &server.vote
+        && server.role != Role::Leader
+    {
+        parts.push(format!("vote={vote}"));
+    }
+    if !server.log.is_empty() {
+        parts.push(log(server));
+    }
+    if server.commit > 0 {
+        parts.push(format!("commit={}", server.commit));
+    }
+    if !server.unsynced.is_empty() {
+        parts.push(format!("unsynced={}", server.unsynced.len()));
+    }
+    parts.join(" ")
 }
 
 /// Puts `head` before the first line, and indents the others as far.
-fn hanging(head: &str, lines: Vec<String>) -> impl Iterator<Item = String> {
-    let width = head.chars().count();
-    lines
-        .into_iter()
-        .enumerate()
-        .map(move |(at, line)| format!("{:width$}{line}", if at == 0 { head } else { "" }))
+fn hanging(head: &str, lines: &[String]) -> Vec<String> {
+    let indent = " ".repeat(head.chars().count());
+    let prefixes = std::iter::once(head).chain(std::iter::repeat(indent.as_str()));
+    prefixes
+        .zip(lines)
+        .map(|(prefix, line)| format!("{prefix}{line}"))
+        .collect()
 }

@@ -1,51 +1,71 @@
 // Time axes for lanes and curves.
 
-import { svg } from "./dom.js";
+import { svg } from "#viewer/dom.js";
+import { roundUp } from "#viewer/numbers.js";
 
-const LEFT = 44;
-const RIGHT = 18;
+// Margins of an axis, in pixels.
+export const MARGIN_LEFT = 44;
+export const MARGIN_RIGHT = 18;
 
-// Returns the axis for a range of times and a width in pixels.
-export function axis(from, to, width, unit) {
-  const length = Math.max(to - from, 1);
-  const room = Math.max(1, width - LEFT - RIGHT);
+/** Returns the axis for a range of times. Its `x` and `time` convert between times and pixels. */
+export function timeAxis(from, to, width, unit) {
+  const duration = Math.max(to - from, 1);
+  const innerWidth = Math.max(1, width - MARGIN_LEFT - MARGIN_RIGHT);
   return {
-    from, to, width, unit, left: LEFT, right: width - RIGHT,
-    x: (time) => LEFT + ((time - from) / length) * room,
-    time: (x) => from + ((x - LEFT) / room) * length,
+    from,
+    to,
+    width,
+    unit,
+    left: MARGIN_LEFT,
+    right: width - MARGIN_RIGHT,
+    x: (time) => MARGIN_LEFT + ((time - from) / duration) * innerWidth,
+    time: (x) => from + ((x - MARGIN_LEFT) / innerWidth) * duration,
   };
 }
 
-// Rounds up to 1, 2 or 5 times a power of ten.
-export const roundUp = (value) => [1, 2, 5, 10].map((factor) => factor * 10 ** Math.floor(Math.log10(value))).find((round) => round >= value);
+/** Returns round times at equal distances, far enough apart for their labels. */
+export function evenTimes(axis) {
+  const labelWidth = axis.unit === "us" ? 64 : 34;
+  const pixelsPerUnit = axis.x(axis.from + 1) - axis.x(axis.from);
+  const step = Math.max(1, roundUp(labelWidth / pixelsPerUnit));
 
-// Returns round times at equal distances.
-export function evenTimes({ from, to, x, unit }) {
-  const smallest = (unit === "us" ? 64 : 34) / (x(from + 1) - x(from));
-  const step = Math.max(1, roundUp(smallest));
   const times = [];
-  for (let time = Math.ceil(from / step) * step; time <= to; time += step) times.push(time);
-  return times;
-}
-
-// Returns the roundest times near equal distances, for an axis on which time is stretched.
-export function nearTimes({ left, right, time, x: place }) {
-  const times = [];
-  for (let x = left; x < right - 45; x += 100) {
-    const [from, to] = [time(x), time(x + 55)];
-    let step = 1e7;
-    while (step > 1 && Math.ceil(from / step) * step > to) step /= 10;
-    const round = Math.ceil(from / step) * step;
-    // Between two events at the same time, there is no round time to show.
-    if (step > 1 && (!times.length || place(round) - place(times[times.length - 1]) > 66)) times.push(round);
+  for (let time = Math.ceil(axis.from / step) * step; time <= axis.to; time += step) {
+    times.push(time);
   }
   return times;
 }
 
-// Draws times and thin lines. The lines begin at `top`.
-export function ticks(times, { x, unit }, top, bottom) {
+/** Returns a round time about every 100 pixels, for an axis on which time is stretched. */
+export function stretchedTimes(axis) {
+  const times = [];
+  for (let x = axis.left; x < axis.right - 45; x += 100) {
+    const time = roundestBetween(axis.time(x), axis.time(x + 55));
+    if (time === null) continue;
+
+    const hasRoom = times.length === 0 || axis.x(time) - axis.x(times.at(-1)) > 66;
+    if (hasRoom) times.push(time);
+  }
+  return times;
+}
+
+/** Returns the time in a range that ends in the most zeros, or `null` if none ends in a zero. */
+function roundestBetween(from, to) {
+  for (let step = 1e7; step > 1; step /= 10) {
+    const time = Math.ceil(from / step) * step;
+    if (time <= to) return time;
+  }
+  return null;
+}
+
+/** Draws a thin line from `top` to `bottom` for each time, with the time above it. */
+export function ticks(times, axis, top, bottom) {
   return times.flatMap((time) => {
-    const text = unit === "us" ? `${Number((time / 1e6).toFixed(6))} s` : time;
-    return [svg("line", { class: "rv-grid", x1: x(time), x2: x(time), y1: top, y2: bottom }), svg("text", { class: "rv-tick", x: x(time), y: top - 5, "text-anchor": "middle" }, text)];
+    const x = axis.x(time);
+    const text = axis.unit === "us" ? `${Number((time / 1e6).toFixed(6))} s` : time;
+    return [
+      svg("line", { class: "rv-grid", x1: x, x2: x, y1: top, y2: bottom }),
+      svg("text", { class: "rv-tick", x, y: top - 5, "text-anchor": "middle" }, text),
+    ];
   });
 }

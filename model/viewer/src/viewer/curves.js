@@ -1,76 +1,158 @@
 // Charts of measurements, above each other on one time axis.
 
-import { evenTimes, roundUp, ticks } from "./axis.js";
-import { html, svg } from "./dom.js";
+/** @import { Curve } from "#viewer/stream.js" */
+/** @import { Timeline } from "#viewer/timeline.js" */
+import { evenTimes, ticks } from "#viewer/axis.js";
+import { html, svg } from "#viewer/dom.js";
+import { roundUp } from "#viewer/numbers.js";
 
-const CAPTION = 20;
+// Height of a chart and its margins, in pixels.
 const HEIGHT = 130;
+const MARGIN_TOP = 20;
+const MARGIN_BOTTOM = 8;
+
+/** Number of colors that `viewer.css` has for curves. */
+const COLORS = 7;
 
 export class Curves {
+  element = html("section", { class: "rv-section rv-curves" });
+  moment = 0;
+  #timeline;
+  #axis;
+  /** The line that marks the present moment, one for each chart. */
+  #playheads = [];
+
+  /** @param {Timeline} timeline */
   constructor(timeline) {
-    this.timeline = timeline;
-    this.element = html("section", { class: "rv-section rv-curves" });
-    this.moment = 0;
+    this.#timeline = timeline;
   }
 
-  // Draws the curves on this time axis.
+  /** Draws all charts on this time axis. */
   resize(axis) {
-    const charts = new Map();
-    for (const curve of this.timeline.curves) charts.set(curve.chart, [...(charts.get(curve.chart) || []), curve]);
-    this.element.hidden = charts.size === 0;
-    this.axis = axis;
-    this.heads = [];
-    this.element.replaceChildren(html("h2", {}, "Measurements"), ...[...charts].map(([title, curves]) => this.chart(title, curves)));
+    this.#axis = axis;
+    this.#playheads = [];
+
+    const { curves } = this.#timeline;
+    const titles = new Set(curves.map((curve) => curve.chart));
+    const charts = [...titles].map((title) =>
+      this.#chart(
+        title,
+        curves.filter((curve) => curve.chart === title),
+      ),
+    );
+    this.element.hidden = charts.length === 0;
+    this.element.replaceChildren(html("h2", {}, "Measurements"), ...charts);
     this.draw(this.moment);
   }
 
   draw(moment) {
     this.moment = moment;
-    for (const head of this.heads || []) head.setAttribute("transform", `translate(${this.axis.x(this.timeline.time(moment))} 0)`);
+    for (const playhead of this.#playheads) {
+      const x = this.#axis.x(this.#timeline.time(moment));
+      playhead.setAttribute("transform", `translate(${x} 0)`);
+    }
   }
 
-  chart(title, curves) {
-    const { axis } = this;
-    const values = curves.flatMap((curve) => curve.points.map(([, value]) => value)).filter((value) => value !== null);
-    const most = roundUp(values.reduce((most, value) => Math.max(most, value), 0) || 1);
-    const y = (value) => CAPTION + (1 - value / most) * (HEIGHT - CAPTION - 8);
-    const head = svg("g", { class: "rv-playhead" }, svg("line", { y1: CAPTION, y2: HEIGHT }));
-    this.heads.push(head);
-    const scale = [0, most / 2, most].map((value) => svg("text", { class: "rv-tick", x: axis.left - 12, y: y(value) + 4, "text-anchor": "end" }, short(value)));
-    const look = (at) => `rv-curve rv-curve-${at % 7}`;
-    const drawn = curves.map((curve, at) => svg("path", { class: look(at), d: line(curve.points, axis, y) }));
-    const [x, width] = [axis.left, axis.right - axis.left];
-    const frame = svg("svg", { x, width, height: HEIGHT, viewBox: `${x} 0 ${width} ${HEIGHT}` }, drawn);
-    const sample = (at) => svg("svg", { width: 22, height: 10, "aria-hidden": "true" }, svg("path", { class: look(at), d: "M0 5h22" }));
-    const legend = curves.map((curve, at) => html("span", {}, sample(at), curve.name));
-    const picture = svg("svg", { width: axis.width, height: HEIGHT, viewBox: `0 0 ${axis.width} ${HEIGHT}`, role: "img", "aria-label": title }, ...ticks(evenTimes(axis), axis, CAPTION, HEIGHT - 8), ...scale, frame, head);
-    return html("figure", {}, html("figcaption", {}, html("b", {}, [title, curves[0].unit].filter(Boolean).join(", ")), legend), picture);
+  /**
+   * @param {string} title
+   * @param {Curve[]} curves
+   */
+  #chart(title, curves) {
+    const axis = this.#axis;
+    const top = roundUp(highestValue(curves) || 1);
+    const yOf = (value) => MARGIN_TOP + (1 - value / top) * (HEIGHT - MARGIN_TOP - MARGIN_BOTTOM);
+
+    const grid = ticks(evenTimes(axis), axis, MARGIN_TOP, HEIGHT - MARGIN_BOTTOM);
+    const scale = [0, top / 2, top].map((value) => {
+      const position = { x: axis.left - 12, y: yOf(value) + 4, "text-anchor": "end" };
+      return svg("text", { class: "rv-tick", ...position }, shortNumber(value));
+    });
+
+    // An inner picture cuts off the curves at the ends of the axis.
+    const paths = curves.map((curve, index) =>
+      svg("path", { class: curveClass(index), d: stepPath(curve.points, axis, yOf) }),
+    );
+    const width = axis.right - axis.left;
+    const viewBox = `${axis.left} 0 ${width} ${HEIGHT}`;
+    const plot = svg("svg", { x: axis.left, width, height: HEIGHT, viewBox }, paths);
+
+    const playhead = svg(
+      "g",
+      { class: "rv-playhead" },
+      svg("line", { y1: MARGIN_TOP, y2: HEIGHT }),
+    );
+    this.#playheads.push(playhead);
+
+    const size = { width: axis.width, height: HEIGHT, viewBox: `0 0 ${axis.width} ${HEIGHT}` };
+    const picture = svg(
+      "svg",
+      { ...size, role: "img", "aria-label": title },
+      grid,
+      scale,
+      plot,
+      playhead,
+    );
+    return html("figure", {}, caption(title, curves), picture);
   }
 }
 
-// Returns the path of a curve. Each value applies to the time before its point. Of the points in one pixel, the highest
-// is drawn.
-function line(points, axis, y) {
+/** Returns the title of a chart with its unit, and the legend. */
+function caption(title, curves) {
+  const legend = curves.map((curve, index) => {
+    const line = svg("path", { class: curveClass(index), d: "M0 5h22" });
+    const sample = svg("svg", { width: 22, height: 10, "aria-hidden": "true" }, line);
+    return html("span", {}, sample, curve.name);
+  });
+  const heading = [title, curves[0].unit].filter(Boolean).join(", ");
+  return html("figcaption", {}, html("b", {}, heading), legend);
+}
+
+function curveClass(index) {
+  return `rv-curve rv-curve-${index % COLORS}`;
+}
+
+/** @param {Curve[]} curves */
+function highestValue(curves) {
+  const points = curves.flatMap((curve) => curve.points);
+  return points.reduce((highest, [, value]) => Math.max(highest, value ?? 0), 0);
+}
+
+/** Returns the SVG path of a curve, as steps: each value applies to the time before its point. */
+function stepPath(points, axis, yOf) {
   let path = "";
-  let column = null;
-  let isOpen = false;
-  const end = () => {
-    const height = column && y(column.value).toFixed(1);
-    if (column) path += isOpen ? `V${height}H${column.x}` : `M${column.x} ${height}`;
-    isOpen = isOpen || column !== null;
-    column = null;
-  };
-  const start = points.length > 1 ? [[2 * points[0][0] - points[1][0], points[0][1]]] : [];
-  for (const [time, value] of [...start, ...points]) {
-    const x = Math.round(axis.x(time));
-    if (value === null || (column && column.x !== x)) end();
-    if (value === null) isOpen = false;
-    else column = { x, value: Math.max(value, column ? column.value : value) };
+  let isPenDown = false;
+  for (const { x, value } of pixelColumns(withStart(points), axis)) {
+    if (value !== null) {
+      const y = yOf(value).toFixed(1);
+      path += isPenDown ? `V${y}H${x}` : `M${x} ${y}`;
+    }
+    isPenDown = value !== null;
   }
-  end();
   return path;
 }
 
-function short(value) {
+/** Repeats the first point one interval earlier, so that the first step has a width too. */
+function withStart(points) {
+  if (points.length < 2) return points;
+  const [[firstTime, firstValue], [secondTime]] = points;
+  return [[2 * firstTime - secondTime, firstValue], ...points];
+}
+
+/** Merges the points that fall on the same pixel into the highest of them. Gaps (`null`) stay. */
+function pixelColumns(points, axis) {
+  const columns = [];
+  for (const [time, value] of points) {
+    const x = Math.round(axis.x(time));
+    const previous = columns.at(-1);
+    if (previous?.x === x && previous.value !== null && value !== null) {
+      previous.value = Math.max(previous.value, value);
+    } else {
+      columns.push({ x, value });
+    }
+  }
+  return columns;
+}
+
+function shortNumber(value) {
   return value >= 10000 ? `${value / 1000}k` : String(Number(value.toPrecision(3)));
 }

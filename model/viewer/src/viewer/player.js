@@ -1,163 +1,318 @@
-// Slider, buttons and keys.
+// The player: its slider, buttons and keys, and the loop that plays the film.
 
-import { html, icon } from "./dom.js";
-import { MARKS, timeText } from "./words.js";
+/** @import { Timeline } from "#viewer/timeline.js" */
+import { html, icon } from "#viewer/dom.js";
+import { clamp } from "#viewer/numbers.js";
+import { timeText } from "#viewer/words.js";
 
-// Names and factors of the playback speeds. None of them is real time, because important events are always shown
-// longer.
+/** Playback speeds. None of them is real time, because important events are always shown longer. */
 const SPEEDS = { slowest: 0.25, slow: 0.5, normal: 1, fast: 3, fastest: 12 };
-// Maximum number of commits that are marked on the slider.
-const COMMITS = 12;
-// Remaining playback time at which more events are requested, in milliseconds.
-const AHEAD = 1500;
-// Playback time for which the last event of a loop is shown, in milliseconds.
-const LOOP_REST = 1200;
+
+const MARK_NAMES = {
+  election: "leader elected",
+  commit: "entry committed",
+  deletion: "entry deleted",
+  fault: "fault",
+  violation: "violation",
+};
+/** Maximum number of commits that are marked on the slider. Under load, there are too many. */
+const COMMIT_MARKS_MAX = 12;
+/** Minimum distance between two marks, as a part of the slider's length. */
+const MARK_DISTANCE = 0.035;
+
+/** Remaining playback time at which more events are requested, in milliseconds. */
+const LOOKAHEAD_MS = 1500;
+/** Playback time for which the last event of a loop is shown, in milliseconds. */
+const LOOP_REST_MS = 1200;
+/** Maximum time that one frame plays, so that nothing is skipped after the tab was hidden. */
+const FRAME_MS_MAX = 100;
 
 export class Player {
-  // `show` draws a moment, and `travel` moves the messages between two moments. The options are those of `mount`.
-  constructor(timeline, show, travel, { onMore, onResume }) {
-    this.timeline = timeline;
-    this.show = show;
-    this.travel = travel;
-    this.more = onMore;
-    this.resume = onResume;
-    this.position = 0;
-    this.rested = 0;
-    this.moment = 0;
-    this.isPlaying = false;
-    const tool = (name, title, action) => html("button", { type: "button", title, "aria-label": title, onclick: action }, icon(name));
-    this.toggleButton = tool("play", "Play (space)", () => this.toggle());
-    this.toggleButton.classList.add("rv-play");
-    this.slider = html("input", { type: "range", min: 0, "aria-label": "Moment", step: "any", oninput: () => this.seek(this.timeline.momentAt(Number(this.slider.value))) });
-    this.where = html("output", { class: "rv-where" });
-    this.speed = html("select", { "aria-label": "Speed" }, Object.entries(SPEEDS).map(([name, speed]) => html("option", { value: speed, selected: speed === 1 && "" }, name)));
-    // Faults are marked below the slider, and what follows from them above it.
-    [this.marks, this.faults] = [html("div", { class: "rv-marks" }), html("div", { class: "rv-marks" })];
-    this.element = html("div", { class: "rv-player" },
-      html("div", { class: "rv-buttons" }, tool("back", "Step back (←)", () => this.step(-1)), this.toggleButton, tool("next", "Step forward (→)", () => this.step(1))),
-      html("div", { class: "rv-track" }, this.marks, this.slider, this.faults), this.where, this.speed);
+  moment = 0;
+  isPlaying = false;
+  /** True while playback waits for a finger or mouse button to be released. */
+  isHeld = false;
+
+  #timeline;
+  #hooks;
+  #places = [];
+  /** Position in the film, in milliseconds. */
+  #position = 0;
+  /** Playback time for which the last event of a loop has been shown, in milliseconds. */
+  #rested = 0;
+  #frameRequest = 0;
+  #lastFrameTime = null;
+
+  #playButton = iconButton("play", "Play (space)", () => this.toggle());
+  #slider = html("input", { type: "range", min: 0, "aria-label": "Moment", step: "any" });
+  #clock = html("output", { class: "rv-where" });
+  #speedList = speedList();
+  // Faults are marked below the slider, and their consequences above it.
+  #marksAbove = html("div", { class: "rv-marks" });
+  #marksBelow = html("div", { class: "rv-marks" });
+
+  /**
+   * @param {Timeline} timeline
+   * @param {object} hooks
+   * @param {(moment: number) => void} hooks.show Draws a moment.
+   * @param {(part: number) => void} hooks.travel Moves the messages towards the next moment.
+   * @param {() => void} [hooks.onMore] See the options of the viewer.
+   * @param {() => number} [hooks.onResume] See the options of the viewer.
+   */
+  constructor(timeline, hooks) {
+    this.#timeline = timeline;
+    this.#hooks = hooks;
+
+    this.#playButton.classList.add("rv-play");
+    this.#slider.addEventListener("input", () =>
+      this.seek(timeline.momentAtPlace(Number(this.#slider.value))),
+    );
+
+    const back = iconButton("back", "Step back (←)", () => this.#step(-1));
+    const forward = iconButton("next", "Step forward (→)", () => this.#step(1));
+    const buttons = html("div", { class: "rv-buttons" }, back, this.#playButton, forward);
+    const track = html(
+      "div",
+      { class: "rv-track" },
+      this.#marksAbove,
+      this.#slider,
+      this.#marksBelow,
+    );
+    this.element = html(
+      "div",
+      { class: "rv-player" },
+      buttons,
+      track,
+      this.#clock,
+      this.#speedList,
+    );
     this.extend();
   }
 
-  // Adapts the slider to new events.
+  /** The playback speed as a factor: 1 is normal. */
+  get speed() {
+    return Number(this.#speedList.value);
+  }
+
+  set speed(factor) {
+    this.#speedList.value = String(factor);
+  }
+
+  /** Adapts the slider and its marks to new events. */
   extend() {
-    this.places = this.timeline.places;
-    const length = this.places[this.timeline.last];
-    this.slider.max = length;
-    this.slider.value = this.places[this.moment];
-    const all = this.timeline.events.map((event, at) => ({ event, moment: at + 1 })).filter(({ event }) => event.mark);
-    // Under load, there are too many commits to mark.
-    const hasFewCommits = all.filter(({ event }) => event.mark === "commit").length <= COMMITS;
-    const row = (...kinds) => {
-      // Marks need some room. The more important kinds are placed first.
-      const placed = [];
-      for (const { event, moment } of kinds.flatMap((kind) => all.filter(({ event }) => event.mark === kind))) {
-        const part = this.places[moment] / length;
-        if (placed.every((other) => Math.abs(other.part - part) >= 0.035)) placed.push({ event, moment, part });
-      }
-      return placed.map(({ event, moment, part }) => {
-        const title = `${MARKS[event.mark]}, ${timeText(event.at, this.timeline.unit)}: ${event.label}`;
-        return html("span", { class: "rv-mark", style: `--part: ${part}`, title, onclick: () => this.go(moment) }, icon(event.mark, 12));
-      });
-    };
-    this.marks.replaceChildren(...row("violation", "deletion", "election", hasFewCommits && "commit"));
-    this.faults.replaceChildren(...row("fault"));
-    const start = this.timeline.stream.loop_start;
-    if (start !== undefined) this.faults.prepend(html("span", { class: "rv-loop", style: `left: ${100 * this.places[start] / length}%` }, "↺ loop"));
+    const timeline = this.#timeline;
+    this.#places = timeline.places;
+    const length = this.#places[timeline.last];
+    this.#slider.max = length;
+    this.#slider.value = this.#places[this.moment];
+
+    const kindsAbove = ["violation", "deletion", "election"];
+    if (this.#momentsMarked("commit").length <= COMMIT_MARKS_MAX) kindsAbove.push("commit");
+    this.#marksAbove.replaceChildren(...this.#marks(kindsAbove));
+    this.#marksBelow.replaceChildren(...this.#marks(["fault"]));
+
+    const loopStart = timeline.stream.loop_start;
+    if (loopStart !== undefined) {
+      const style = `left: ${(100 * this.#places[loopStart]) / length}%`;
+      this.#marksBelow.prepend(html("span", { class: "rv-loop", style }, "↺ loop"));
+    }
   }
 
+  /** Shows a moment. If the film is playing, it continues from there. */
   seek(moment) {
-    this.draw(Math.max(0, Math.min(this.timeline.last, moment)));
-    this.position = this.timeline.film[this.moment];
+    this.#draw(clamp(moment, 0, this.#timeline.last));
+    this.#position = this.#timeline.film.times[this.moment];
   }
 
-  draw(moment) {
-    this.moment = moment;
-    this.slider.value = this.places[moment];
-    const where = timeText(this.timeline.time(moment), this.timeline.unit);
-    this.slider.setAttribute("aria-valuetext", where);
-    this.where.textContent = this.timeline.unit === "step" ? `${where} of ${this.timeline.time(this.timeline.last)}` : where;
-    this.show(moment);
-  }
-
-  // Plays the next frame.
-  forward(now) {
-    this.frame = requestAnimationFrame((now) => this.forward(now));
-    const { timeline } = this;
-    const { film } = timeline;
-    const passed = this.isHeld ? 0 : Math.min(now - (this.now || now), 100);
-    this.now = now;
-    this.position = Math.min(this.position + passed * Number(this.speed.value), film[timeline.last]);
-    let moment = timeline.momentAt(this.position, film);
-    const violation = timeline.events.slice(this.moment, moment).findIndex((event) => event.violation);
-    if (violation >= 0) moment = this.moment + violation + 1;
-    if (moment !== this.moment) this.draw(moment);
-    if (moment === timeline.last && timeline.stream.loop_start !== undefined) return this.repeat(passed);
-    if (violation >= 0 || (moment === timeline.last && !this.more)) return this.pause();
-    if (this.more && film[timeline.last] - this.position < AHEAD * Number(this.speed.value)) this.more();
-    if (moment === timeline.last || matchMedia("(prefers-reduced-motion: reduce)").matches) return;
-    const part = 1 - (film[moment + 1] - this.position) / Math.min(timeline.travelling(moment + 1), film[moment + 1] - film[moment]);
-    if (part > 0) this.travel(part);
-    if (this.places === film) this.slider.value = this.position;
-  }
-
-  // Shows the last event of a loop for a while, and then returns to the loop's start, which is the same state.
-  repeat(passed) {
-    this.rested += passed * Number(this.speed.value);
-    if (this.rested < LOOP_REST) return;
-    this.rested = 0;
-    const { film, stream } = this.timeline;
-    this.moment = stream.loop_start;
-    this.position = Math.max(film[this.moment], film[this.moment + 1] - this.timeline.travelling(this.moment + 1));
-    this.draw(this.moment);
-  }
-
-  // Stops at a moment.
-  go(moment) {
+  stopAt(moment) {
     this.pause();
     this.seek(moment);
   }
 
-  // Goes one event forward (1) or back (-1), past those that change nothing.
-  step(by) {
-    let moment = this.moment + by;
-    while (moment > 0 && moment < this.timeline.last && this.timeline.isQuiet(moment)) moment += by;
-    this.go(moment);
-  }
-
-  toggle() {
-    if (this.isPlaying) return this.pause();
+  play() {
+    if (this.isPlaying) return;
     this.isPlaying = true;
-    this.showButton();
-    if (this.moment === this.timeline.last) this.seek(this.resume?.() ?? this.timeline.prelude);
-    this.now = null;
-    this.frame = requestAnimationFrame((now) => this.forward(now));
+    this.#drawPlayButton();
+    if (this.moment === this.#timeline.last)
+      this.seek(this.#hooks.onResume?.() ?? this.#timeline.prelude);
+    this.#lastFrameTime = null;
+    this.#requestFrame();
   }
 
   pause() {
-    const wasMoving = this.isPlaying;
+    const wasPlaying = this.isPlaying;
     this.isPlaying = false;
-    cancelAnimationFrame(this.frame);
-    this.showButton();
-    if (wasMoving) this.seek(this.moment);
+    cancelAnimationFrame(this.#frameRequest);
+    this.#drawPlayButton();
+    // Messages may be between two moments, so put them back.
+    if (wasPlaying) this.seek(this.moment);
   }
 
-  showButton() {
+  toggle() {
+    if (this.isPlaying) {
+      this.pause();
+    } else {
+      this.play();
+    }
+  }
+
+  /** Handles a key, unless the element with the focus needs it. */
+  handleKey(event) {
+    if (event.ctrlKey || event.metaKey || event.altKey) return;
+    const control = event.target.closest?.(
+      "input, select, textarea, button, summary, a, [role=button]",
+    );
+    const isOnOtherControl = control && control !== this.#slider;
+    if (isOnOtherControl && (event.key === " " || control.matches("input, select, textarea")))
+      return;
+
+    const actions = {
+      " ": () => this.toggle(),
+      ArrowRight: () => this.#step(1),
+      ArrowLeft: () => this.#step(-1),
+      Home: () => this.stopAt(0),
+      End: () => this.stopAt(this.#timeline.last),
+    };
+    if (actions[event.key]) {
+      actions[event.key]();
+      event.preventDefault();
+    }
+  }
+
+  /** Goes one event forward (1) or back (-1), past those that change nothing. */
+  #step(direction) {
+    let moment = this.moment + direction;
+    while (moment > 0 && moment < this.#timeline.last && this.#timeline.isQuiet(moment)) {
+      moment += direction;
+    }
+    this.stopAt(moment);
+  }
+
+  #requestFrame() {
+    this.#frameRequest = requestAnimationFrame((now) => this.#playFrame(now));
+  }
+
+  #playFrame(now) {
+    this.#requestFrame();
+    const timeline = this.#timeline;
+    const { times } = timeline.film;
+    const { onMore } = this.#hooks;
+
+    const elapsed = Math.min(now - (this.#lastFrameTime || now), FRAME_MS_MAX);
+    const played = this.isHeld ? 0 : elapsed * this.speed;
+    this.#lastFrameTime = now;
+    this.#position = Math.min(this.#position + played, times[timeline.last]);
+
+    // One frame can pass several events, but it never passes a violation.
+    const reached = timeline.momentAtPlace(this.#position, times);
+    const violation = this.#firstViolationUpTo(reached);
+    const moment = violation ?? reached;
+    if (moment !== this.moment) this.#draw(moment);
+
+    const isAtEnd = moment === timeline.last;
+    if (isAtEnd && timeline.stream.loop_start !== undefined) {
+      this.#repeatLoop(played);
+    } else if (violation !== null || (isAtEnd && !onMore)) {
+      this.pause();
+    } else {
+      const remaining = times[timeline.last] - this.#position;
+      if (remaining < LOOKAHEAD_MS * this.speed) onMore?.();
+      if (moment !== timeline.last) this.#animateAfter(moment);
+    }
+  }
+
+  /**
+   * Returns the first moment with a violation after the present one and up to `last`, or `null`.
+   */
+  #firstViolationUpTo(last) {
+    for (let moment = this.moment + 1; moment <= last; moment++) {
+      if (this.#timeline.event(moment).violation) return moment;
+    }
+    return null;
+  }
+
+  /** Moves the messages and the slider between a moment and the next one. */
+  #animateAfter(moment) {
+    if (matchMedia("(prefers-reduced-motion: reduce)").matches) return;
+
+    // Messages stand still while the event is read, and travel just before the next one.
+    const { film, hasClock } = this.#timeline;
+    const arrival = film.times[moment + 1];
+    const travelTime = Math.min(film.travelTime(moment + 1), arrival - film.times[moment]);
+    const part = 1 - (arrival - this.#position) / travelTime;
+    if (part > 0) this.#hooks.travel(part);
+    if (hasClock) this.#slider.value = String(this.#position);
+  }
+
+  /** Rests at the end of a loop for a while, and then returns to its start. */
+  #repeatLoop(played) {
+    this.#rested += played;
+    if (this.#rested < LOOP_REST_MS) return;
+    this.#rested = 0;
+
+    // The start is the same state as the end, so it needs no time to be read again.
+    const { film, stream } = this.#timeline;
+    const start = stream.loop_start;
+    const departure = film.times[start + 1] - film.travelTime(start + 1);
+    this.#position = Math.max(film.times[start], departure);
+    this.#draw(start);
+  }
+
+  #draw(moment) {
+    const timeline = this.#timeline;
+    const time = timeText(timeline.time(moment), timeline.unit);
+    this.moment = moment;
+    this.#slider.value = this.#places[moment];
+    this.#slider.setAttribute("aria-valuetext", time);
+    this.#clock.textContent = timeline.hasClock
+      ? time
+      : `${time} of ${timeline.time(timeline.last)}`;
+    this.#hooks.show(moment);
+  }
+
+  #drawPlayButton() {
     const title = this.isPlaying ? "Pause (space)" : "Play (space)";
-    this.toggleButton.replaceChildren(icon(this.isPlaying ? "pause" : "play"));
-    this.toggleButton.title = title;
-    this.toggleButton.setAttribute("aria-label", title);
+    this.#playButton.replaceChildren(icon(this.isPlaying ? "pause" : "play"));
+    this.#playButton.title = title;
+    this.#playButton.setAttribute("aria-label", title);
   }
 
-  // Handles a key. The slider and text fields keep their own keys.
-  key(event) {
-    const target = event.target.closest ? event.target.closest("input, select, textarea, button, summary, a, [role=button]") : null;
-    const isSlider = target === this.slider;
-    if (event.ctrlKey || event.metaKey || event.altKey || (target && !isSlider && /INPUT|SELECT|TEXTAREA/.test(target.tagName))) return;
-    const actions = { ArrowRight: () => this.step(1), ArrowLeft: () => this.step(-1), Home: () => this.go(0), End: () => this.go(this.timeline.last) };
-    if (event.key === " " && (!target || isSlider)) this.toggle();
-    else if (actions[event.key]) actions[event.key]();
-    else return;
-    event.preventDefault();
+  #momentsMarked(kind) {
+    return this.#timeline.events.flatMap((event, index) =>
+      event.mark === kind ? [index + 1] : [],
+    );
   }
+
+  /** Returns one row of marks. Where they would overlap, the earlier of the `kinds` wins. */
+  #marks(kinds) {
+    const timeline = this.#timeline;
+    const placed = [];
+    for (const moment of kinds.flatMap((kind) => this.#momentsMarked(kind))) {
+      const part = this.#places[moment] / this.#places[timeline.last];
+      const hasRoom = placed.every((other) => Math.abs(other.part - part) >= MARK_DISTANCE);
+      if (hasRoom) placed.push({ moment, part });
+    }
+
+    return placed.map(({ moment, part }) => {
+      const { mark, at, label } = timeline.event(moment);
+      const title = `${MARK_NAMES[mark]}, ${timeText(at, timeline.unit)}: ${label}`;
+      const onclick = () => this.stopAt(moment);
+      return html(
+        "span",
+        { class: "rv-mark", style: `--part: ${part}`, title, onclick },
+        icon(mark, 12),
+      );
+    });
+  }
+}
+
+function iconButton(name, title, onclick) {
+  return html("button", { type: "button", title, "aria-label": title, onclick }, icon(name));
+}
+
+function speedList() {
+  const options = Object.entries(SPEEDS).map(([name, factor]) =>
+    html("option", { value: factor, selected: factor === 1 }, name),
+  );
+  return html("select", { "aria-label": "Speed" }, options);
 }

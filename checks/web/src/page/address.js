@@ -1,0 +1,78 @@
+// The address of the page. The part after `#` holds everything that the page shows, so a link
+// shares a session, and the browser's back button is undo.
+
+/** Returns the address with these parts, from the `#` on. Parts that are undefined are left out. */
+export function address(parts) {
+  const defined = Object.entries(parts).filter(([, value]) => value !== undefined);
+  return `#${new URLSearchParams(defined)}`;
+}
+
+/** The browser's address bar and its history. */
+export class AddressBar {
+  #window;
+  /** The address of what the page shows. It lags behind while something else is being opened. */
+  #shown = null;
+
+  /** @param {Pick<Window, "location" | "history" | "addEventListener">} window */
+  constructor(window) {
+    this.#window = window;
+  }
+
+  get parts() {
+    return Object.fromEntries(new URLSearchParams(this.#window.location.hash.slice(1)));
+  }
+
+  get isEmpty() {
+    return !this.#window.location.hash;
+  }
+
+  /** True if the page shows what the address names. */
+  get isShown() {
+    return this.#window.location.hash === this.#shown;
+  }
+
+  /** True if an action of the user has led to this address, so that going back undoes it. */
+  get canUndo() {
+    return this.#depth > 0;
+  }
+
+  get #depth() {
+    return this.#window.history.state?.depth ?? 0;
+  }
+
+  /** Records that the page now shows what the address names. */
+  markShown() {
+    this.#shown = this.#window.location.hash;
+  }
+
+  /** Returns to the address of what the page shows, after another one could not be opened. */
+  restore() {
+    this.#window.history.replaceState(null, "", this.#shown || "#");
+  }
+
+  /** Follows a link. The page then opens it, as it does after the back button. */
+  visit(parts) {
+    this.#window.location.hash = address(parts);
+  }
+
+  /** Changes the address without adding to the history. */
+  replace(parts) {
+    const { history } = this.#window;
+    history.replaceState(history.state, "", address(parts));
+    this.markShown();
+  }
+
+  /** Adds the result of an action to the history. */
+  push(parts) {
+    this.#window.history.pushState({ depth: this.#depth + 1 }, "", address(parts));
+    this.markShown();
+  }
+
+  /** Goes back in the history, and resolves when the browser has done so. */
+  back() {
+    return new Promise((resolve) => {
+      this.#window.addEventListener("popstate", resolve, { once: true });
+      this.#window.history.back();
+    });
+  }
+}

@@ -1,0 +1,26 @@
+// Starts the web lab. This is the only module that does anything when it is loaded.
+
+import { AddressBar } from "#page/address.js";
+import { connectButtons } from "#page/controls.js";
+import { ServerEngine, WorkerEngine } from "#page/engine.js";
+import { Lab } from "#page/lab.js";
+import { closePanel, find, showError } from "#page/widgets.js";
+
+async function start() {
+  // `build.sh` appends the engine to the page. Without it, the page comes from `raftlab serve`.
+  const packedEngine = find("#engine")?.textContent;
+  const engine = packedEngine
+    ? new WorkerEngine(find("#worker").textContent, packedEngine)
+    : new ServerEngine();
+  const catalogue = await engine.call("catalogue");
+  const lab = new Lab(engine, new AddressBar(window), catalogue);
+
+  connectButtons(lab);
+  addEventListener("keydown", (event) => {
+    if (event.key === "Escape") closePanel();
+  });
+  addEventListener("popstate", () => lab.followAddress());
+  await lab.followAddress();
+}
+
+start().catch(showError);

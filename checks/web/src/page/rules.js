@@ -1,0 +1,57 @@
+// The panel "Rules", which lists the rules of Raft that can be disabled.
+
+/** @import { Rule } from "#page/answers.js" */
+import { address } from "#page/address.js";
+import { button, find, openPanel } from "#page/widgets.js";
+import { html } from "#viewer/dom.js";
+import { plainText } from "#viewer/words.js";
+
+/**
+ * Opens the panel with a query in its search box.
+ * @param {Rule[]} rules
+ * @param {string} query
+ * @param {((rule: Rule) => void) | null} onDisable Is `null` if there is no cluster to change.
+ */
+export function openRules(rules, query, onDisable) {
+  const searchBox = find("#rules input");
+  const drawMatches = () => {
+    const found = rules.filter((rule) => !rule.is_variant && matches(rule, searchBox.value));
+    const items = found.map((rule) => ruleItem(rule, onDisable));
+    if (items.length === 0) items.push(html("li", {}, "No rule has these words."));
+    find("#rules ul").replaceChildren(...items);
+  };
+
+  searchBox.value = query;
+  searchBox.oninput = drawMatches;
+  drawMatches();
+  openPanel("#rules");
+}
+
+/** Returns whether each word of a query occurs in a rule, outside of its source code. */
+function matches(rule, query) {
+  const text = Object.values({ ...rule, code: "" })
+    .join(" ")
+    .toLowerCase();
+  return query
+    .toLowerCase()
+    .split(/\s+/)
+    .every((word) => text.includes(word));
+}
+
+/** @param {Rule} rule */
+function ruleItem(rule, onDisable) {
+  const action = rule.is_simulated ? "Disable" : "Break it in the checker";
+  return html(
+    "li",
+    {},
+    html("p", {}, html("b", {}, rule.statement), ` ${plainText(rule.section)}`),
+    html("p", {}, `Without it: ${rule.consequence}`),
+    rule.code && sourceLine(rule.code),
+    onDisable && button(action, () => onDisable(rule)),
+    html("a", { href: address({ counterexample: rule.name }) }, "Watch what goes wrong"),
+  );
+}
+
+function sourceLine({ file, line, text }) {
+  return html("p", { class: "code" }, html("span", {}, `${file}:${line}`), html("code", {}, text));
+}

@@ -1,0 +1,116 @@
+// Stand-ins for the browser and the engine, so that a session runs in Node.js.
+
+import { AddressBar } from "#page/address.js";
+import { Refusal } from "#page/engine.js";
+import { Session } from "#page/session.js";
+
+const MICROSECONDS = { us: 1, ms: 1e3, s: 1e6 };
+
+export const LESSON = {
+  title: "Two of three",
+  slides: [
+    { kind: "say", scenario: "up 3\nwait 1s", earlier: 0 },
+    { kind: "say", scenario: "up 3\nwait 1s\nkill n1\nwait 1s", earlier: 2 },
+    { kind: "task", scenario: "up 3\nwait 1s\nkill n1\nwait 1s", earlier: 4 },
+  ],
+};
+
+/** A window that has only an address and a history. */
+class FakeWindow extends EventTarget {
+  entries = [{ hash: "", state: null }];
+
+  constructor() {
+    super();
+    const { entries } = this;
+    this.location = {
+      get hash() {
+        return entries.at(-1).hash;
+      },
+      set hash(hash) {
+        entries.push({ hash, state: null });
+      },
+    };
+    this.history = {
+      get state() {
+        return entries.at(-1).state;
+      },
+      pushState: (state, _, hash) => entries.push({ hash, state }),
+      replaceState: (state, _, hash) => entries.splice(-1, 1, { hash, state }),
+      back: () => {
+        entries.pop();
+        this.dispatchEvent(new Event("popstate"));
+      },
+    };
+  }
+}
+
+/** An engine in which only waiting takes time. It refuses the command `nonsense`. */
+class FakeEngine {
+  /** The scenarios that were simulated, in order. */
+  played = [];
+  /** While this is set, calls wait for it. */
+  gate = null;
+  #controller = new AbortController();
+
+  abandon() {
+    this.#controller.abort();
+    this.#controller = new AbortController();
+  }
+
+  async call(name, { scenario }) {
+    const { signal } = this.#controller;
+    if (name === "play") this.played.push(scenario);
+    await this.gate;
+    signal.throwIfAborted();
+    return name === "lesson" ? LESSON : play(scenario);
+  }
+
+  /** Holds back the answers to all calls from now on, until the returned function is called. */
+  hold() {
+    let release;
+    this.gate = new Promise((resolve) => {
+      release = resolve;
+    });
+    return release;
+  }
+}
+
+/** Returns the run of a scenario, with the times of its lines but without events. */
+export function play(text) {
+  const lines = [];
+  let time = 0;
+  for (const [index, row] of text.split("\n").entries()) {
+    const [kind, ...words] = row.replace(/#.*/, "").trim().split(" ");
+    if (!kind || kind === "say") continue;
+    if (kind === "nonsense") throw new Refusal("nonsense is not a command", index + 1);
+
+    const start = time;
+    if (kind === "wait" || kind === "expect") {
+      const [, amount, unit] = /(\d+)(\w+)/.exec(words.at(-1));
+      time += amount * MICROSECONDS[unit];
+    }
+    const isRequest = kind === "put" || kind === "get";
+    const command = isRequest ? { operate: { action: kind } } : { [kind]: { flags: words } };
+    lines.push({ line: index + 1, command, from_us: start, until_us: time });
+  }
+
+  const verdict = text.includes("expect failure") ? { name: "UNEXPECTED", text: "no" } : undefined;
+  return { text, lines, end: time, is_final: text.includes("down"), stream: { verdict } };
+}
+
+/** Follows a link, and returns the session with its surroundings. Set `stage.time` to seek. */
+export async function openSession(parts) {
+  const window = new FakeWindow();
+  const addressBar = new AddressBar(window);
+  const engine = new FakeEngine();
+  const stage = { time: 0, notice: null };
+  const notify = (text) => {
+    stage.notice = text;
+  };
+  const session = new Session({ engine, addressBar, now: () => stage.time, notify });
+
+  addressBar.visit(parts);
+  await session.open(addressBar.parts);
+  addressBar.markShown();
+  return { session, addressBar, engine, stage };
+}

@@ -1,0 +1,100 @@
+// The panel with the whole state of one server.
+
+/** @import { ServerState } from "#viewer/stream.js" */
+/** @import { Timeline } from "#viewer/timeline.js" */
+import { buttonRole, html } from "#viewer/dom.js";
+import { roleName } from "#viewer/words.js";
+
+export class Inspector {
+  element = html("div", { class: "rv-panel", hidden: true });
+  #timeline;
+  #seek;
+  #moment = 0;
+  /** Name of the server that is shown, or `null` while the panel is closed. */
+  #server = null;
+
+  /**
+   * @param {Timeline} timeline
+   * @param {(moment: number) => void} seek
+   */
+  constructor(timeline, seek) {
+    this.#timeline = timeline;
+    this.#seek = seek;
+  }
+
+  /** Opens the panel for a server, or closes it if it already shows that server. */
+  toggle(name, moment) {
+    this.#server = name === this.#server ? null : name;
+    this.draw(moment);
+    // On a phone, the panel is below the screen.
+    if (this.#server) this.element.scrollIntoView({ block: "nearest" });
+  }
+
+  draw(moment) {
+    const name = this.#server;
+    this.#moment = moment;
+    this.element.hidden = name === null;
+    if (name === null) return;
+
+    const rows = this.#factsAt(moment).map(([label, value]) => {
+      const button = buttonRole(() => this.#seek(this.#whenSet(label, value, moment)));
+      const link = html("span", { title: "Show the event that set this", ...button }, value);
+      return [html("dt", {}, label), html("dd", {}, link)];
+    });
+    const onclick = () => this.toggle(name, this.#moment);
+    const close = html("button", { type: "button", "aria-label": "Close", onclick }, "×");
+    this.element.replaceChildren(close, html("h2", {}, name), html("dl", {}, rows));
+  }
+
+  /** Returns the state of the server as pairs of a label and a value. */
+  #factsAt(moment) {
+    const state = this.#timeline.statesAt(moment)[this.#server];
+    const facts = state.fields ? state.fields.map(fieldFact) : raftFacts(state, this.#server);
+    return facts.filter(([, value]) => value);
+  }
+
+  /** Returns the moment since which a fact has had the value that it has `now`. */
+  #whenSet(label, value, now) {
+    const isSame = (fact) => fact[0] === label && fact[1] === value;
+    let moment = now;
+    while (moment > 0 && this.#factsAt(moment - 1).some(isSame)) moment--;
+    return moment;
+  }
+}
+
+/** Splits a field such as `holder: 2` into its label and its value. */
+function fieldFact(field) {
+  const match = /^(\w+): (.*)$/s.exec(field);
+  return match ? [match[1], match[2]] : ["state", field];
+}
+
+/**
+ * Returns the facts about a Raft server. Those that do not apply have an empty value.
+ * @param {ServerState} state
+ */
+function raftFacts(state, name) {
+  const { disk } = state;
+  const progress = Object.entries(state.progress ?? {}).map(
+    ([peer, { matched, next }]) => `${peer} ${matched}/${next}`,
+  );
+  const entries = state.log.map(({ index, term, kind, value }) =>
+    kind === "no-op" ? `${index}@${term}` : `${index}@${term}=${value}`,
+  );
+
+  return [
+    ["role", roleName(state, name)],
+    ["term", `${state.term}`],
+    ["vote", state.vote || "none"],
+    ["leader", state.leader || "unknown"],
+    ["votes", state.votes?.join(", ")],
+    ["match/next index", progress.join(", ")],
+    ["log (index@term)", entries.join(" ") || "empty"],
+    ["snapshot", state.snapshot && `up to ${state.snapshot}`],
+    ["commit, applied", state.applied ? `${state.commit}, ${state.applied}` : `${state.commit}`],
+    ["configuration", state.members],
+    ["on disk", disk.log && `term ${disk.term}, vote ${disk.vote || "none"}, log ${disk.log}`],
+    ["not synced", state.unsynced?.join(", ")],
+    ["executed", state.executed?.join(", ")],
+    ["violates", state.broken],
+  ];
+}

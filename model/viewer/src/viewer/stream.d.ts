@@ -1,0 +1,129 @@
+// The JSON of a stream, for `tsc --checkJs`. `stream.rs` defines and explains each field.
+
+export type Unit = "step" | "us";
+export type States = Record<string, ServerState>;
+
+export interface Stream {
+  title: string;
+  summary: string[];
+  about?: string;
+  verdict?: { name: string; text: string };
+  unit?: Unit;
+  focus?: number;
+  loop_start?: number;
+  servers: string[];
+  initial: States;
+  in_flight?: Message[];
+  events: StreamEvent[];
+  faults?: Fault[];
+  curves?: Curve[];
+  notes?: string[];
+  details?: { title: string; lines: string[]; is_open: boolean }[];
+}
+
+export interface StreamEvent {
+  at: number;
+  kind:
+    | "deliver"
+    | "drop"
+    | "timeout"
+    | "client"
+    | "refusal"
+    | "disk"
+    | "crash"
+    | "restart"
+    | "fault"
+    | "role"
+    | "commit"
+    | "truncate"
+    | "violation"
+    | "other";
+  server?: string;
+  label: string;
+  because?: string[];
+  sections?: string[];
+  output?: string[];
+  sent?: Message[];
+  delivered?: number;
+  dropped?: number;
+  timeout?: number;
+  request?: ClientRequest;
+  after?: States;
+  /** The timeline adds the mark `deletion`. */
+  mark?: "commit" | "election" | "fault" | "violation" | "deletion";
+  violation?: { property: string; text: string; servers?: string[] };
+  /** The result of `Timeline.isQuiet`, once it is known. */
+  isQuiet?: boolean;
+}
+
+export interface ClientRequest {
+  client: number;
+  text: string;
+  answer: string | null;
+  server: string | null;
+  is_write: boolean;
+  took_us: number;
+  is_done: boolean;
+}
+
+export interface Message {
+  id: number;
+  from: string;
+  to: string;
+  kind: string;
+  term: number;
+  label: string;
+  text: string;
+  is_heartbeat?: boolean;
+}
+
+export interface ServerState {
+  role: "follower" | "pre-candidate" | "candidate" | "leader";
+  term: number;
+  vote: string | null;
+  leader: string | null;
+  votes?: string[];
+  progress?: Record<string, { matched: number; next: number }>;
+  log: LogEntry[];
+  commit: number;
+  applied: number;
+  executed?: string[];
+  disk: { term: number; vote: string | null; log: string };
+  unsynced?: string[];
+  broken?: string;
+  snapshot?: number;
+  snapshot_members?: string;
+  members?: string;
+  voters?: string[];
+  learners?: string[];
+  /** Missing while the server runs. */
+  status?: "paused" | "down";
+  disk_stalled?: boolean;
+  fields?: string[];
+}
+
+export interface LogEntry {
+  index: number;
+  term: number;
+  kind: "no-op" | "configuration" | "session" | "command" | "routine";
+  value: string;
+  durable: boolean;
+}
+
+export interface Fault {
+  kind: string;
+  from: number;
+  to?: number;
+  text: string;
+  tag: string | null;
+  repair: string | null;
+  servers: string[];
+  cut?: [string, string][];
+}
+
+export interface Curve {
+  chart: string;
+  name: string;
+  unit: string;
+  points: [number, number | null][];
+}

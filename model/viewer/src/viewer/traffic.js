@@ -1,0 +1,160 @@
+// The messages on the stage. Each is a "pill" with a label, which moves along its link.
+
+/** @import { Timeline } from "#viewer/timeline.js" */
+import { buttonRole, classes, svg, textWidth } from "#viewer/dom.js";
+import { Path } from "#viewer/geometry.js";
+import { arrow, messageClass, tooltip } from "#viewer/shapes.js";
+import { messageText } from "#viewer/words.js";
+
+const FONT_SIZE = 12.5;
+/** Distance between a message and its link, so that the two directions do not collide. */
+const OFFSET = 10;
+
+const ARROWHEAD = { width: 12, height: 12 };
+/** Size of a message that has no room for its label. */
+const DOT = { width: 13, height: 13 };
+/** Size of a heartbeat, or of another routine message. */
+const SMALL_DOT = { width: 9, height: 9 };
+
+export class Traffic {
+  arrowLayer = svg("g");
+  pillLayer = svg("g");
+  #timeline;
+  #onClick;
+  /** What `draw` was last called with. */
+  #scene;
+  /** The pills of the present moment, by the ids of their messages. */
+  #pills = new Map();
+  /** The pills of the next moment, once `travel` has needed them. */
+  #nextPills = null;
+
+  /** @param {Timeline} timeline */
+  constructor(timeline, onClick) {
+    this.#timeline = timeline;
+    this.#onClick = onClick;
+  }
+
+  /**
+   * @param {object} scene
+   * @param {number} scene.moment
+   * @param {boolean} scene.isPlaying
+   * @param {Map<string, { x: number, y: number }>} scene.positions The position of each server.
+   * @param {object[]} scene.obstacles Boxes that messages must not cover.
+   */
+  draw(scene) {
+    this.#scene = scene;
+    this.#pills = this.#layOut(scene.moment);
+    this.#nextPills = null;
+    this.pillLayer.replaceChildren(...[...this.#pills.values()].map((pill) => pill.element));
+
+    this.arrowLayer.replaceChildren();
+    const arrived = this.#shownArrival(scene.moment);
+    if (arrived) {
+      const path = this.#path(arrived);
+      this.arrowLayer.append(arrow(messageClass(arrived.kind), path.at(0), path.at(1)));
+    }
+  }
+
+  /** Moves the messages towards the next moment, which `part` 1 reaches. */
+  travel(part) {
+    const next = this.#scene.moment + 1;
+    this.#nextPills ??= this.#layOut(next);
+    // A step of a model starts and stops smoothly. The messages of a run keep their speed.
+    const eased = this.#timeline.hasClock ? part : part * part * (3 - 2 * part);
+
+    for (const [id, { spot, path, fate, element }] of this.#pills) {
+      const isArriving = this.#timeline.event(next).delivered === id;
+      const goal = isArriving ? path.at(1) : this.#nextPills.get(id)?.spot;
+
+      // A message that has arrived or gets lost fades out where it is.
+      if (!isArriving && (fate === "arrived" || !goal)) {
+        element.style.opacity = 1 - part;
+        continue;
+      }
+      const x = spot.x + (goal.x - spot.x) * eased;
+      const y = spot.y + (goal.y - spot.y) * eased;
+      element.setAttribute("transform", `translate(${x} ${y})`);
+    }
+  }
+
+  /** Returns the message that has just arrived, if there is time to show it and it is worth it. */
+  #shownArrival(moment) {
+    const message = this.#timeline.delivered(moment);
+    if (!message || !this.#isOnStage(message)) return null;
+
+    const isTooFast = this.#scene.isPlaying && this.#timeline.hasClock;
+    return isTooFast || this.#timeline.network.isRoutine(message) ? null : message;
+  }
+
+  #isOnStage({ from, to }) {
+    return this.#scene.positions.has(from) && this.#scene.positions.has(to);
+  }
+
+  #path({ from, to }) {
+    return new Path(this.#scene.positions.get(from), this.#scene.positions.get(to), OFFSET);
+  }
+
+  /** Returns a pill for each message that is on its way, and for the one that has just arrived. */
+  #layOut(moment) {
+    const taken = [...this.#scene.obstacles];
+    const flights = this.#timeline.network.inFlight(moment);
+
+    // The message that has just arrived gets the best spot, and its arrowhead stays visible.
+    const arrived = this.#shownArrival(moment);
+    if (arrived) {
+      flights.unshift({ message: arrived, fate: "arrived", progress: 0.5 });
+      taken.push({ ...this.#path(arrived).at(0.97), ...ARROWHEAD });
+    }
+
+    const pills = new Map();
+    for (const { message, fate, progress } of flights) {
+      if (pills.has(message.id) || !this.#isOnStage(message)) continue;
+      const path = this.#path(message);
+
+      let shape;
+      if (this.#timeline.network.isRoutine(message)) {
+        shape = { spot: path.at(progress), size: SMALL_DOT, hasLabel: false };
+      } else {
+        shape = freeShape(message.label, path, progress, taken);
+        taken.push({ ...shape.spot, ...shape.size });
+      }
+      const element = this.#pill(message, fate, shape);
+      pills.set(message.id, { spot: shape.spot, path, fate, element });
+    }
+    return pills;
+  }
+
+  #pill(message, fate, { spot, size, hasLabel }) {
+    const isClickable = Boolean(this.#onClick) && fate !== "arrived";
+    const attributes = {
+      class: classes("rv-pill", `rv-${fate}`, messageClass(message.kind), isClickable && "rv-open"),
+      "data-message": message.id,
+      transform: `translate(${spot.x} ${spot.y})`,
+    };
+    if (isClickable) {
+      Object.assign(
+        attributes,
+        buttonRole((event) => this.#onClick(message, event)),
+      );
+      // A moving message is replaced too soon to keep the focus.
+      if (this.#scene.isPlaying) delete attributes.tabindex;
+    }
+
+    const { width, height } = size;
+    const title = messageText(message) + (fate === "lost" ? " (never arrives)" : "");
+    const body = svg("rect", { x: -width / 2, y: -height / 2, width, height, rx: height / 2 });
+    const font = { "font-size": FONT_SIZE, "text-anchor": "middle" };
+    const label = hasLabel && svg("text", { y: FONT_SIZE * 0.35, ...font }, message.label);
+    return svg("g", attributes, tooltip(title), body, label);
+  }
+}
+
+/** Finds room for a message near its `progress` on a path: with its label, or else as a dot. */
+function freeShape(label, path, progress, taken) {
+  const size = { width: textWidth(label, FONT_SIZE, 600) + 12, height: FONT_SIZE + 7 };
+  const spot = path.freeSpot(progress, size, taken);
+  if (spot) return { spot, size, hasLabel: true };
+
+  const dotSpot = path.freeSpot(progress, DOT, taken) ?? path.at(progress);
+  return { spot: dotSpot, size: DOT, hasLabel: false };
+}

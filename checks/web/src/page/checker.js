@@ -72,10 +72,12 @@ async function search(lab, scenario, rule) {
 
   // Without a path, the search found nothing, and the execution is the rule's usual counterexample.
   const { stream, path } = result.execution;
-  const outcome = path
-    ? `This is the shortest way from your cluster. ${differences}`
-    : `${differences}${whyNotFound(result, lab.ruleNamed(rule))}, so this execution starts with a new cluster. `;
-  const text = `${conclusion(stream)} ${outcome}It explored ${effort(result.states)}.`;
+  let outcome = `This is the shortest way to a violation from your cluster. ${differences}`;
+  if (!path) {
+    const reason = whyNotFound(result, lab.ruleNamed(rule));
+    outcome = `${differences}${reason}, so this execution starts with a new cluster. `;
+  }
+  const text = `${conclusion(stream)} ${outcome}The search explored ${effort(result.states)}.`;
   const banner = [html("p", {}, plainText(text)), backButton];
   lab.openRecording(stream, { banner, origin: { scenario, rule, path } });
 }
@@ -163,9 +165,10 @@ export async function offerNextSteps(lab, event, server = null) {
 
   let note = "";
   if (lab.session.run) {
-    note = `The model checker goes on from here, without the messages on their way. ${differencesFromStage(lab.viewer)}`;
+    note = "The model checker continues from this state, but without the messages in flight. ";
+    note += differencesFromStage(lab.viewer);
   } else if (execution.next.length === 0) {
-    note = "Nothing, within the bounds of this model.";
+    note = "No further step is possible within the bounds of this model.";
   }
   const title = server ? `What can happen next at ${server}` : "What can happen next";
   openMenu(anchor, { title, note, actions });

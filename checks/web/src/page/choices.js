@@ -34,10 +34,13 @@ export function serverChoices(name, state, run, faults) {
   const remove = choice(
     "Remove",
     `propose remove ${name}`,
-    "The leader appends a configuration without it.",
+    "The leader appends a configuration without this server.",
   );
   if (state.status === "down")
-    return [choice("Start again", `start ${name}`, "It has only what is on its disk."), remove];
+    return [
+      choice("Start again", `start ${name}`, "The server remembers only what is on its disk."),
+      remove,
+    ];
 
   const isLearner = state.learners?.includes(name);
   const canCampaign = state.role !== "leader" && state.voters?.includes(name);
@@ -47,9 +50,9 @@ export function serverChoices(name, state, run, faults) {
     choice(
       "Pause 2 s",
       `pause ${name} 2s`,
-      "Like a virtual machine that is moved, or a long garbage collection.",
+      "The process freezes, as it would during a long garbage collection.",
     ),
-    choice("Isolate", `isolate ${name}`, "No message reaches it or leaves it."),
+    choice("Isolate", `isolate ${name}`, "The server can neither send nor receive messages."),
     isLearner && choice("Promote", `propose promote ${name}`, "The learner becomes a voter."),
     canCampaign && choice("Election timeout", `timeout ${name}`, "Its election timer fires now."),
     choice(
@@ -62,22 +65,30 @@ export function serverChoices(name, state, run, faults) {
       readLine(run, name),
       "A client reads, and talks only to this server.",
     ),
-    choice("Slow disk", `slow-disk ${name} 200ms`, "Every write to its disk takes 200 ms more."),
+    choice("Slow disk", `slow-disk ${name} 200ms`, "Every write to its disk takes 200 ms longer."),
     choice(
       "Very slow disk",
       `slow-disk ${name} 2500ms`,
-      "Every write to its disk takes 2.5 s more.",
+      "Every write to its disk takes 2.5 s longer.",
     ),
     hasSlowDisk &&
       choice(
         "Move to a fast disk",
         `move-log ${name}`,
-        "It stops, its log is moved, and it starts again.",
+        "The server stops, and restarts with its log on a fast disk.",
       ),
     !state.disk_stalled &&
       choice("Stall disk", `stall-disk ${name}`, "No write to its disk finishes."),
-    choice("Fast clock", `skew ${name} 200%`, "Its timers fire twice as early."),
-    choice("Slow clock", `skew ${name} 2%`, "Its timers fire 50 times as late."),
+    choice(
+      "Fast clock",
+      `skew ${name} 200%`,
+      "Its clock runs twice as fast, so its timers fire early.",
+    ),
+    choice(
+      "Slow clock",
+      `skew ${name} 2%`,
+      "Its clock runs at 2 % of the normal speed, so its timers fire late.",
+    ),
     remove,
   ];
   return choices.filter(Boolean);
@@ -90,11 +101,11 @@ export function linkChoices(from, to, faults) {
     choice("Cut", `partition ${from} | ${to}`, "No message passes."),
     choice(`Cut ${from} → ${to}`, `partition ${from} | ${to} one-way`, oneWay),
     choice(`Cut ${to} → ${from}`, `partition ${to} | ${from} one-way`, oneWay),
-    choice("Delay 300 ms", `link ${from} ${to} delay 300ms`, "Every message takes 300 ms more."),
-    choice("Lose half", `link ${from} ${to} drop 50%`, "Every second message is lost, at random."),
+    choice("Delay 300 ms", `link ${from} ${to} delay 300ms`, "Every message takes 300 ms longer."),
+    choice("Lose half", `link ${from} ${to} drop 50%`, "Half of the messages are lost, at random."),
   ];
   if (repairLines(faults).includes("heal"))
-    choices.push(choice("Heal all links", "heal", "Removes the faults of disks and clocks, too."));
+    choices.push(choice("Heal all links", "heal", "This also repairs all disks and clocks."));
   return choices;
 }
 
@@ -108,7 +119,7 @@ export function messageChoices({ id, from, to }, inFlight) {
   const number = onLink.findIndex((other) => other.id === id) + 1;
   const name = number > 1 ? `${from} ${to} ${number}` : `${from} ${to}`;
   return [
-    choice("Deliver now", `deliver ${name}`, "It arrives before all others."),
-    choice("Drop", `drop ${name}`, "It never arrives."),
+    choice("Deliver now", `deliver ${name}`, "The message arrives before all others."),
+    choice("Drop", `drop ${name}`, "The message never arrives."),
   ];
 }

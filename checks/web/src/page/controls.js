@@ -135,7 +135,7 @@ function offerChoices(lab, event, title, content) {
 function pastWarning(lab) {
   if (!lab.session.isInPast) return "";
   const time = timeText(lab.viewer.time, "us");
-  return `You are in the past, at ${time}. From here, the rest will be different.`;
+  return `You are in the past, at ${time}. An action now replaces everything that came after.`;
 }
 
 /** Returns the name after the highest of `n1`, `n2` and so on. */
@@ -157,14 +157,15 @@ async function copyLink(lab) {
   }
 
   const isLocal = lab.engine.hasServer || location.protocol === "file:";
-  const advice = "It names this copy of the lab; the part from `#` on works with any other.";
+  const advice =
+    "It points to your own copy of the lab. To use it with another copy, keep the part from `#` on.";
   notify(isLocal ? `${result} ${advice}` : result);
 }
 
 /** @param {Lab} lab */
 function saveScenario(lab) {
   download(lab.editor.text, "session.scenario");
-  notify("Saved. `raftlab run session.scenario` repeats it exactly.");
+  notify("Saved. To repeat this session exactly, run `raftlab run session.scenario`.");
 }
 
 /** @param {Lab} lab */

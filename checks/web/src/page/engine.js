@@ -139,7 +139,7 @@ async function unpack(base64) {
     const { body } = await fetch(`data:;base64,${base64}`);
     return await new Response(body.pipeThrough(new DecompressionStream("gzip"))).arrayBuffer();
   } catch {
-    throw new Error("This file is damaged: download it again.");
+    throw new Error("This file is damaged. Download it again.");
   }
 }
 
@@ -162,7 +162,7 @@ async function ask(worker, request, signal, onProgress = null) {
       }
     };
     const unsupported =
-      "This browser does not run the lab's WebAssembly. Use a current Chrome, Firefox or Safari.";
+      "This browser cannot run the lab's WebAssembly. Use a current Chrome, Firefox or Safari.";
     worker.addEventListener("message", onMessage, untilDone);
     worker.addEventListener("error", () => reject(new Error(unsupported)), untilDone);
     signal.addEventListener("abort", () => reject(signal.reason), untilDone);

@@ -87,7 +87,7 @@ export function partitionForm(names, leader, faults) {
   const about = "No message passes between the groups.";
   const form = { fields, choices: [{ label: "Split the network", about, line }] };
   if (isPartitioned && hasOtherFaults)
-    form.note = "Links that are cut already stay so, until you heal all.";
+    form.note = "Links that are already cut stay cut until you press “Heal all”.";
   return form;
 }
 

@@ -11,7 +11,9 @@ import { html } from "#viewer/dom.js";
 const FAMOUS = {
   "commit-own-term": {
     title: "The lost commit",
-    text: "Without one rule of Raft, an entry that is on a majority of the servers gets lost. This is Figure 8 without its remedy.",
+    text:
+      "A leader commits an entry from an older term because a majority has it, " +
+      "and the entry is still lost (Figure 8 of the paper).",
   },
   "persist-vote": {
     title: "The lost vote",

@@ -30,11 +30,13 @@ import { plainText, timeText } from "#viewer/words.js";
 const REASON_MAX = 280;
 
 const STOP_NOTICES = {
-  idle: "The clock stops after a while without an action. Click a server, a link or a message, or press play.",
-  final: "The story ends here. Click a server or a link to go on.",
+  idle:
+    "The clock has stopped, because you have not done anything for a while. " +
+    "To continue, press play, or click a server, a link or a message.",
+  final: "The scenario ends here. To continue, click a server or a link.",
 };
 const UNSAVED_NOTICE =
-  "This browser does not keep your solutions. Save your hand-in before you close the page.";
+  "This browser cannot store your solutions. Save your hand-in before you close the page.";
 
 export class Lab {
   screen = new Screen();
@@ -161,7 +163,9 @@ export class Lab {
       viewer.play();
       const isNewCluster = run.lines.length === 2;
       if (isNewCluster)
-        notify("Click a server, a link or a message, and see what Raft does about it.");
+        notify(
+          "Click a server, a link or a message to cause a fault, and watch how Raft responds.",
+        );
     } else if (parts.scenario || this.session.slideStart === null) {
       viewer.seek(viewer.length);
     } else {

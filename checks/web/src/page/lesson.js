@@ -81,7 +81,7 @@ export class SlideView {
   check(run) {
     const lesson = this.#lesson;
     if (disabledRule(run.text) !== disabledRule(lesson.slide.scenario)) {
-      this.#reject("Not yet.", "A task counts only with the rules that the lesson has.");
+      this.#reject("Not yet.", "A solution counts only if it uses the same rules as the lesson.");
       return;
     }
 
@@ -90,7 +90,7 @@ export class SlideView {
       const order = missing.rank > 1 ? ` after goal ${missing.rank - 1}` : "";
       this.#reject(
         "Not yet.",
-        `Missing${order}: ${missing.text}. Go on, or press play to let time pass.`,
+        `Still missing${order}: ${missing.text}. Keep trying, or press play to let time pass.`,
       );
       return;
     }
@@ -104,7 +104,7 @@ export class SlideView {
     const isTask = this.#lesson.slide.kind === "task";
     this.#response.textContent = isTask
       ? ""
-      : "You have changed the story. “Next” returns to the lesson.";
+      : "You are now trying your own ideas. Press “Next” to return to the lesson.";
   }
 
   /** Returns what is below the caption, if anything. */

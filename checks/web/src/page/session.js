@@ -138,7 +138,7 @@ export class Session {
   async #lessonAt(source, slideNumber) {
     // In an address, the slide follows the text of the lesson, and so shows that it is complete.
     if (source.includes("\n") && !slideNumber)
-      throw new Error("Its end is cut off: ask for the whole link.");
+      throw new Error("Its end is cut off. Ask the sender for the whole link.");
 
     const isOpen = source === this.#lesson?.source;
     const lesson = isOpen ? this.#lesson : await this.#engine.call("lesson", { lesson: source });

@@ -63,9 +63,12 @@ class Host {
 
   #explainTrap() {
     if (this.#isPanicking) {
-      return `An assertion in the program fails: ${this.#panic}. The page cannot go past it, but \`raftlab serve\` can.`;
+      return (
+        `An assertion in the program has failed: ${this.#panic}. ` +
+        "This page cannot continue after that, but `raftlab serve` can."
+      );
     }
-    return "This has reached the page's limit of memory. Try it with fewer servers, or with shorter logs.";
+    return "The page has run out of memory. Try again with fewer servers, or with shorter logs.";
   }
 }
 

@@ -73,7 +73,12 @@ export class Grid {
 
     const cellWidth = indexes.at(-1) > 99 ? 5.6 : 3.7;
     const zoom = indexes.length > 7 || servers.length > 5 ? 1 : 1.3;
-    this.#table.style.cssText = `--cell: ${cellWidth}em; --columns: ${indexes.length}; --rows: ${servers.length}; --zoom: ${zoom}`;
+    this.#table.style.cssText = [
+      `--cell: ${cellWidth}em`,
+      `--columns: ${indexes.length}`,
+      `--rows: ${servers.length}`,
+      `--zoom: ${zoom}`,
+    ].join("; ");
 
     const headings = this.#columns.map((column) => this.#columnHeading(column));
     const corner = html("div", { role: "rowheader" }, "log index");
@@ -179,7 +184,8 @@ export class Grid {
       isDoomed && "rv-doomed",
     );
 
-    const title = `index ${entry.index}, term ${entry.term}${contentText(entry)}, ${ENTRY_STATES[entryState]}`;
+    const description = `index ${entry.index}, term ${entry.term}${contentText(entry)}`;
+    const title = `${description}, ${ENTRY_STATES[entryState]}`;
     return html(
       "div",
       { class: look, title },
@@ -213,7 +219,7 @@ function progressMarkers(leader, follower, index) {
   const markers = [];
   // Index 0 has no column, so its marker is at the left edge of column 1.
   if (index === Math.max(matched, 1)) {
-    const title = `matchIndex ${matched}: ${leader.name} knows that ${follower} has its log up to here`;
+    const title = `matchIndex ${matched}: ${leader.name} knows that ${follower} matches up to here`;
     markers.push(html("i", { class: "rv-match", style: matched === 0 && "left: 0", title }));
   }
   if (index === next) {
@@ -278,6 +284,6 @@ function legend() {
   const samples = Object.entries(meanings).map(([look, meaning]) =>
     html("span", {}, html("i", { class: `${look} rv-term-0` }), meaning),
   );
-  const note = "colour and small number: term · ✓ this server knows that it is committed";
+  const note = "color and small number: term · ✓ this server knows that it is committed";
   return html("p", { class: "rv-legend" }, samples, html("span", {}, note));
 }

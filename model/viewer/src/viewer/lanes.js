@@ -124,7 +124,9 @@ export class Lanes {
     // Measurements can go on after the last event.
     const end = showsEverything ? timeline.end : timeline.timeOf(to);
     if (showsEverything) {
-      this.#rangeLabel.textContent = timeline.hasClock ? "Busy moments are stretched." : "";
+      this.#rangeLabel.textContent = timeline.hasClock
+        ? "Time is stretched where a lot happens."
+        : "";
     } else {
       const ends = [start, end].map((time) => timeText(Math.round(time), unit));
       this.#rangeLabel.textContent = ends.join(" to ");

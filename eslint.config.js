@@ -7,6 +7,7 @@ export default [
   {
     rules: {
       complexity: ["error", 15],
+      curly: ["error", "multi-line"],
       eqeqeq: "error",
       "max-lines-per-function": ["error", 70],
       "no-nested-ternary": "error",

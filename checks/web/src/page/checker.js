@@ -23,8 +23,9 @@ const LOCAL_HOSTS = ["localhost", "127.0.0.1", "[::1]"];
  * @param {Record<string, string>} parts The parts of the address.
  */
 export async function openSearch(lab, { scenario, break: rule }) {
-  if (!scenario || !lab.ruleNamed(rule))
+  if (!scenario || !lab.ruleNamed(rule)) {
     throw new Error("A search needs a session and the name of a rule.");
+  }
 
   const isOnStage = lab.session.run && lab.session.textSoFar === scenario;
   if (!isOnStage) {
@@ -96,8 +97,9 @@ function conclusion(stream) {
 function differencesFromStage({ state, faults }) {
   let text = "";
   const crashed = Object.keys(state).filter((name) => state[name].status === "down");
-  if (crashed.length > 0)
+  if (crashed.length > 0) {
     text += `The checker first restarts ${crashed.join(" and ")}, which had crashed. `;
+  }
   if (repairLines(faults).includes("heal")) text += "Links, disks and clocks work again. ";
   return text;
 }

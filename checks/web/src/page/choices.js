@@ -36,11 +36,12 @@ export function serverChoices(name, state, run, faults) {
     `propose remove ${name}`,
     "The leader appends a configuration without this server.",
   );
-  if (state.status === "down")
+  if (state.status === "down") {
     return [
       choice("Start again", `start ${name}`, "The server remembers only what is on its disk."),
       remove,
     ];
+  }
 
   const isLearner = state.learners?.includes(name);
   const canCampaign = state.role !== "leader" && state.voters?.includes(name);
@@ -104,8 +105,9 @@ export function linkChoices(from, to, faults) {
     choice("Delay 300 ms", `link ${from} ${to} delay 300ms`, "Every message takes 300 ms longer."),
     choice("Lose half", `link ${from} ${to} drop 50%`, "Half of the messages are lost, at random."),
   ];
-  if (repairLines(faults).includes("heal"))
+  if (repairLines(faults).includes("heal")) {
     choices.push(choice("Heal all links", "heal", "This also repairs all disks and clocks."));
+  }
   return choices;
 }
 

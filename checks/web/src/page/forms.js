@@ -86,8 +86,9 @@ export function partitionForm(names, leader, faults) {
   };
   const about = "No message passes between the groups.";
   const form = { fields, choices: [{ label: "Split the network", about, line }] };
-  if (isPartitioned && hasOtherFaults)
+  if (isPartitioned && hasOtherFaults) {
     form.note = "Links that are already cut stay cut until you press “Heal all”.";
+  }
   return form;
 }
 

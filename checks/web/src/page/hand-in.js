@@ -18,8 +18,9 @@ export function openHandIn(learner, course) {
 
   const titles = new Map(course);
   const items = lessonsInOrder(course, solved).map((lesson) => {
-    if (solved[lesson])
+    if (solved[lesson]) {
       return solvedItem(solved[lesson], (words) => learner.explain(lesson, words));
+    }
     const link = html("a", { href: address({ lesson }) }, titles.get(lesson));
     return html("li", {}, link, ": not solved yet");
   });

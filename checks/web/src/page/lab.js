@@ -162,10 +162,11 @@ export class Lab {
       viewer.seek(viewer.opening);
       viewer.play();
       const isNewCluster = run.lines.length === 2;
-      if (isNewCluster)
+      if (isNewCluster) {
         notify(
           "Click a server, a link or a message to cause a fault, and watch how Raft responds.",
         );
+      }
     } else if (parts.scenario || this.session.slideStart === null) {
       viewer.seek(viewer.length);
     } else {
@@ -416,8 +417,9 @@ export class Lab {
     const hasRules = (section) =>
       this.catalogue.rules.some((rule) => rule.section.includes(section));
     const section = event?.sections?.findLast(hasRules);
-    if (section)
+    if (section) {
       buttons.push(button(`Rules of ${plainText(section)}`, () => this.listRules(section)));
+    }
 
     if (this.session.run || this.session.modelOrigin?.path) {
       buttons.push(button("What else can happen next?", (click) => offerNextSteps(this, click)));

@@ -83,8 +83,9 @@ export function upTo(run, time) {
 
   // A wait that is still going on at that time is shortened.
   const dropped = run.lines.filter((line) => !isBefore(line, time));
-  if (dropped.length > 0 && dropped[0].from_us < time)
+  if (dropped.length > 0 && dropped[0].from_us < time) {
     kept.push(waitLine(time - dropped[0].from_us));
+  }
 
   const isPast = dropped.some((line) => !isKind(line, "wait", "expect", "violates"));
   return { text: kept.join("\n").trimEnd(), isPast };

@@ -137,8 +137,9 @@ export class Session {
   /** @returns {Promise<Lesson>} */
   async #lessonAt(source, slideNumber) {
     // In an address, the slide follows the text of the lesson, and so shows that it is complete.
-    if (source.includes("\n") && !slideNumber)
+    if (source.includes("\n") && !slideNumber) {
       throw new Error("Its end is cut off. Ask the sender for the whole link.");
+    }
 
     const isOpen = source === this.#lesson?.source;
     const lesson = isOpen ? this.#lesson : await this.#engine.call("lesson", { lesson: source });
@@ -179,8 +180,9 @@ export class Session {
 
     await this.#engine.call("lesson", { lesson: text });
     const { stream, lines } = await this.#simulateWithNotice(text);
-    if (stream.verdict?.name === "UNEXPECTED")
+    if (stream.verdict?.name === "UNEXPECTED") {
       throw new Refusal(stream.verdict.text, lines.at(-1).line);
+    }
     this.#push({ lesson: text, slide: 1 });
   }
 

@@ -59,15 +59,17 @@ function raftChanges(name, before, after) {
     ...logChanges(before, after),
   ];
   if (after.commit > before.commit) phrases.push(`commits up to index ${after.commit}`);
-  if (after.commit < expected.commit)
+  if (after.commit < expected.commit) {
     phrases.push(`forgets that index ${before.commit} is committed`);
+  }
 
   // A configuration in the log has already been named together with its entry.
   const isInLog = after.log.some(
     ({ kind, value }) => kind === "configuration" && value === after.members,
   );
-  if (after.members !== before.members && !isInLog)
+  if (after.members !== before.members && !isInLog) {
     phrases.push(`uses the configuration ${after.members}`);
+  }
   return phrases;
 }
 
@@ -80,12 +82,14 @@ function processChanges(before, after) {
 }
 
 function roleChanges(before, after) {
-  if (before.role === "leader" && after.role === "follower")
+  if (before.role === "leader" && after.role === "follower") {
     return [`steps down in term ${after.term}`];
+  }
 
   const campaignsAgain = after.term !== before.term && after.role !== "follower";
-  if (after.role !== before.role || campaignsAgain)
+  if (after.role !== before.role || campaignsAgain) {
     return [`${NEW_ROLE[after.role]} term ${after.term}`];
+  }
 
   if (after.term > before.term) return [`moves to term ${after.term}`];
   if (after.term < before.term) return [`falls back to term ${after.term}`];
@@ -100,8 +104,9 @@ function voteChanges(name, before, after) {
   if (before.vote && !after.vote) phrases.push(`forgets its vote for ${before.vote}`);
   const votes = after.votes?.length ?? 0;
   const votesBefore = before.votes?.length ?? 0;
-  if (after.role === before.role && votes > votesBefore)
+  if (after.role === before.role && votes > votesBefore) {
     phrases.push(`has ${counted(votes, "vote")}`);
+  }
   return phrases;
 }
 
@@ -111,8 +116,9 @@ function voteChanges(name, before, after) {
  */
 function logChanges(before, after) {
   const phrases = [];
-  if ((after.snapshot ?? 0) > (before.snapshot ?? 0))
+  if ((after.snapshot ?? 0) > (before.snapshot ?? 0)) {
     phrases.push(`has a snapshot up to index ${after.snapshot}`);
+  }
 
   const deleted = deletedEntries(before, after);
   if (deleted.length) phrases.push(`deletes ${rangeText(deleted)}`);
@@ -130,8 +136,9 @@ function logChanges(before, after) {
   if (synced.length) phrases.push(`has ${rangeText(synced)} on disk`);
 
   for (const [peer, { matched }] of Object.entries(after.progress ?? {})) {
-    if (matched > before.progress?.[peer]?.matched)
+    if (matched > before.progress?.[peer]?.matched) {
       phrases.push(`knows that ${peer} has index ${matched}`);
+    }
   }
   return phrases;
 }

@@ -92,8 +92,9 @@ export class LaneDrawing {
     const names = [...this.#laneY].map(([name, y]) =>
       svg("text", { class: "rv-lane-name", x: 6, y: y + 5 }, name),
     );
-    if (requests.rows)
+    if (requests.rows) {
       names.push(svg("text", { class: "rv-tick", x: 0, y: lanesBottom + 17 }, "clients"));
+    }
     return { elements: [arrowhead("rv-tip", 6), ...this.#ticks(height), ...names, plot], height };
   }
 

@@ -294,17 +294,20 @@ export class Viewer {
     this.#resizeObserver.observe(this.lists);
 
     const { signal } = this.#listeners;
-    if (!this.#options.hasNoKeys)
+    if (!this.#options.hasNoKeys) {
       document.addEventListener("keydown", (event) => this.#player.handleKey(event), { signal });
-    if (!this.#options.isEmbedded)
+    }
+    if (!this.#options.isEmbedded) {
       addEventListener("hashchange", () => this.seek(firstMoment(this.#timeline)), { signal });
+    }
   }
 
   #onResize() {
     requestAnimationFrame(() => this.#fitScreen());
     this.#stage.resize();
-    if (this.lists.clientWidth !== this.#listsWidth)
+    if (this.lists.clientWidth !== this.#listsWidth) {
       requestAnimationFrame(() => this.#layOutLists());
+    }
   }
 
   /** Lets the picture take the part of the window that the headline leaves. */

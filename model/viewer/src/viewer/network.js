@@ -69,8 +69,9 @@ export class Network {
     if (!timeline.hasClock || !message.kind.startsWith("Append")) return false;
     if (message.is_heartbeat || timeline.isUnderLoad(timeline.time(message.sent))) return true;
 
-    if (message.arrivals.length === 0)
+    if (message.arrivals.length === 0) {
       return message.kind === "AppendReply" && timeline.isQuiet(message.sent);
+    }
     return message.arrivals.every((arrival) => timeline.isQuiet(arrival));
   }
 
@@ -88,14 +89,16 @@ export class Network {
   #flight(message, moment) {
     const timeline = this.#timeline;
     const end = message.arrivals.find((arrival) => arrival > moment) ?? message.dropped;
-    if (end > moment)
+    if (end > moment) {
       return { fate: "arrives", progress: timeline.progress(message.sent, moment, end) };
+    }
     if (message.arrivals.length || message.dropped) return null;
 
     // The stream does not say what becomes of this message, so it gets no further than halfway.
     const latencies = (timeline.time(moment) - timeline.time(message.sent)) / timeline.latency;
-    if (timeline.isLive && !this.#isLost(message))
+    if (timeline.isLive && !this.#isLost(message)) {
       return { fate: "pending", progress: Math.min(0.5, latencies) };
+    }
 
     const isJustSent = timeline.hasClock ? latencies < 1 : message.sent === moment;
     return isJustSent ? { fate: "lost", progress: latencies / 2 } : null;

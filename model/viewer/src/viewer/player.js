@@ -133,8 +133,9 @@ export class Player {
     if (this.isPlaying) return;
     this.isPlaying = true;
     this.#drawPlayButton();
-    if (this.moment === this.#timeline.last)
+    if (this.moment === this.#timeline.last) {
       this.seek(this.#hooks.onResume?.() ?? this.#timeline.prelude);
+    }
     this.#lastFrameTime = null;
     this.#requestFrame();
   }
@@ -163,8 +164,9 @@ export class Player {
       "input, select, textarea, button, summary, a, [role=button]",
     );
     const isOnOtherControl = control && control !== this.#slider;
-    if (isOnOtherControl && (event.key === " " || control.matches("input, select, textarea")))
+    if (isOnOtherControl && (event.key === " " || control.matches("input, select, textarea"))) {
       return;
+    }
 
     const actions = {
       " ": () => this.toggle(),

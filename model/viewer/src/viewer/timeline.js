@@ -310,8 +310,9 @@ export class Timeline {
       if (!event.after?.[name] || (this.hasClock && name !== event.server)) continue;
       const before = this.states[moment - 1][name];
       let after = this.states[moment][name];
-      if (this.isInjectedFault(event))
+      if (this.isInjectedFault(event)) {
         after = { ...before, status: after.status, disk_stalled: after.disk_stalled };
+      }
 
       const sentence = changeText(name, before, after);
       if (sentence) sentences.push(sentence);

@@ -91,7 +91,7 @@ pub fn violation(
         ..Plan::default()
     };
     let result = search(entry.name, setup.clone(), &plan, &|now| {
-        progress(now.states)
+        progress(now.states);
     })?;
 
     let execution = match &result.violation {

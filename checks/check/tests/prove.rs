@@ -3,7 +3,7 @@
 use std::os::unix::fs::PermissionsExt;
 
 use raftlab_model::Weakening;
-use raftlab_spec::RULES;
+use raftlab_spec::OBLIGATIONS;
 use serde_json::Value;
 
 /// Returns the exit code and the report.
@@ -47,7 +47,7 @@ fn only_a_real_answer_of_the_solver_counts() {
 }
 
 #[test]
-fn a_broken_rule_is_named() {
+fn a_broken_obligation_is_named() {
     let (exit, report) = run(&["steps", "--without", "commit-own-term"]);
     assert_eq!(
         (exit, report["rows"][0]["broken"][0].as_str()),
@@ -57,7 +57,7 @@ fn a_broken_rule_is_named() {
 
 /// The tests of `raftlab-spec` show that the search notices each of these guards.
 #[test]
-fn the_rules_name_each_guard_whose_trace_breaks_safety() {
+fn the_obligations_name_each_guard_whose_trace_breaks_safety() {
     let safety = [
         "Election Safety",
         "Log Matching",
@@ -72,7 +72,11 @@ fn the_rules_name_each_guard_whose_trace_breaks_safety() {
         _ => None,
     });
     let others: Vec<_> = guards
-        .filter(|guard| !RULES.iter().any(|rule| rule.guards.contains(guard)))
+        .filter(|guard| {
+            !OBLIGATIONS
+                .iter()
+                .any(|obligation| obligation.guards.contains(guard))
+        })
         .collect();
     assert_eq!(
         others,
@@ -89,10 +93,10 @@ fn the_solver_proves_the_theorems() {
 
 #[test]
 #[ignore = "needs a solver"]
-fn the_solver_finds_a_counterexample_without_each_rule() {
-    for name in RULES.iter().map(|rule| rule.name) {
+fn the_solver_finds_a_counterexample_without_each_obligation() {
+    for name in OBLIGATIONS.iter().map(|obligation| obligation.name) {
         let (exit, _) = run(&["prove", "--seed", "1", "--without", name]);
-        // Without this rule the proof fails too, but no small counterexample is known.
+        // Without this obligation the proof fails too, but no small counterexample is known.
         assert!(
             exit == 12 || (name, exit) == ("commit-or-append", 3),
             "{name}: {exit}"

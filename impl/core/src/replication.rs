@@ -288,15 +288,12 @@ impl Raft {
         };
 
         let promise = self.make_promise(effects);
-        self.send_after_writes(
-            leader,
-            Body::AppendReply {
-                answer,
-                round,
-                promise,
-            },
-            effects,
-        );
+        let reply = Body::AppendReply {
+            answer,
+            round,
+            promise,
+        };
+        self.send_after_writes(leader, reply, effects);
     }
 
     /// Returns whether a correct leader of the current term can have sent these entries.

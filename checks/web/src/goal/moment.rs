@@ -94,7 +94,7 @@ impl Moment<'_> {
             if line.span.from_us > self.event.at {
                 continue;
             }
-            let (Command::Up { flags, .. } | Command::Restart { flags }) = &line.step.command
+            let (Command::Up { flags, .. } | Command::Restart { flags }) = &line.statement.command
             else {
                 continue;
             };

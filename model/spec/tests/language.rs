@@ -109,7 +109,7 @@ fn each_mistake_is_named_with_its_line() {
             "12: no quantifier or parameter binds `a` here",
         ),
         (
-            "obligation x = majority n of config as electors: true\nrule y = majority n of config as electors: true",
+            "obligation x = majority n of config as electors: true\nobligation y = majority n of config as electors: true",
             "13: `electors` names two majorities",
         ),
     ];

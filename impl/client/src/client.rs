@@ -266,7 +266,8 @@ impl Client {
         stream.inspect_err(|reason| self.observe(reason))
     }
 
-    /// Sends a command, in the session if the client uses one.
+    /// Sends a command, in the session if the client uses one. `make` builds the request from its place in the session
+    /// and the timeout of one attempt in milliseconds.
     async fn command<T: DeserializeOwned>(
         &mut self,
         make: impl Fn(Option<SessionRequest>, Option<u64>) -> KvRequest,

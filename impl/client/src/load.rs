@@ -163,6 +163,7 @@ impl<T: Target> Connected<T> {
         }
 
         let (key, action) = worker.begin(now_us);
+        // Once the load is stopped, the operation has `STOP_TIMEOUT` to finish. After that its outcome is unknown.
         let give_up = async {
             let _ = stop.wait_for(|stop| *stop).await;
             sleep(STOP_TIMEOUT).await;

@@ -164,6 +164,8 @@ impl Raft {
 
         let hears_majority =
             voters.majority_satisfies(|voter| voter == id || quorum.heard.contains(&voter));
+        // `own_match` is the last index on this leader's disk. `awaited` is where the log ended at the last check, if
+        // the disk was behind then.
         let disk_moves = quorum.awaited.is_none_or(|awaited| awaited <= *own_match);
         *quorum = QuorumCheck {
             heard: BTreeSet::new(),

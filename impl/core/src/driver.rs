@@ -147,7 +147,8 @@ impl Driver {
         input: Input,
         observer: impl FnOnce(&Raft, &Effects),
     ) -> Option<Answer> {
-        // What waited for a confirmed batch leaves before the effects of this step.
+        // If the input confirms the batch that is being written, release the effects that waited for that batch. They
+        // must leave before the effects of this step.
         if let Input::Persisted(persisted) = input
             && let Some(batch) = self
                 .writing
@@ -185,7 +186,7 @@ impl Driver {
         mem::take(&mut self.ready)
     }
 
-    /// Passes the effects of a step to the timers, to the output, or to the next batch. Returns its answer.
+    /// Passes the effects of a step to the timers, to the output, or to the next batch. Returns the step's answer.
     pub(crate) fn sort(&mut self, now: Time, mut effects: Effects) -> Option<Answer> {
         if let Some(timers) = &mut self.timers {
             timers.after_step(now, &self.raft, &effects);
@@ -220,8 +221,9 @@ impl Driver {
         answer
     }
 
-    /// Adds effects to the output whose writes are on disk.
+    /// Adds `effects` to the output. Their writes, if they have any, must already be on disk.
     fn release(&mut self, effects: Effects) {
+        // Nothing is left to write, so `persist` gets a function that does nothing.
         let Ok(Outbox {
             messages,
             restored,
@@ -236,7 +238,8 @@ impl Driver {
             growth.add(restored.as_deref(), &committed);
         }
 
-        // A state machine that is durable by itself must not get again what it has applied.
+        // A state machine that is durable by itself has applied some entries before this start. Do not give it those
+        // entries again, or a snapshot that covers no more than them.
         if self.applied_before > Index(0) {
             committed.retain(|entry| entry.id.index > self.applied_before);
         }

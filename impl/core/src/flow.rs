@@ -166,7 +166,7 @@ impl Raft {
         let acknowledged = self.size_between(matched_before, progress.match_index);
         let limits = self.config.limits();
         let in_flight = match progress.flow {
-            // A delayed reply about earlier entries does not end a transfer.
+            // The follower still needs the snapshot: a delayed reply about earlier entries does not end its transfer.
             Flow::Snapshot { .. } if self.is_compacted(progress.next_index) => return,
             Flow::Replicate { in_flight } => {
                 progress.window = progress.window.grown(acknowledged, limits);
@@ -219,7 +219,7 @@ impl Raft {
         }
     }
 
-    /// Sends entries to a follower that accepts them, until its window is full or it has been sent all.
+    /// Sends entries to a follower that accepts them, until its window is full or all entries have been sent.
     pub(crate) fn fill_window(&mut self, peer: NodeId, effects: &mut Effects) {
         while let Some(progress) = self.progress(peer)
             && let Flow::Replicate { in_flight } = progress.flow

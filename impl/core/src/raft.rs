@@ -183,6 +183,7 @@ impl Raft {
         }
 
         self.serve_reads(now, &mut effects);
+        // Start the commit timer if it is needed now, unless it is still running from before this step.
         if !announces_commit && self.runs(Timer::Commit) {
             effects.restart.push(Timer::Commit);
         }

@@ -151,6 +151,7 @@ impl Raft {
         let Some(open) = self.reads_mut().and_then(|reads| reads.open.as_mut()) else {
             return;
         };
+        // A round has no time yet in the step that opens it, so it gets the time of that step here.
         let sent = *open.sent.get_or_insert(now);
         let confirmed = open.confirmed.clone();
 

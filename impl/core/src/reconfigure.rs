@@ -118,6 +118,7 @@ impl Raft {
         self.next_membership(change).map_err(Answer::Refused)
     }
 
+    /// Returns the membership that `change` would lead to, or the reason why the leader must refuse the change now.
     fn next_membership(&self, change: &Change) -> Result<Membership, Refusal> {
         let commit = self.commit;
         if let Some(latest) = self.latest_change()
@@ -142,6 +143,7 @@ impl Raft {
             OneServerAtATime(change),
             self.membership().after(change)?
         );
+        // A new voter must have all committed entries. After a catch-up round, those up to the round's end are enough.
         let required = match change {
             Change::PromoteAfterRound { through, .. } => commit.min(*through),
             _ => commit,

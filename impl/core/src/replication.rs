@@ -84,8 +84,8 @@ impl Raft {
         }
     }
 
-    /// Sends `AppendEntries` with the entries from nextIndex on that fit into a message, or a heartbeat without entries.
-    /// Returns the index of the last entry sent.
+    /// Sends `AppendEntries` with the entries from nextIndex on that fit into a message. If `has_entries` is false,
+    /// sends a heartbeat without entries instead. Returns the index of the last entry sent, if any.
     ///
     /// The message may leave before these entries are on the leader's own disk (dissertation 10.2.1).
     pub(crate) fn send_entries(
@@ -120,7 +120,7 @@ impl Raft {
         };
         self.send_at_once(to, request, effects);
 
-        // The message has carried commitIndex.
+        // Every `AppendEntries` carries commitIndex, so the follower needs no separate message for it.
         let informed = Progress {
             lacks_commit: false,
             ..progress
@@ -180,12 +180,12 @@ impl Raft {
         let Some(mut progress) = self.progress(from) else {
             return;
         };
-        // An outdated rejection: since then, the follower acknowledged `prev`, or rejected an earlier entry.
+        // Ignore an outdated rejection: the follower has meanwhile rejected an earlier entry, or acknowledged `prev`.
         if prev >= progress.next_index || !guard!(self, NextAboveMatch, prev > progress.match_index)
         {
             return;
         }
-        // During a transfer, nextIndex is compacted wherever it goes.
+        // During a snapshot transfer, nextIndex is already compacted, so decreasing it would change nothing.
         if matches!(progress.flow, Flow::Snapshot { .. }) {
             return;
         }
@@ -202,7 +202,7 @@ impl Raft {
             progress.next_index = may_match.next()
         );
 
-        // `hint` may be older than the follower's latest acknowledgement.
+        // `hint` may be older than the follower's latest acknowledgement, so keep nextIndex above matchIndex.
         rule!(
             self,
             NextAboveMatch,

@@ -164,7 +164,8 @@ impl Raft {
         next <= rule!(self, SnapshotUpToItsEnd, self.log_with(next).base().index)
     }
 
-    /// Asks the host to send the chunk at `offset`, or one without data. Returns the offset after it.
+    /// Asks the host to send the chunk at `offset`, or an empty chunk if `has_data` is false. Returns the offset at
+    /// which the chunk ends.
     pub(crate) fn send_chunk(
         &self,
         to: NodeId,
@@ -217,7 +218,8 @@ impl Raft {
             return;
         };
 
-        // During a probe, refusals of the chunks that were on their way are outdated.
+        // `known` is the number of bytes that the follower had reported before. A refusal is new only if its chunk lies
+        // between `known` and `sent`. During a probe, this ignores the refusals of chunks that were still on their way.
         let is_new = match refused {
             Some(offset) => held < offset && (known..=sent).contains(&offset),
             None => held > known,
@@ -313,6 +315,7 @@ impl Raft {
 
         // A delayed chunk of the leader's previous snapshot must not end the transfer of its latest one.
         let is_outdated = self.incoming.is_some_and(|incoming| incoming.last > last);
+        // A chunk without data only asks how many bytes have arrived, unless it begins a snapshot that is itself empty.
         let is_news = !chunk.data.is_empty() || chunk.length == 0 && current.is_none();
         if is_news && !is_outdated && guard!(self, ChunksInOrder, offset == incoming.received) {
             self.incoming = Some(Incoming {
@@ -330,7 +333,8 @@ impl Raft {
             });
         }
 
-        // After a gap, the leader must go back to what has arrived. Otherwise it hears what the host has confirmed.
+        // If there is a gap before this chunk, refuse it and report the bytes received, so that the leader goes back
+        // there. Otherwise report only the bytes that the host has stored.
         let refused = (offset > incoming.received).then_some(offset);
         let held = if refused.is_some() {
             incoming.received
@@ -347,7 +351,8 @@ impl Raft {
 
     /// Handles the host's answer to a chunk. Entries may have arrived and been committed while it stored the chunk.
     ///
-    /// This server may also have started a pre-vote, and know no leader. Then the leader's retry fetches the reply.
+    /// This server may also have started a pre-vote, and know no leader. Then it sends no reply now, and answers the
+    /// leader's next retry instead.
     pub(crate) fn stored(&mut self, stored: Stored, effects: &mut Effects) {
         let Some(incoming @ Incoming { last, .. }) = self.incoming else {
             return;

@@ -329,8 +329,11 @@ impl AmnesiaGuard {
         self.save_at = Some(Time(0));
     }
 
-    /// Notes what a datagram tells a server without a founding id about a cluster that already runs. A host calls this for
-    /// every datagram, before all other checks: such a cluster addresses an earlier incarnation of this server.
+    /// Looks in a datagram for signs that this server's cluster is already running, as long as this server has no
+    /// founding id. If there are any, it trusts that cluster's leader, or postpones its own election.
+    ///
+    /// A host calls this for every datagram, before all other checks. Those checks would drop the datagrams of such a
+    /// cluster, which are addressed to an earlier incarnation of this server.
     pub fn note_sender(&mut self, received: &Received, now: Time) {
         let claims = received.header.claims;
         let Some(theirs) = claims.founding_id else {
@@ -352,6 +355,8 @@ impl AmnesiaGuard {
             self.trusted.push(received.from);
         }
 
+        // The sender remembers a write that this log lacks, so this server may have lost its data. Wait for the
+        // sender's leader instead of founding a new cluster.
         if self.lacks(claims.of_receiver) {
             let election = self.timing.election();
             let wait = Span(election.0.saturating_mul(LEADER_WAIT_TIMEOUTS));
@@ -378,7 +383,8 @@ impl AmnesiaGuard {
         let is_unknown =
             !self.members.contains(&received.from) && !self.trusted.contains(&received.from);
 
-        // Only an initial member campaigns with an empty log, and ours are not unknown.
+        // Only an initial member campaigns with an empty log. This server knows the initial members of its own cluster,
+        // so an unknown candidate with an empty log belongs to another cluster.
         let campaigns_with_empty_log = matches!(
             body,
             Some(
@@ -421,7 +427,8 @@ impl AmnesiaGuard {
         });
         contact.is_urgent = false;
 
-        // Choose the earlier write that shows the peer that this log still has the one that it knows of.
+        // The peer accepts messages only if this log still has the write that the peer remembers. That write may be
+        // from an earlier incarnation, so the claims also name the last write of that incarnation.
         let own_writes = &self.known.own;
         let of_known_incarnation = own_writes
             .iter()
@@ -500,10 +507,11 @@ impl AmnesiaGuard {
         contact.knows = claims.of_receiver;
         contact.is_heard |= is_intact;
 
-        // A server that has not joined, and has made only its first write, has nothing to lose. It may start anew.
+        // A server that has not joined, and has made only its first write, has nothing to lose and may start anew. So a
+        // write matters only if it is not the first one, or if the peer is a member.
         let matters = |write: WriteId| write.number > 1 || self.members.contains(&peer);
 
-        // Answer at once if the peer must learn of its loss, or of this server's new incarnation.
+        // Answer at once if the peer must learn that it has lost data, or that this server has restarted.
         let own_last = self.known.last();
         let has_missed_restart =
             matters(own_last) && claims.of_receiver.incarnation < own_last.incarnation;

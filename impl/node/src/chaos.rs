@@ -287,7 +287,8 @@ impl Links {
         self.faults.write().clear();
     }
 
-    /// Decides what happens to one datagram to or from `peer`, and counts the injected faults.
+    /// Decides what happens to one datagram, and counts the injected faults in `fired`. The datagram is on its way to
+    /// `peer` if `goes_out` is true, and otherwise comes from `peer`.
     pub fn delivery(&self, peer: NodeId, goes_out: bool, fired: &FaultCounters) -> Delivery {
         let link = OneWayLink { peer, goes_out };
         let Some(fault) = self.faults.read().get(&link).copied() else {

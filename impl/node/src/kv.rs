@@ -215,8 +215,8 @@ impl Store {
         );
         self.applied = entry.id;
 
-        // A prepared change takes effect only with its configuration entry. If another leader has replaced that entry,
-        // its no-op is here instead.
+        // A prepared change takes effect only if its configuration entry comes next. If another leader has replaced
+        // that entry, then `entry` is that leader's no-op, and the change is dropped.
         if let Some(change) = self.prepared.take()
             && matches!(entry.payload, Payload::Membership(_))
         {
@@ -237,7 +237,8 @@ impl Store {
 
     /// Executes the command of the entry at `index`. `encoded` is the same command, as the log stores it.
     fn execute(&mut self, index: Index, command: Command, encoded: &Arc<[u8]>) -> Applied {
-        // The table of sessions compares ids with the times of their last use, so both have the offset.
+        // The id of a session is the index at which it was opened, plus an offset. The table of sessions compares ids
+        // with the times of their last use, so the current time must have the same offset.
         let SessionId(session_time) = self.session_opened_at(index);
 
         match command {

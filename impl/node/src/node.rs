@@ -299,7 +299,8 @@ impl Node {
             observer.before_recovery(&config, disk_io, &durable);
         }
 
-        // Without a policy, the driver gets one that never fires, so that the quota can still ask for a snapshot.
+        // The quota must be able to ask for a snapshot even if compaction is off. For that the driver needs a
+        // compaction policy, so give it a policy that never fires by itself.
         let compaction = compaction.or(Some(Compaction::Entries(u64::MAX)));
         let options = Options {
             timing: Some(timing),
@@ -573,7 +574,8 @@ impl Node {
             self.output.jobs.push(Job::Send(chunk));
         }
         for chunk in output.chunks_to_store {
-            // The last chunk completes a store, which can share memory with the present one.
+            // After the last chunk, the job loads the new store. Give it the present store, so that the two can share
+            // the memory of equal values.
             let present = chunk.is_last().then(|| self.store.clone());
             self.output.jobs.push(Job::Receive(chunk, present));
         }
@@ -591,7 +593,7 @@ impl Node {
 
     /// Handles the request of a client: replies at once, or passes it to the core.
     fn request(&mut self, now: Time, id: RequestId, request: Request) {
-        // Session ids depend on the founding id, so its entry must come before those of clients.
+        // Session ids depend on the founding id, so the entry that sets this id must come before any client's entry.
         self.propose_founding_id(now);
 
         if let Some(refusal) = self.refuse_for_space(&request) {
@@ -679,11 +681,11 @@ impl Node {
         self.ask(now, request_id, Input::Reconfigure(change));
     }
 
-    /// Returns what the store must record of a change, or the reply that refuses it. Returns `None` if the core will
-    /// refuse the change.
+    /// Returns what the store must record about a membership change: the server that it adds or removes. Returns `None`
+    /// if there is nothing to record, or if the core will refuse the change. The error is a reply that refuses it here.
     ///
     /// The name of a removed server is never used again. A late acknowledgement from the old server would count for the
-    /// new one, and the leader would never send it these entries (raft-rs#571).
+    /// new one, and the leader would never send the new server the acknowledged entries (raft-rs#571).
     fn prepare_change(
         &self,
         change: &Change,
@@ -694,7 +696,8 @@ impl Node {
             return Ok(None);
         };
 
-        // The previous change is committed, but the store may not know yet which server it removed.
+        // The previous change is committed, but until it is applied, the store does not know which server it removed.
+        // The check for a reused name below needs that, so the client must try again.
         let log = raft.log();
         if let Some((changed_at, _)) = log.membership_at_or_below(log.last().index)
             && changed_at > self.store.applied().index

@@ -130,8 +130,8 @@ impl<D: Disk> Snapshots<D> {
         }
     }
 
-    /// Runs a job up to a point at which other jobs may run, and returns its result or its rest. A simulator does this
-    /// in place of a second thread.
+    /// Runs a job up to a point at which other jobs may run. Returns `Break` with the result if the job is finished,
+    /// and otherwise `Continue` with a job for the remaining work. A simulator calls this in place of a second thread.
     ///
     /// # Errors
     ///
@@ -215,9 +215,11 @@ impl<D: Disk> Snapshots<D> {
         Ok(data)
     }
 
-    /// Stores a chunk of the leader's snapshot. With the last one comes the `present` store, and the new one is loaded.
+    /// Stores a chunk of the leader's snapshot. After the last chunk, it also loads the new store from the file.
+    ///
+    /// `present` is given only with the last chunk. It is the current store, with which the new store shares memory.
     fn receive(&mut self, chunk: Chunk, present: Option<&Store>) -> Result<Done, JobError> {
-        // The rest of a snapshot that was given up.
+        // Ignore the remaining chunks of a snapshot that this server has given up.
         if chunk.offset > 0 && self.receiving.is_none() {
             return Ok(Done::Nothing);
         }

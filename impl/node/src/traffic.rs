@@ -122,8 +122,8 @@ impl Traffic {
         self.unsent.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Counts a datagram with a valid authentication tag. Returns whether to accept it: it arrives for the first time,
-    /// and not too late.
+    /// Counts a datagram with a valid authentication tag. Returns whether to accept the datagram, which is the case if
+    /// it arrives for the first time and is not too late.
     pub fn received(&self, received: &Received, bytes: usize, now: u64) -> bool {
         if let Some(message) = &received.message {
             self.received[Kind::of(&message.body) as usize].fetch_add(1, Ordering::Relaxed);
@@ -138,6 +138,7 @@ impl Traffic {
             .note(received.incarnation, received.header.sequence);
         match arrival {
             Arrival::New { skipped } => peer.missing += skipped,
+            // This datagram was counted as missing when a later one overtook it.
             Arrival::Late => peer.missing = peer.missing.saturating_sub(1),
             Arrival::Duplicate => peer.duplicates += 1,
             Arrival::Restarted => peer.restarts += 1,
@@ -152,7 +153,7 @@ impl Traffic {
         if arrival != Arrival::Late {
             peer.newest_at = now;
         }
-        // A server that only greets is silent as far as Raft is concerned.
+        // Only messages count here, not greetings: a server that only greets is silent as far as Raft is concerned.
         if received.message.is_some() {
             peer.round_trip.receive(now, received.header.stamps);
         }

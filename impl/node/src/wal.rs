@@ -122,6 +122,7 @@ pub struct Wal<D: Disk> {
     /// Ids of writes that the files contain. They go into the next checkpoint, too.
     known: KnownWrites,
     starts: Starts,
+    /// Header of the segment that is being written.
     header: Header,
     file: D::File,
     /// Offset of the next record.
@@ -186,9 +187,11 @@ impl<D: Disk> Wal<D> {
         // What was read from the last segment may be only in the page cache, so write it again. A new log begins with
         // an empty checkpoint instead.
         let Last { header, payloads } = last.unwrap_or_else(|| {
-            let writes = recover::checkpoint(&durable, true);
+            let has_entries = true;
+            let writes = recover::checkpoint(&durable, has_entries);
+            let number = 1;
             Last {
-                header: checkpoint_header(identity, 1, LogId::ZERO, 1),
+                header: checkpoint_header(identity, number, LogId::ZERO, number),
                 payloads: vec![encode(Vec::new(), &writes, &known)],
             }
         });
@@ -376,13 +379,14 @@ impl<D: Disk> Wal<D> {
 
         self.payload.clear();
         self.payload = encode(std::mem::take(&mut self.payload), writes, known);
-        let len = frame::framed_len(self.payload.len()) as u64;
-        if self.offset + len > self.header.len {
-            self.next_segment(len)?;
+        let record_len = frame::framed_len(self.payload.len()) as u64;
+        let segment_end = self.header.len;
+        if self.offset + record_len > segment_end {
+            self.next_segment(record_len)?;
         }
         self.starts.note(self.header.number, writes);
 
-        // The header of a record is valid only at its own position, so frame it only now that the segment is chosen.
+        // A framed record is valid only in one segment and at one offset, so it cannot be framed before both are known.
         self.frame.clear();
         frame::append(
             &mut self.frame,
@@ -393,13 +397,15 @@ impl<D: Disk> Wal<D> {
 
         let failed = |error| {
             let name = segment_name(self.header.number);
-            WriteError::of(format!("writing to {name} at byte {}", self.offset))(error)
+            let with_operation =
+                WriteError::of(format!("writing to {name} at byte {}", self.offset));
+            with_operation(error)
         };
         self.file
             .write_at(self.offset, &self.frame)
             .map_err(failed)?;
         self.file.sync().map_err(failed)?;
-        self.offset += len;
+        self.offset += record_len;
         Ok(())
     }
 
@@ -420,7 +426,8 @@ impl<D: Disk> Wal<D> {
         let number = self.header.number + 1;
         let log = &self.durable.log;
 
-        // A few entries are copied into the checkpoint. Many stay in their segments, of which it names the first.
+        // If the entries of the log take little space, copy them into the checkpoint. Otherwise leave them in their
+        // segments, and let the checkpoint name the first of those segments.
         let entry_bytes: u64 = log.entries().iter().map(Entry::size).sum();
         let entries_from = if entry_bytes <= self.segment_bytes / COPIED_SHARE {
             number
@@ -430,7 +437,8 @@ impl<D: Disk> Wal<D> {
                 .unwrap_or(number)
         };
 
-        let writes = recover::checkpoint(&self.durable, entries_from == number);
+        let has_entries = entries_from == number;
+        let writes = recover::checkpoint(&self.durable, has_entries);
         let header = checkpoint_header(self.identity, number, log.base(), entries_from);
         let payload = encode(Vec::new(), &writes, &self.known);
         let (header, bytes) = new_segment(&header, &[payload], |used| self.segment_len(used));

@@ -293,6 +293,11 @@ impl Codec {
     ///
     /// Returns the reason if the datagram must be dropped.
     pub fn decode(&self, bytes: &[u8]) -> Result<Received, Dropped> {
+        const CLUSTER_AT: usize = 8;
+        const SENDER_AT: usize = 24;
+        const RECEIVER_AT: usize = 32;
+        const VERSION_AT: usize = 4;
+
         let require = |holds: bool, reason: Dropped| if holds { Ok(()) } else { Err(reason) };
         let server_at = |offset: usize| {
             let id = bytes[offset..offset + 8].try_into().unwrap_or_default();
@@ -303,18 +308,18 @@ impl Codec {
         require(bytes.len() >= COMMON_BYTES, Dropped::Short)?;
         require(&bytes[..4] == MAGIC, Dropped::NotOurs)?;
         require(
-            bytes[8..24] == self.cluster.to_le_bytes(),
+            bytes[CLUSTER_AT..SENDER_AT] == self.cluster.to_le_bytes(),
             Dropped::OtherCluster,
         )?;
-        require(server_at(32) == self.own, Dropped::OtherReceiver)?;
-        require(bytes[4] == VERSION, Dropped::OtherVersion)?;
+        require(server_at(RECEIVER_AT) == self.own, Dropped::OtherReceiver)?;
+        require(bytes[VERSION_AT] == VERSION, Dropped::OtherVersion)?;
 
         // Nothing is decoded before it is authenticated.
         require(bytes.len() >= COMMON_BYTES + TAG_BYTES, Dropped::Short)?;
         let (sealed, tag) = bytes.split_at(bytes.len() - TAG_BYTES);
         require(self.key.is_tag(sealed, tag), Dropped::WrongSeal)?;
 
-        let from = server_at(24);
+        let from = server_at(SENDER_AT);
         require(from != self.own, Dropped::OwnName)?;
         let ((incarnation, header), body) =
             postcard::take_from_bytes(&sealed[COMMON_BYTES..]).map_err(|_| Dropped::Malformed)?;

@@ -88,7 +88,7 @@ pub async fn serve(
 }
 
 fn router(app: App) -> Router {
-    // Only the leader can handle these two, so other servers redirect them.
+    // Only the leader can handle requests to the store and membership changes, so other servers redirect them.
     let kv = async |app, body| {
         kv::kv(app, body)
             .await
@@ -208,11 +208,12 @@ impl App {
         let respond = move |reply| drop(sender.send(reply));
         self.handle.ask(request, respond).map_err(rejected)?;
 
-        // The channel fails if the server stops before it has replied.
+        // A timeout counts as `Reply::Unknown`. `outcome` is an `Err` only if the server stops before it has replied.
         let outcome = tokio::time::timeout(timeout, receiver)
             .await
             .unwrap_or(Ok(Reply::Unknown));
 
+        // Turn every reply that reports a failure into an error response. The last arm passes on all other replies.
         let (code, message) = match outcome {
             Ok(Reply::NotLeader(leader)) => return Err(self.not_leader(leader)),
             Ok(Reply::Transferring(to)) if !is_transfer => return Err(self.not_leader(Some(to))),
@@ -234,6 +235,7 @@ impl App {
         Err(error_response(code, message))
     }
 
+    /// Returns the error response for a request that a quota refuses. It names the limit, and says what to do.
     fn over_quota(&self, exceeded: Exceeded) -> ErrorResponse {
         let status = self.handle.status();
         let quota = status.quota;

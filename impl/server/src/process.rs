@@ -324,7 +324,7 @@ impl Process {
             threads.push(thread::spawn(move || port.deliver_delayed(&core)));
         }
 
-        // Faults of the disk apply to the log alone.
+        // Injected disk faults apply only to the log, so snapshots use the disk without them.
         let snapshot_disk = wal.disk().without_faults();
 
         // If writes never wait for a disk, other threads would only cost time: a hand-over takes longer than a write.
@@ -556,6 +556,7 @@ impl Handle {
         let queued = match WaitingClient::admit(&self.shared) {
             Some(waiting_client) => {
                 let respond = move |reply| {
+                    // The client counts as waiting until its reply arrives.
                     drop(waiting_client);
                     respond(reply);
                 };
@@ -642,7 +643,8 @@ impl Handle {
         self.apply_fault(request)
     }
 
-    /// Injects a fault that is authorized. Faults of the clock and the timers go through the core thread.
+    /// Injects a fault. The caller must have checked that the request is authorized. Faults of the clock and the timers
+    /// go through the core thread.
     fn apply_fault(&self, request: &ChaosRequest) -> Result<(), ChaosError> {
         match request {
             ChaosRequest::Link { link, .. } if !link.is_valid() => return Err(ChaosError::Link),

@@ -104,7 +104,7 @@ fn run(flags: &Flags, arguments: &[OsString]) -> Result<(), Failure> {
     let remedies = Remedies::new(arguments, &options);
     options.peers = remedies.listed_at_latest_addresses();
 
-    // The start may hang on its disk, so signals are handled before it.
+    // Install the signal handlers before starting the server, because the start may hang on a stalled disk.
     let server_cell = stop_when_asked(server, flags.until_stdin_closes)
         .map_err(io_failure("cannot handle signals"))?;
     log_panics(server);

@@ -37,6 +37,7 @@ pub fn wording(message: impl Display) {
     // macOS has another number for an address that is in use.
     let message = message.replace("(os error 48)", "(os error 98)");
 
+    // Add the message to those that this test has checked so far. Their number says which line to compare it with.
     let messages = MESSAGES.with_borrow_mut(|messages| {
         messages.extend([&message, "\n"]);
         messages.clone()

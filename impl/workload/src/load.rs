@@ -103,6 +103,7 @@ impl Worker {
         let mut rng = ChaCha8Rng::seed_from_u64(plan.seed);
         rng.set_stream(id);
 
+        // With a rate, each client sends its share of the requests at fixed intervals. Without a rate, it never waits.
         let mut interval_us = 0;
         let mut due_at_us = now_us;
         if let Some(rate @ 1..) = plan.rate {

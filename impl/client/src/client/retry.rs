@@ -58,7 +58,8 @@ impl Client {
             };
             self.observe(&reason);
 
-            // This attempt had no effect if its session had expired, but earlier attempts may have had one.
+            // An attempt whose session had expired had no effect itself. `Retry` remembers whether an earlier attempt
+            // may have had an effect.
             let may_be_done =
                 request.is_change && reason.may_be_done() && reason.code() != Some(Code::Expired);
             let is_final = reason.is_final() || (may_be_done && !request.can_retry);
@@ -91,7 +92,7 @@ impl Client {
         }
     }
 
-    /// Returns the server for the attempt after one that failed for this reason.
+    /// Chooses the server for the next attempt, after an attempt has failed for `reason`.
     async fn next_server(&mut self, reason: &Reason, deadline: Instant) -> NextServer {
         match reason {
             Reason::ErrorResponse {
@@ -107,7 +108,7 @@ impl Client {
                 leader: Some(leader),
                 ..
             } if self.options.follows_redirects => {
-                // A slow lookup must leave time to try the known servers.
+                // Give the lookup only half of the remaining time, so that there is time left to try the known servers.
                 let timeout = deadline.saturating_duration_since(Instant::now()) / 2;
                 match resolve(leader, timeout).await {
                     Some(leader) => self.leader(leader),

@@ -79,7 +79,7 @@ impl Context<'_> {
 
         let members = match client.change(&request).await {
             Ok(members) => members,
-            // The request had no effect, and no promotion follows.
+            // The request had no effect, and with `--learner` there is no promotion to go on with.
             Err(failure @ RequestError::NotDone(_)) if args.learner => return Err(failure.into()),
             // The server may be a learner despite the error: this request may have taken effect, or an earlier
             // `member add` ended before the promotion. Then continue with the promotion.
@@ -127,7 +127,7 @@ impl Context<'_> {
                 Err(failure) => failure.into_reason(),
             };
 
-            // The promotion may have taken effect despite the error. The list of members tells.
+            // The promotion may have taken effect despite the error, so look at the list of members.
             let members = self.server(client.server()).members().await.ok();
             let standing = members
                 .as_ref()
@@ -141,7 +141,8 @@ impl Context<'_> {
                     let seconds = wait.as_secs_f64();
                     break format!("is still a learner after {seconds} s ({reason})");
                 }
-                // The promotion may have had no effect, but the command as a whole has had one.
+                // The server's standing is unknown. Even if the promotion had no effect, the command has added a
+                // learner, and the message must say so.
                 (None, _) => {
                     break format!("was added as a learner, but its promotion failed ({reason})");
                 }

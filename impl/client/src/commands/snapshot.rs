@@ -162,7 +162,8 @@ impl Context<'_> {
         let keys = store.len();
         let last = store.applied();
 
-        // The token comes first. With it, a server refuses a restore that was interrupted.
+        // Write the token before the log. If the restore is interrupted, the token makes a server refuse to start from
+        // the incomplete directory.
         let token = backup::token(last, checksum, initial_cluster);
         let failed = |error| Failure::at(data_dir, &error);
         create_durably(data_dir).map_err(failed)?;
@@ -284,6 +285,7 @@ fn start_command(args: &RestoreArgs, address: &Address, token: &str) -> String {
     let listen_peer = peer
         .socket_addr()
         .unwrap_or(SocketAddr::from((Ipv4Addr::UNSPECIFIED, peer.port())));
+    // Without a client address, derive the port from the name: n1 gets 9001, the client's default endpoint.
     let http_port = match http {
         Some(http) => http.port().into(),
         None => 9000 + args.name.0 % 1000,

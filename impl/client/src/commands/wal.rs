@@ -16,6 +16,7 @@ impl Context<'_> {
     /// Checks a log, and prints what a server would recover from it.
     pub fn verify(&mut self, dir: &Path) -> Result<(), Failure> {
         let inspected = inspect(&open(dir)?, &mut |_| {});
+        // With JSON output, also print where the damage is. The error itself is returned below.
         if let Err(OpenError::Damaged {
             file,
             offset,

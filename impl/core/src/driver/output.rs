@@ -94,7 +94,8 @@ impl Output {
     }
 }
 
-/// Adds the entries of an `AppendEntries` to an earlier one that ends where it starts. Returns whether it did.
+/// Merges `later` into `earlier` if both are `AppendEntries` of the same term, and the entries of `later` start where
+/// those of `earlier` end. Returns whether it merged them.
 ///
 /// The result is a message that the leader could have sent in place of the later one.
 fn join(earlier: &mut Message, later: &Message, limits: &Limits) -> bool {
@@ -119,6 +120,7 @@ fn join(earlier: &mut Message, later: &Message, limits: &Limits) -> bool {
     let end = entries.last().map_or(*prev, |last| last.id);
     let size: u64 = entries.iter().chain(more).map(Entry::size).sum();
     let fits = entries.len() + more.len() <= limits.message_entries && size <= limits.message_bytes;
+    // If one of the messages has no entries, the result is no larger than the other, so the limits do not matter.
     let joins = earlier.term == later.term
         && end == *start
         && (fits || entries.is_empty() || more.is_empty());

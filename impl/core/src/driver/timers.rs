@@ -177,7 +177,8 @@ impl Timers {
         })
     }
 
-    /// Stops a timer that fires, and counts the retries since a follower's last message.
+    /// Updates the timers for an input that the core is about to handle. A timeout removes its timer, and a retry
+    /// timeout also counts towards the follower's backoff. A message from a follower ends that backoff.
     pub(super) fn before_step(&mut self, now: Time, input: &Input) {
         match *input {
             Input::Timeout(timer) => {
@@ -236,7 +237,8 @@ impl Timers {
 
             // Only one entry is timed at a time: end its measurement when it is acknowledged, and begin the next.
             match link.measured {
-                // A reply to entries that were sent twice does not say which copy it answers (Karn's rule).
+                // Outside `Replicate`, entries may be sent twice. A reply does not say which copy it answers, so drop
+                // the measurement (Karn's rule).
                 _ if !matches!(progress.flow, Flow::Replicate { .. }) => link.measured = None,
                 Some((index, sent)) if progress.match_index >= index => link.measure(sent, now),
                 _ => {}

@@ -419,11 +419,12 @@ impl Disk for MemoryDisk {
             synced_names,
             ..
         } = &mut *state;
-        // Keep all changes after a lost one, because a crash replays them in order.
-        let first_lost = changes
+        // Apply the changes only up to the first one that is not on disk. All later changes stay in the list, even
+        // synced ones, because `crash` must replay them in order.
+        let first_unsynced = changes
             .iter()
             .position(|(_, cached)| *cached != CacheState::Synced);
-        for (change, _) in changes.drain(..first_lost.unwrap_or(changes.len())) {
+        for (change, _) in changes.drain(..first_unsynced.unwrap_or(changes.len())) {
             change.apply(synced_names);
         }
 

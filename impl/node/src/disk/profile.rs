@@ -157,7 +157,8 @@ impl SharedDiskFault {
                 ));
             }
             self.changed.wait_for(&mut fault, STALL_POLL_INTERVAL);
-            // During startup a server cannot receive the request that ends the fault. So read the file again.
+            // A server that is still starting cannot receive the request that ends the stall. So also check whether the
+            // file that stores the fault has changed.
             if let Some(Ok(stored)) = self.path.as_deref().map(load) {
                 *fault = stored;
             }

@@ -119,6 +119,8 @@ impl Reader {
     ///
     /// Returns an error if the file is not a journal, or if its header is damaged.
     pub fn open(path: &Path) -> Result<Reader, ReadError> {
+        const BUFFER_BYTES: usize = 64 << 10;
+
         let file = path
             .file_name()
             .unwrap_or(path.as_os_str())
@@ -141,7 +143,7 @@ impl Reader {
             });
         }
 
-        let mut bytes = BufReader::with_capacity(64 << 10, contents);
+        let mut bytes = BufReader::with_capacity(BUFFER_BYTES, contents);
         let mut head = [0; FILE_HEAD_BYTES];
         bytes.read_exact(&mut head).map_err(io_error)?;
         let head = decode_head(&file, &head)?;
@@ -210,7 +212,7 @@ impl Reader {
         Ok(Some(kind))
     }
 
-    /// Reads the next record into `payload`, checks it, and returns its length.
+    /// Reads the next record into `self.payload`, checks it, and returns its length, or `None` at the end of the file.
     fn read_payload(&mut self) -> Result<Option<usize>, ReadError> {
         let remaining = self.len - self.offset;
         if remaining == 0 {
@@ -227,6 +229,7 @@ impl Reader {
             .map_err(|error| self.io(error))?;
         let len = u32::from_le_bytes(head[..4].try_into().unwrap_or_default());
         let checksum = u32::from_le_bytes(head[4..8].try_into().unwrap_or_default());
+        // Encoding the header again gives the same bytes only if it is intact, and belongs at this place in this file.
         if head != record::head(self.head.seed(), self.record, len, checksum) {
             return Err(
                 self.damaged("its header does not match its checksum, its position or its file")
@@ -277,6 +280,7 @@ impl Reader {
     }
 }
 
+/// Decodes and checks the header of a journal. `file` is the name for error messages.
 fn decode_head(file: &str, bytes: &[u8; FILE_HEAD_BYTES]) -> Result<Head, ReadError> {
     let damaged = |what| ReadError::Damaged {
         file: file.to_string(),
@@ -297,6 +301,7 @@ fn decode_head(file: &str, bytes: &[u8; FILE_HEAD_BYTES]) -> Result<Head, ReadEr
         });
     }
 
+    // From offset 16 on, the header has the cluster (two words), the server and the incarnation.
     let word = |offset: usize| {
         u64::from_le_bytes(bytes[offset..offset + 8].try_into().unwrap_or_default())
     };

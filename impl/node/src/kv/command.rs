@@ -204,7 +204,8 @@ impl Operation {
         encoded: &Arc<[u8]>,
         shard: &mut Shard,
     ) -> Response {
-        let (key, value) = match self {
+        // Find the key and its new value, which is `None` for a deletion. A failed comparison returns early.
+        let (key, new_value) = match self {
             Operation::Put { key, value } => {
                 // The value is the last field of the command, so the store can share these bytes with the log.
                 let stored = Stored {
@@ -230,7 +231,7 @@ impl Operation {
             }
         };
 
-        let before = match value {
+        let before = match new_value {
             Some(value) => shard.insert(key, value),
             None => shard.remove(&key),
         };

@@ -84,8 +84,8 @@ impl Summary {
 }
 
 impl Store {
-    /// Returns the stream in pieces of about 256 KiB. Each is encoded on demand, and each shard is dropped when it is
-    /// done.
+    /// Returns the stream in pieces of about 256 KiB. Each piece is encoded on demand, and each shard is dropped as
+    /// soon as its pairs are encoded.
     pub fn into_pieces(self) -> impl Iterator<Item = Vec<u8>> {
         let pair_count = self.len() as u64;
         let Store {
@@ -127,8 +127,8 @@ impl Store {
         self.clone().into_pieces().collect::<Vec<_>>().concat()
     }
 
-    /// Reads a store from its stream, and returns it with the checksum. Values that are the same in `similar` share their
-    /// memory with it.
+    /// Reads a store from its stream, and returns it with the checksum. To save memory, a value that the store
+    /// `similar` already has is shared with that store instead of copied.
     ///
     /// # Errors
     ///
@@ -205,7 +205,7 @@ fn with_checksum(mut pieces: impl Iterator<Item = Vec<u8>>) -> impl Iterator<Ite
     })
 }
 
-/// Reads the frames of `count` pairs. Values that are the same in `similar` share their memory with it.
+/// Reads `count` pairs into new shards. A value that the store `similar` already has is shared instead of copied.
 fn read_shards(
     stream: &mut impl Read,
     count: u64,

@@ -80,7 +80,8 @@ impl Node {
             } = round;
 
             if !self.may_promote_after_round(learner) {
-                // The core says why not: this server no longer leads, or another change came first.
+                // This server no longer leads, or another change came first. Pass the request to the core anyway, so
+                // that the client gets the core's reason for refusing it.
                 self.ask_to_promote(now, request_id, learner);
             } else if began.after(self.timing.election()) <= now {
                 self.refuse_unfit(now, request_id, learner);
@@ -90,7 +91,8 @@ impl Node {
                 let change = Change::PromoteAfterRound { learner, through };
                 self.ask(now, request_id, Input::Reconfigure(change));
             } else {
-                // The round goes on. If it has no probe yet, the learner may have answered by now.
+                // The round goes on. If it has no probe yet, try again to append the probe: the learner may have
+                // answered by now.
                 let probe = probe.or_else(|| self.append_probe(now, learner));
                 self.rounds.push(Round { probe, ..round });
             }

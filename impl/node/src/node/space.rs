@@ -115,7 +115,8 @@ impl Node {
                 request: Some(sent),
                 ..
             }) if self.store.has_executed(*sent) => {
-                // A retry changes nothing, and its client must get the first response.
+                // This is a retry of an executed command. It does not change the store, and its client must get the
+                // first response, so only a full log is a reason to refuse it.
                 self.refuse_entry()
             }
             Request::Execute(Command::Execute { request, operation }) => {

@@ -30,6 +30,7 @@ impl Damage {
     ///
     /// Returns the disk's error.
     pub fn inject(self, disk: &impl Disk, random: usize) -> io::Result<Option<(String, usize)>> {
+        // Find the file to damage: the newest snapshot, or else the last segment. A flipped bit may hit any of `names`.
         let mut names = disk.names()?;
         names.retain(|name| !name.ends_with(UNFINISHED));
         if self == Damage::Snapshot {

@@ -85,7 +85,8 @@ pub fn recover<D: Disk>(
         .filter_map(|name| segment_number(name))
         .collect();
 
-    // Without the marker, a log that has lost its last segments would look complete.
+    // A marker file names the newest segment. Check that this segment exists, because a log that has lost its last
+    // segments would otherwise look complete.
     let marked = names.iter().filter_map(|name| marker_number(name)).max();
     let last_number = numbers.last().copied();
     if let Some(marked) = marked
@@ -141,10 +142,11 @@ fn is_leftover(name: &str, checkpoint: &Header) -> bool {
 /// Checks that the file of a snapshot has the length and the checksum that the log has recorded.
 pub fn verify(disk: &impl Disk, snapshot: &Snapshot) -> Result<(), OpenError> {
     const SLICE_BYTES: u64 = 1 << 20;
+    const CHECKSUM_BYTES: u64 = 4;
 
     // The last four bytes of the file are the checksum of all others.
     let file = snapshot_name(snapshot.last);
-    let end = snapshot.length.saturating_sub(4);
+    let end = snapshot.length.saturating_sub(CHECKSUM_BYTES);
     let mut checksum = 0;
     for slice in 0..end.div_ceil(SLICE_BYTES) {
         let offset = slice * SLICE_BYTES;
@@ -152,9 +154,9 @@ pub fn verify(disk: &impl Disk, snapshot: &Snapshot) -> Result<(), OpenError> {
         checksum = crc32c::crc32c_append(checksum, &bytes);
     }
 
-    // Asking for five bytes also finds a file that is too long.
+    // Read one byte more than the checksum, so that the comparison also fails if the file is too long.
     let checksum = checksum.to_le_bytes();
-    if *snapshot.reference == checksum && read(disk, &file, end, 5)? == checksum {
+    if *snapshot.reference == checksum && read(disk, &file, end, CHECKSUM_BYTES + 1)? == checksum {
         return Ok(());
     }
     Err(OpenError::Damaged {
@@ -313,7 +315,8 @@ impl Recovered {
                 what,
             };
 
-            // The records may end only in free space, or in one that a crash has torn before it was synced.
+            // Read the next record, or leave the loop at the end of the records. They may end only in free space, or in
+            // a record that a crash has torn before it was synced. Any other end means that the log is damaged.
             let (payload, next) = match frame::read(&bytes, seed, offset) {
                 Found::Record { payload, next } => (payload, next),
                 Found::Damaged(what) => return Err(damaged(what)),

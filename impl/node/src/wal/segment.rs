@@ -94,7 +94,7 @@ fn number_after(prefix: &str, name: &str) -> Option<u64> {
 }
 
 impl Header {
-    /// Encodes the header.
+    /// Encodes the header, with the layout in the table at the top of this module.
     pub fn encode(&self) -> [u8; HEADER_BYTES] {
         let mut bytes = [0; HEADER_BYTES];
         bytes[..8].copy_from_slice(MAGIC);
@@ -141,7 +141,7 @@ impl Header {
             return Err(damaged("it is not a segment"));
         }
 
-        // No version has written format 0, so that is damage.
+        // No version of this program has written format 0, so a 0 is reported as damage, not as another format.
         let found = u32_at(head, 8);
         let checksum = u32_at(head, 12);
         if found != FORMAT && found != 0 {

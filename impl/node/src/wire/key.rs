@@ -86,7 +86,8 @@ impl Key {
 
         let mut file = File::open(path).map_err(io)?;
         let mode = file.metadata().map_err(io)?.permissions().mode() & 0o777;
-        if mode & 0o077 != 0 {
+        let group_and_others = mode & 0o077;
+        if group_and_others != 0 {
             return Err(KeyError::Exposed {
                 path: path.to_path_buf(),
                 mode,

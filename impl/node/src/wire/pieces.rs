@@ -43,14 +43,18 @@ pub fn split(datagram: &[u8], mtu: u16) -> Option<impl Iterator<Item = Vec<u8>>>
 }
 
 impl Pieces {
-    /// Takes what has arrived on the socket. Returns the datagram that it is or completes, if any.
+    /// Takes bytes that have arrived on the socket, which are either a whole datagram or a piece of one. Returns the
+    /// datagram if it is complete now.
     pub fn add<'a>(&mut self, bytes: &'a [u8]) -> Option<Cow<'a, [u8]>> {
         let Some(piece) = bytes.strip_prefix(MAGIC) else {
             return Some(bytes.into());
         };
 
+        // The header of a piece goes on with 8 bytes of id, and one byte each for its number and the count of pieces.
         let (&[id @ .., number, count], part) = piece.split_first_chunk::<10>()?;
-        // No datagram has more parts of this length. That limits the memory.
+
+        // Drop a piece whose datagram would be longer than any valid datagram. This limits the memory that forged
+        // pieces can take.
         if number >= count || part.len() * usize::from(count - 1) > DATAGRAM_BYTES_MAX {
             return None;
         }

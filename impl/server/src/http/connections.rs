@@ -147,6 +147,7 @@ pub async fn serve(
         }
     }
 
+    // The server is stopping. Close each connection as soon as it is only waiting for its client.
     while !tasks.is_empty() {
         connections.close_waiting_for(Duration::ZERO);
         // Give the requests that are still being handled some time to finish, then check again.
@@ -275,6 +276,8 @@ impl Connection {
         let _ = served.await;
     }
 
+    /// Reads the body of a request, and lets `router` handle it. Keeps track of the connection's phase, and of the
+    /// memory that it holds.
     async fn answer(
         self: Arc<Self>,
         request: Request<Incoming>,

@@ -109,7 +109,8 @@ fn outcome_response(outcome: Applied, is_swap: bool) -> Result<HttpResponse, Err
     }
 }
 
-/// Converts the store's response to an operation. `repeated` is true if an earlier attempt has executed it.
+/// Converts the store's response into an HTTP response. `is_swap` is true if the operation was a compare-and-swap, and
+/// `repeated` is true if an earlier attempt had already executed it.
 fn operation_response(response: Response, is_swap: bool, repeated: bool) -> HttpResponse {
     let not_swapped = Swapped {
         swapped: false,
@@ -141,6 +142,7 @@ fn operation_response(response: Response, is_swap: bool, repeated: bool) -> Http
     }
 }
 
+/// Reads a key with the requested consistency. A missing key has no value and revision 0.
 async fn get(
     app: &App,
     key: &str,

@@ -35,8 +35,8 @@ pub async fn change(State(app): State<App>, body: Bytes) -> Result<Response, Err
 
 /// Carries out a request. Returns the index of its log entry, or 0 if it has none.
 ///
-/// A transfer of leadership replaces the one in progress, and a transfer to the leader itself only cancels that. So only
-/// changes of the membership are refused during a transfer.
+/// While leadership is being transferred, membership changes are refused. Another transfer is accepted: it replaces the
+/// transfer in progress, or just cancels it if the target is the leader itself.
 async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse> {
     let request = match request {
         MemberRequest::AddLearner { server, peer, http } => {
@@ -71,8 +71,8 @@ async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse
     }
 }
 
-/// Refuses addresses that no server can be reached at, or that another member uses. Those of a removed server are
-/// free for its replacement.
+/// Refuses addresses that no server can be reached at, or that another member uses. The addresses of a removed server
+/// are free for its replacement.
 fn check_address(handle: &Handle, server: NodeId, address: &Address) -> Result<(), ErrorResponse> {
     let Address { peer, http } = address;
     for host in http.iter().chain([peer]) {
@@ -83,7 +83,8 @@ fn check_address(handle: &Handle, server: NodeId, address: &Address) -> Result<(
         }
     }
 
-    // The members that a follower knows may be outdated. It will send the client to the leader.
+    // Only the leader looks for a clash, because a follower's list of members may be outdated. A follower redirects the
+    // client to the leader anyway.
     let status = handle.status();
     if status.leader != Some(status.server) {
         return Ok(());
@@ -93,10 +94,14 @@ fn check_address(handle: &Handle, server: NodeId, address: &Address) -> Result<(
         let Some(used) = handle.address_of(other) else {
             continue;
         };
-        let clash = match http {
-            _ if used.peer == *peer => peer,
-            Some(http) if used.http.as_ref() == Some(http) => http,
-            _ => continue,
+        let clash = if used.peer == *peer {
+            peer
+        } else if let Some(http) = http
+            && used.http.as_ref() == Some(http)
+        {
+            http
+        } else {
+            continue;
         };
         let message = format!("{other} already uses the address {clash}: choose another one");
         return Err(error_response(Code::Refused, message));

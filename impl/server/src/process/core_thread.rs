@@ -206,7 +206,7 @@ impl Core {
             if let Disk::Thread(batches) = &self.disk
                 && let Some(batch) = batch.take()
             {
-                // The disk thread is gone only after an error, which it has reported.
+                // Ignore a failure to send: the disk thread is gone only after an error that it has already reported.
                 let _ = batches.send(batch);
             }
             for (to, message) in &messages {
@@ -216,7 +216,8 @@ impl Core {
                 self.snapshots.submit(job);
             }
 
-            // A finished write can release more messages, replies and writes.
+            // Without a disk thread, this thread writes the batch itself. The finished write can release more messages,
+            // replies and writes, so the loop then runs again.
             let (Disk::OwnThread(wal), Some(batch)) = (&mut self.disk, batch) else {
                 break;
             };
@@ -225,7 +226,7 @@ impl Core {
             has_written = true;
         }
 
-        // Preparing the next segment syncs, too. No reply should wait for that.
+        // Preparing the next segment also syncs the disk. It comes last, so that no reply has to wait for it.
         if let Disk::OwnThread(wal) = &mut self.disk {
             disk_thread::save_if_due(wal, &self.shared)?;
             if has_written {
@@ -335,7 +336,7 @@ impl Core {
         self.node.set_quotas(self.share.quota(), &contacts.quotas());
     }
 
-    /// Publishes a new status, and emits an event for each change since the one `before`.
+    /// Publishes a new status, and emits an event for each difference from the previous status, `before`.
     fn publish(&mut self, before: &Status) {
         self.update_quotas();
         let status = Status::of(&self.node);
@@ -356,7 +357,8 @@ impl Core {
         self.shared.publish(status);
         self.published_at = Some(Instant::now());
 
-        // Clients can fill a small quota before the next regular greeting.
+        // Greetings tell the members this server's quota. If it has shrunk, greet them at once, because clients could
+        // fill a small quota before the next regular greeting.
         if self.node.own_quota() < before.own_quota {
             for member in self.node.raft().peers() {
                 self.port.greet(member);

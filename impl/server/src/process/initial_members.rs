@@ -41,7 +41,7 @@ pub fn check(data_dir: &Path, config: &Config, allow_others: bool) -> Result<(),
     }
 }
 
-/// Checks that the flags do not pass over what the data directory contains. Creates nothing.
+/// Checks that the flags do not make the server overlook a token or a log in its data directory. Creates nothing.
 ///
 /// # Errors
 ///
@@ -58,15 +58,16 @@ pub fn check_directories(options: &Options) -> Result<(), StartError> {
             });
         }
         Err(error) if error.kind() == ErrorKind::PermissionDenied => {
-            return Err(StartError::at(&token_file)(error));
+            let with_path = StartError::at(&token_file);
+            return Err(with_path(error));
         }
         _ => {}
     }
 
-    let inner = data_dir.join("log");
-    if has_log(&inner) && !has_log(&options.log_dir()) {
+    let default_log_dir = data_dir.join("log");
+    if has_log(&default_log_dir) && !has_log(&options.log_dir()) {
         return Err(StartError::OtherLogDir {
-            found: inner,
+            found: default_log_dir,
             given: options.log_dir(),
         });
     }

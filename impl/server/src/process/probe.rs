@@ -33,7 +33,7 @@ pub fn warn_of_slow_disk(disk: &impl Disk, timing: Timing, is_stalled: bool) {
         warn!("the disk is stalled by an injected fault");
         return;
     }
-    // If the disk cannot be written at all, opening the log fails with a better message.
+    // Ignore an error here: if the disk cannot be written at all, opening the log fails with a better message.
     let Ok(slowest) = slowest_sync(disk) else {
         return;
     };

@@ -45,7 +45,8 @@ pub struct DiskShare {
 }
 
 impl DiskShare {
-    /// Measures the room on `disk`, the directory of the log. Logs a quota that is less than usual, or is unsafe.
+    /// Measures the room on `disk`, the directory of the log. Logs a message if the resulting quota is less than usual,
+    /// or would let clients fill the disk.
     pub fn measure(options: &Options, disk: &Directory) -> io::Result<DiskShare> {
         let log_dir = options.log_dir();
         let file = options.data_dir.join(FILE);
@@ -54,6 +55,7 @@ impl DiskShare {
         let bytes = disk.free_bytes()?.saturating_add(used_bytes(&log_dir)?);
         let measured = bytes.div_ceil(MIB).saturating_mul(MIB);
 
+        // If no earlier start has left a file, use the measured room, and assume that no other server shares the disk.
         let (remembered, servers) = read(&file).unwrap_or((measured, 1));
         let mut share = DiskShare {
             flag: options.quota,
@@ -134,7 +136,8 @@ impl DiskShare {
             String::new()
         };
 
-        // The default may rely on the remembered room. A flag is judged by what is there now.
+        // The default quota may rely on the room that was remembered from an earlier start. A quota from the flag is
+        // compared with the room that the disk has now.
         let room = if self.flag.is_some() {
             self.bytes().min(self.measured)
         } else {

@@ -46,7 +46,8 @@ fn follow(port: &Weak<Port>, server: NodeId, name: &HostPort, is_ipv6: bool) {
             return;
         };
 
-        // The addresses of removed servers stay known. A server that is still joining needs all addresses.
+        // The address of a removed server stays known, but need not be looked up. So skip a server that is not a
+        // member, unless this server is still joining and therefore needs all addresses.
         let is_member = |wanted| status.membership.servers().any(|member| member == wanted);
         if is_member(status.server) && !is_member(server) {
             thread::sleep(BACKOFF_MIN);

@@ -256,7 +256,8 @@ impl Port {
         kind: Option<Kind>,
         datagram: &[u8],
     ) {
-        match self.shared.links.delivery(to, true, &self.shared.fired) {
+        let goes_out = true;
+        match self.shared.links.delivery(to, goes_out, &self.shared.fired) {
             // A datagram that the system cannot send is lost.
             Delivery::Immediate => match self.send_bytes(datagram, address) {
                 Ok(bytes) => self.shared.traffic.sent(kind, bytes),
@@ -315,7 +316,8 @@ impl Port {
                 continue;
             };
 
-            // Accepting a datagram may send a greeting, which may be held back.
+            // Release the lock first. Accepting a datagram may send a greeting, and holding that greeting back takes
+            // the same lock.
             drop(delayed);
             match datagram {
                 Datagram::Outgoing {
@@ -363,17 +365,19 @@ impl Port {
             return None;
         }
 
-        // The sender may have joined while this server was down. Its address is in a log entry that only the leader
-        // can send, and the leader may be that very server. Or its name has not resolved yet.
+        // If this server has no address for the sender, it replies to the source of the datagram. The sender's name may
+        // not have resolved yet. Or the sender joined while this server was down: then its address is in a log entry
+        // that only the leader can send, and the sender may itself be the leader.
         if !self.has_route(received.from) {
             self.learn_source(received.from, source);
         }
 
         let len = bytes.len();
+        let goes_out = false;
         match self
             .shared
             .links
-            .delivery(received.from, false, &self.shared.fired)
+            .delivery(received.from, goes_out, &self.shared.fired)
         {
             Delivery::Immediate => self.accept(received, source, len),
             Delivery::Lost => None,
@@ -402,9 +406,11 @@ impl Port {
         self.routes.write().entry(sender).or_insert(source);
     }
 
-    /// Returns the message of a datagram, or its proof that this server has lost data. Returns `None` for a replay, for
-    /// a greeting, for a sender that may have lost data, and for a datagram to another incarnation of this server,
-    /// which is answered with a greeting.
+    /// Checks a decoded datagram, and returns the input for the core thread: the datagram's message, or the proof that
+    /// this server has lost data.
+    ///
+    /// Returns `None` for a replay, for a greeting, and if the sender may have lost data. Also returns `None` if the
+    /// datagram is addressed to another incarnation of this server, and answers it with a greeting.
     fn accept(
         self: &Arc<Port>,
         received: Received,
@@ -428,7 +434,7 @@ impl Port {
             if received.header.receiver_incarnation > self.codec.incarnation() {
                 self.log_later_start(from);
             }
-            // The first greeting of a peer cannot name the receiver's incarnation. That is not a lost message.
+            // A peer cannot know this server's incarnation when it first greets it, so only messages count as dropped.
             if received.message.is_some() {
                 traffic.dropped(Dropped::OtherIncarnation);
             }
@@ -443,7 +449,8 @@ impl Port {
             self.is_lossy.store(true, Ordering::Relaxed);
         }
 
-        // Only now is the datagram known to be fresh. A replay from an earlier cluster must not stop this server.
+        // The amnesia guard can stop this server, so it gets the datagram only now that it is known to be fresh.
+        // Otherwise a replay from an earlier cluster could stop the server.
         let checked = self.shared.amnesia().receive(&received, Time(now));
         match checked {
             Ok(true) => {
@@ -510,7 +517,8 @@ impl Port {
         let is_outside = ours.is_some() && received.header.claims.founding_id != ours;
         let is_known = self.book.lock().announced.get(from).as_ref() == Some(address);
         if is_outside {
-            // If it has moved, nothing else reaches it, and it could never learn the founding id.
+            // If the sender has moved, greet it at its new address. Nothing else is sent there, so it could otherwise
+            // never learn the founding id.
             if address.peer.socket_addr() != self.route(from) {
                 self.send_greeting(from, None, address.peer.socket_addr());
             }
@@ -520,7 +528,8 @@ impl Port {
             return;
         }
 
-        // Only the port tells: a machine with several addresses may send from another one than it announces.
+        // Compare only the ports to detect a relay, because a machine with several IP addresses may send from a
+        // different address than it announces.
         let is_relayed = source.port() != address.peer.port();
         let listed = self.book.lock().listed.get(from);
         if let Some(listed) = listed

@@ -209,7 +209,8 @@ impl Remedies {
     fn listen_http_like_ours(&self, theirs: &Address) -> Option<SocketAddr> {
         let ours = self.listen_http?;
         let Some(advertised) = &theirs.http else {
-            // A loopback address is not advertised to other machines.
+            // The other server advertises no client address. If it is on another machine and this server listens on
+            // loopback, assume that it does the same: a loopback address is not advertised to other machines.
             return (!theirs.peer.is_loopback() && ours.ip().is_loopback()).then_some(ours);
         };
 
@@ -221,7 +222,8 @@ impl Remedies {
             if !is_on_our_host {
                 return Some(ours);
             }
-            // Servers that share a machine differ in their own ports as they do in those of their proxies.
+            // The two servers share a machine, so they cannot listen on the same port. Assume that their ports differ
+            // by as much as the ports of their proxies do.
             let port = ours
                 .port()
                 .wrapping_add(advertised.port())
@@ -279,7 +281,7 @@ impl Remedies {
         remove = self.with_client_flags(remove, &endpoints);
         add = self.with_client_flags(add, &endpoints);
 
-        let place = if endpoints.is_empty() {
+        let where_to_run = if endpoints.is_empty() {
             "\nThis server knows no client address of the others. Run steps 1 and 3 on the\n\
              leader's machine, with RAFTLAB_ENDPOINTS set to its --listen-http.\n"
         } else if self.is_behind_proxy() {
@@ -290,7 +292,7 @@ impl Remedies {
 
         let _ = write!(
             failure.message,
-            "\n\nIf its data is lost and the cluster still runs, replace {old} by a new server:\n{place}\
+            "\n\nIf its data is lost and the cluster still runs, replace {old} by a new server:\n{where_to_run}\
              1. Remove it.\n{}\n\
              2. Start {new}. From now on, this command replaces that of {old}.\n{} &\n\
              3. Add it.\n{}\n\n\

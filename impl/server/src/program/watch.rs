@@ -29,10 +29,13 @@ pub fn spawn(server: Handle, remedies: Remedies, log_format: LogFormat) {
     }
 }
 
+/// Watches the server until it stops or is removed. Saves the addresses of its peers when they change, and logs the
+/// steps for recovery if a majority stays silent for too long.
 fn watch(server: &Handle, remedies: &Remedies, log_format: LogFormat) {
     let patience = Duration::from_micros(server.status().timing.election().0 * PATIENCE_TIMEOUTS);
     let mut saved = AddressBook::default();
-    // Counted in rounds of this loop, so that the time for which the whole process was paused does not count.
+    // How long the majority has been missing. This adds up rounds of the loop instead of reading a clock, so that a
+    // pause of the whole process does not count.
     let mut waited = Duration::ZERO;
     let mut reported = None;
 
@@ -68,7 +71,8 @@ fn watch(server: &Handle, remedies: &Remedies, log_format: LogFormat) {
     }
 }
 
-/// Returns the state of the cluster if it has run, and this server hears too few of its voters now.
+/// Returns which voters are silent, and which survivor has the latest log, if this server no longer hears a majority of
+/// the voters. Returns `None` if it does, or if the cluster has never run.
 fn lost_majority(server: &Handle) -> Option<LostMajority> {
     let status = server.status();
     // Without a founding id, the cluster has never run, and has nothing to recover.
@@ -85,11 +89,12 @@ fn lost_majority(server: &Handle) -> Option<LostMajority> {
         .copied()
         .filter(|voter| !heard.contains_key(voter))
         .collect();
-    if voters.is_empty() || 2 * silent.len() < voters.len() {
+    let hears_majority = 2 * silent.len() < voters.len();
+    if voters.is_empty() || hears_majority {
         return None;
     }
 
-    // Of equal logs the lowest name wins, so that all survivors point to the same one.
+    // If several servers have the latest log, choose the lowest name, so that all survivors point to the same server.
     let latest = heard.values().copied().max()?;
     let (best, _) = heard.into_iter().find(|(_, last)| *last == latest)?;
     Some(LostMajority {

@@ -66,7 +66,8 @@ impl<S: System> Explorable for S {
             None => explorer.exhaust(&model)?,
         };
 
-        // If the system has guessed wrongly which messages are dead, states were missed.
+        // If the system has guessed wrongly which messages are dead, states were missed. `corrects_dead` then corrects
+        // the guess, and the search starts again with empty tables.
         if matches!(report.limit, None | Some(Limit::Violation)) && model.corrects_dead() {
             if explorer.settings.resume.is_some() || explorer.settings.cluster.is_some() {
                 return Err(Error::NotDead(
@@ -78,6 +79,7 @@ impl<S: System> Explorable for S {
         }
 
         explorer.add_network_notes(&model, &mut report);
+        // The second search builds its own tables, so those of the first search are freed before it starts.
         let needs_second_search = report.is_complete() && explorer.may_depend_on_ignored(&model);
         drop(model);
         if needs_second_search {
@@ -93,11 +95,12 @@ impl<S: System> Explorable for S {
 
         report.find_unchecked(explorer.system);
         let has_fairness = explorer.fairness.is_some();
-        report.add_common_notes(if has_fairness {
+        let fairness = if has_fairness {
             Assumption::DeclaredFairness
         } else {
             Assumption::FairActors
-        });
+        };
+        report.add_common_notes(fairness);
         Ok(report)
     }
 
@@ -148,7 +151,8 @@ impl<S: System> Explorer<'_, S> {
             return Err(Error::TooManyActors(actors));
         }
 
-        // Symmetry confuses the classes of fairness, and reductions leave out steps. So liveness allows neither.
+        // Liveness properties allow neither symmetry nor reductions: renaming actors would mix up the fairness classes,
+        // and reductions leave out steps of the state graph.
         let needs_graph = properties.facts.needs_graph();
         let group = if !settings.symmetry || needs_graph {
             vec![Permutation::identity(actors)]
@@ -161,7 +165,8 @@ impl<S: System> Explorer<'_, S> {
 
         let reads_states = properties.facts.reads_states() || needs_graph;
         let mut reductions = settings.reductions.possible_for(system, reads_states);
-        // Each process knows other actor states, so they could disagree about the premises.
+        // A distributed search cannot use term order. Each process knows different actor states, so the processes could
+        // disagree about whether the premises hold.
         reductions.term_order &= settings.cluster.is_none();
 
         let rewrites = self.symmetry.as_ref();
@@ -206,8 +211,8 @@ impl<S: System> Explorer<'_, S> {
         let threads = self.settings.threads;
         let mut numbered = search(&self.settings, machine)?;
 
-        // Test what the reductions have assumed. But a search that has run out of time or memory, or was interrupted, must
-        // end at once.
+        // Test what the reductions have assumed. The tests are skipped if the search has run out of time or memory, or
+        // was interrupted, because it must then end at once.
         let tests_began = Instant::now();
         let must_end = matches!(
             numbered.limit,
@@ -224,7 +229,8 @@ impl<S: System> Explorer<'_, S> {
         };
         numbered.progress.elapsed += tests_began.elapsed();
 
-        // A violation is real even if a reduction is wrong, but there may be a shorter one.
+        // A wrong reduction is an error, unless the search has found a violation. That violation is still real, but
+        // there may be a shorter path to it.
         let wrong_reduction = model.tables.error().or(dropped.error);
         let is_exhaustive = wrong_reduction.is_none();
         if let Some(error) = wrong_reduction
@@ -233,6 +239,8 @@ impl<S: System> Explorer<'_, S> {
             return Err(error);
         }
 
+        // A path of a reduced search lacks steps, so stateright cannot replay it. A violation on such a path is
+        // confirmed by finding it again without the reductions.
         let mut discoveries = Vec::new();
         for found in &numbered.discoveries {
             let path = machine.follow(&found.hops)?;
@@ -261,10 +269,12 @@ impl<S: System> Explorer<'_, S> {
         })
     }
 
-    /// Searches without reductions for the violation of a property, or for a panic, near the path on which a reduced
-    /// search has found it. `guide` has the actions of that path. Returns those of the new one.
+    /// Finds a violation of a reduced search again without reductions, and returns the actions of the new path.
+    /// `property` is the name of the violated property, or [`PANIC`](crate::PANIC). `guide` has the actions of the
+    /// reduced search's path, and keeps the new search near that path.
     fn find_again(&self, property: &str, guide: Vec<Action<S>>) -> Result<Vec<Action<S>>, Error> {
-        // Other limits are not taken over: an interrupt must not lose a violation that is found already.
+        // Of the user's settings, only the threads and the memory limit apply. In particular, this search ignores the
+        // timeout and the interrupt flag, because stopping it would lose a violation that has already been found.
         let settings = Settings {
             threads: self.settings.threads,
             max_states: Some(FIND_AGAIN_STATES_MAX),
@@ -279,17 +289,19 @@ impl<S: System> Explorer<'_, S> {
             .filter(|other| other.name == property);
         let properties = Properties::new(wanted.map(Property::erased).collect(), Vec::new())?;
         let no_symmetry = vec![Permutation::identity(system.model().actors.len())];
+        let no_rewrites = None;
         let mut model = TypedModel::<Erased<S>>::new(
             system,
-            None,
+            no_rewrites,
             properties,
             no_symmetry,
             Reductions::NONE,
-            0,
+            settings.seed(),
         );
         model.guide = Some(guide);
 
-        // If there is a property, it has the first index. Otherwise a panic has.
+        // The wanted discovery always has the index 0. The list of properties starts with the violated one. When we
+        // look for a panic, the list is empty, and a panic has the index after the last property.
         let discoveries = search(&settings, model.machine())?.discoveries;
         let Some(found) = discoveries.into_iter().find(|found| found.property == 0) else {
             return Err(Error::Unconfirmed(format!(

@@ -302,13 +302,12 @@ pub struct Nodes<N: Node> {
 impl<N: Node> Nodes<N> {
     /// Describes a cluster of `count` nodes. `start` starts the node with the given id.
     pub fn new(count: u64, start: impl Fn(u64) -> N + Send + Sync + 'static) -> Nodes<N> {
-        let (start, lifetimes) = (Arc::new(start), Arc::default());
         let actor = Replay {
-            start,
+            start: Arc::new(start),
             raft: None,
             restarts: false,
             limits: Vec::new(),
-            lifetimes,
+            lifetimes: Arc::default(),
         };
         let actors: Vec<_> = (0..count).map(|_| actor.clone()).collect();
         let nodes = Nodes {
@@ -364,7 +363,7 @@ impl<N: Node> Nodes<N> {
     #[must_use]
     pub fn network(mut self, network: Network) -> Self {
         use stateright::actor::Network as Kind;
-        // In a network without order, a lost message is one that never arrives.
+        // stateright describes a network by two separate settings: its kind, and whether it loses messages.
         let (kind, lossy) = match network {
             Network::Unordered => (Kind::new_unordered_nonduplicating([]), LossyNetwork::No),
             Network::UnorderedLossy => (Kind::new_unordered_nonduplicating([]), LossyNetwork::Yes),
@@ -455,7 +454,8 @@ impl<N: Node> Nodes<N> {
         for actor in &mut self.model.actors {
             actor.raft = Some(N::raft);
         }
-        (self.term, self.newer_term) = (N::term, N::newer_term);
+        self.term = N::term;
+        self.newer_term = N::newer_term;
         self
     }
 }
@@ -470,38 +470,36 @@ impl<N: Node> System for Nodes<N> {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let listed = self
-            .properties
-            .iter()
-            .map(|(expectation, name, condition)| {
-                let condition = *condition;
-                let of_states = move |states: &[&NodeState<N>]| {
-                    condition(&states.iter().map(|state| &state.view).collect::<Vec<_>>())
-                };
-                Property {
-                    expectation: expectation.clone(),
-                    name,
-                    reads: Reads::All(Box::new(of_states)),
-                }
+        let mut properties: Vec<Property<Self>> = Vec::new();
+        for (expectation, name, condition) in &self.properties {
+            let condition = *condition;
+            let of_states = move |states: &[&NodeState<N>]| {
+                let views: Vec<_> = states.iter().map(|state| &state.view).collect();
+                condition(&views)
+            };
+            properties.push(Property {
+                expectation: expectation.clone(),
+                name,
+                reads: Reads::All(Box::new(of_states)),
             });
-        let of_raft = self
-            .is_raft()
-            .then(|| raft_properties::all(self.model.actors.len()));
-        let restart = self
-            .model
-            .actors
-            .first()
-            .filter(|actor| actor.restarts)
-            .cloned()
-            .map(|actor| Property {
+        }
+
+        if self.is_raft() {
+            properties.extend(raft_properties::all::<N>(self.model.actors.len()));
+        }
+
+        // If nodes may restart, some restart must change a node. Otherwise the verdict is vacuous.
+        if let Some(actor) = self.model.actors.first()
+            && actor.restarts
+        {
+            let actor = actor.clone();
+            properties.push(Property {
                 expectation: Expectation::Sometimes,
                 name: RESTART,
                 reads: Reads::One(Box::new(move |id, state| actor.restart_matters(id, state))),
             });
-        listed
-            .chain(of_raft.into_iter().flatten())
-            .chain(restart)
-            .collect()
+        }
+        properties
     }
 
     fn preconditions(&self) -> Vec<Property<Self>> {
@@ -581,8 +579,11 @@ impl<N: Node> System for Nodes<N> {
     }
 
     fn terms(&self) -> Option<&dyn Terms<Replay<N>>> {
-        // The user's conditions may compare nodes in different terms, which term order never shows together.
-        (self.properties.is_empty() && (self.newer_term)(1).is_some()).then_some(self)
+        // Term order needs `Raft::newer_term`, which is tried with an arbitrary term to see whether it is implemented.
+        // It also rules out conditions of the user: they may compare nodes in different terms, which term order never
+        // shows together.
+        let allows_term_order = self.properties.is_empty() && (self.newer_term)(1).is_some();
+        allows_term_order.then_some(self)
     }
 
     fn removes_dead(&self) -> bool {
@@ -617,7 +618,7 @@ impl<N: Node> System for Nodes<N> {
     }
 
     fn regression_test(&self, violation: &Discovery<Self>) -> Option<String> {
-        // Without steps, the test could never fail.
+        // A violation in the initial state gets no test: without steps, the test could never fail.
         let (imports, start) = self.test.as_ref().filter(|_| !violation.path.is_empty())?;
         Some(regression::write(self, violation, imports, start))
     }
@@ -652,12 +653,13 @@ impl<N: Node> Nodes<N> {
         self.model.actors.iter().any(|actor| actor.raft.is_some())
     }
 
-    /// Returns the index in [`System::budgets`] of the limit for this event.
+    /// Returns the index in [`System::budgets`] of the limit for this event. Budget 0 is for restarts, and the limits
+    /// on inputs follow it.
     fn budget_of(&self, event: &actor::EventOf<N>) -> Option<usize> {
         match event {
             Event::Deliver { .. } => None,
             Event::Restart => Some(0),
-            Event::Input(input) => self.model.actors[0].limit_of(input).map(|at| at + 1),
+            Event::Input(input) => self.model.actors[0].limit_of(input).map(|index| index + 1),
         }
     }
 }

@@ -39,8 +39,10 @@ const INDEX_MASK: u32 = 0x3ff;
 const PUBLISH_EVERY: u64 = 256;
 /// Number of expanded states after which a thread looks at the limits.
 const LOOK_EVERY: u32 = 16;
-/// Number of states whose steps are all taken twice, to test determinism. Of later ones, one in its square is tested.
+/// Number of states at the start whose steps are all taken twice, to test determinism.
 const AUDITED: u32 = 32;
+/// Of the later states, one in this many is tested.
+const AUDIT_EVERY: u32 = 1024;
 
 /// A [`Model`] that stateright can search and report on. Every such model implements this trait.
 pub trait PlainModel:
@@ -134,13 +136,13 @@ impl<M: PlainModel> Space<2> for PlainSpace<'_, M> {
         while let Some(unit) = level.take_unit() {
             for number in unit.clone() {
                 let mut try_expand = || {
+                    // After a checkpoint or a move to disk, the frontier lacks the state, and it is computed again.
                     let stored = self.frontier.take(number);
-                    match stored.or_else(|| self.recompute(level, number, &mut path)) {
-                        Some(state) => {
-                            self.expand_state(worker, level, number, &state, &mut actions)
-                        }
-                        None => false,
-                    }
+                    let Some(state) = stored.or_else(|| self.recompute(level, number, &mut path))
+                    else {
+                        return false;
+                    };
+                    self.expand_state(worker, level, number, &state, &mut actions)
                 };
                 if level.is_paused() || !try_expand() {
                     level.unfinished.lock().push(number..unit.end);
@@ -208,12 +210,12 @@ impl<M: PlainModel> PlainSpace<'_, M> {
             worker.record_panic(last_step(level, number), &panic);
             return true;
         }
-        if number < AUDITED || number.is_multiple_of(AUDITED * AUDITED) {
+        if number < AUDITED || number.is_multiple_of(AUDIT_EVERY) {
             self.audit(state, actions);
         }
 
-        // One `catch` covers all actions, because that is faster than one for each. After a panic, the loop records the
-        // current action, and continues with the rest.
+        // One `catch` covers all actions, because that is faster than one for each. After a panic, the body of the
+        // `while` records it for the current action, and the next `catch` continues with the rest.
         let mut rest = actions.drain(..).enumerate();
         let mut current_index = 0;
         let mut current_class = 0;
@@ -238,7 +240,8 @@ impl<M: PlainModel> PlainSpace<'_, M> {
                 if worker.cache.states >= PUBLISH_EVERY {
                     publish_states(worker, level);
                     new_states += PUBLISH_EVERY;
-                    // The table has a margin for a few hundred successors. A state with more is expanded again later.
+                    // The table only has a margin for a few hundred successors of one state. If this state has more and
+                    // the table is nearly full, stop here: it is expanded again after the table has grown.
                     if new_states > 2 * PUBLISH_EVERY && is_nearly_full(level) {
                         break;
                     }
@@ -297,10 +300,10 @@ impl<M: PlainModel> PlainSpace<'_, M> {
         let Some(number) = level.reserve(&mut worker.cursor) else {
             return NONE;
         };
-        if let Some(known) = level
-            .known
-            .insert(fingerprint, 0, &words(fingerprint), number)
-        {
+        // Only symmetry among actors needs a second fingerprint.
+        let no_check = 0;
+        let stored = words(fingerprint);
+        if let Some(known) = level.known.insert(fingerprint, no_check, &stored, number) {
             return known;
         }
 
@@ -363,8 +366,9 @@ impl<M: PlainModel> PlainSpace<'_, M> {
         findings
     }
 
-    /// Computes a state again from its path. It must be in the same level as the end of `path`. Ends the search if the
-    /// model no longer takes these steps.
+    /// Computes the state with this `number` again, by repeating the steps that led to it. `path` is the path that this
+    /// thread has repeated last: it must be empty, or end in the same level. Ends the search with an error if the model
+    /// no longer takes these steps.
     #[cold]
     fn recompute(
         &self,
@@ -388,7 +392,7 @@ impl<M: PlainModel> PlainSpace<'_, M> {
         number: u32,
         path: &mut LastPath<M>,
     ) -> Result<M::State, Error> {
-        // Go back on both paths until they meet.
+        // Walk back from the wanted state and from the end of `path` together, until they reach a common ancestor.
         let mut ancestor = number;
         let mut steps = Vec::new();
         while ancestor != NONE && path.last().is_none_or(|(known, _)| *known != ancestor) {
@@ -400,7 +404,7 @@ impl<M: PlainModel> PlainSpace<'_, M> {
             ancestor = parent;
         }
 
-        // Take the steps from there. The first one of a path is the index of an initial state.
+        // Take the steps from that ancestor. If there is none, the first step's id is the index of an initial state.
         for (reached, via) in steps.into_iter().rev() {
             let next = match path.last() {
                 Some((_, state)) => self.step(state, via).and_then(|(_, next)| next),
@@ -418,7 +422,8 @@ impl<M: PlainModel> PlainSpace<'_, M> {
 
     /// Returns the action of a step, and the next state unless the step panics.
     fn step(&self, state: &M::State, via: StepId) -> Option<(M::Action, Option<M::State>)> {
-        // Try the actions whose index fits first. The model may list them in another order now, so then try all.
+        // The id has only the low bits of the action's index, so first try the actions whose index ends in these bits.
+        // Then try all actions, because the model may list them in another order now.
         let actions = self.actions(state);
         let likely = actions
             .iter()
@@ -430,14 +435,15 @@ impl<M: PlainModel> PlainSpace<'_, M> {
                 self.next(state, action.clone())
                     .filter(|next| self.is_within(next))
             };
-            let (next, fingerprint) = match catch(take) {
-                Ok(Some(next)) => {
-                    let fingerprint = self.fingerprint(&next);
-                    (Some(next), fingerprint)
-                }
-                Ok(None) => continue,
-                Err(_) => (None, 0),
-            };
+            let result = catch(take);
+            if matches!(result, Ok(None)) {
+                continue;
+            }
+
+            // A step that panics has no next state, and its id has the fingerprint 0. The index is taken from `via`, so
+            // that only the bits of the fingerprint are compared.
+            let next = result.ok().flatten();
+            let fingerprint = next.as_ref().map_or(0, |next| self.fingerprint(next));
             if step_id(via.0 as usize, fingerprint) == via {
                 return Some((action.clone(), next));
             }
@@ -449,7 +455,8 @@ impl<M: PlainModel> PlainSpace<'_, M> {
     #[cold]
     fn audit(&self, state: &M::State, actions: &[M::Action]) {
         for action in actions {
-            let Ok(both) = catch(|| [(); 2].map(|()| self.next(state, action.clone()))) else {
+            let take = || self.next(state, action.clone());
+            let Ok(both) = catch(|| [take(), take()]) else {
                 continue;
             };
             if self.hasher.hash_one(&both[0]) != self.hasher.hash_one(&both[1]) {
@@ -498,6 +505,7 @@ impl<M: PlainModel> PlainSpace<'_, M> {
             .map(|representative| watchdog::during(Call::Representative, || representative(state)))
     }
 
+    /// Returns the hash of a state. It is never 0, which marks an empty slot in the table of known states.
     #[inline]
     fn hash(&self, state: &M::State) -> u64 {
         self.hasher.hash_one(state).max(1)
@@ -515,7 +523,7 @@ fn last_step(level: &LevelContext<2>, number: u32) -> LastStep {
     }
 }
 
-/// Returns whether the table has used up even the margins of the threads.
+/// Returns whether 4/5 of the table's slots are used. Threads normally pause earlier, so their margins are used up too.
 fn is_nearly_full(level: &LevelContext<2>) -> bool {
     level.totals.words() > level.known.visited.slots() as u64 / 5 * 4
 }

@@ -127,18 +127,19 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
             ..
         } = self;
         let start = self.clock.start();
-        let is_unchecked = settings.resume.is_some() && !self.trusts_checkpoint();
+        let is_untrusted = settings.resume.is_some() && !self.trusts_checkpoint();
         let report = self.run_from(settings.resume.as_deref())?;
 
-        // The old states may be those of another model. A path to a violation of safety is replayed on this one. But
-        // that no state is left, or that a goal is never reached, depends on all old states.
+        // The states in an untrusted checkpoint may be those of another model. A violation of safety can still be
+        // reported, because its path is replayed on the current model. But the claims that no state is left, or that a
+        // goal is never reached, depend on all old states. For those, the search is repeated from the start.
         let goals = facts.properties.goals;
         let violates_liveness = report
             .discoveries
             .iter()
             .any(|found| goals.contains(found.property));
         let rests_on_old_states = report.limit.is_none() || violates_liveness;
-        if !is_unchecked || !rests_on_old_states {
+        if !is_untrusted || !rests_on_old_states {
             return Ok(report);
         }
 
@@ -183,6 +184,7 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
             deepest,
             ..self.decide_liveness()?
         };
+        // The discoveries in single states and steps come before those of liveness.
         found.discoveries.splice(..0, self.discoveries()?);
         Ok(self.report(found, &self.pool.gathered().tally))
     }
@@ -203,6 +205,8 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
             self.check_model()?;
 
             if remaining.is_empty() {
+                // The level is finished. Decide liveness from time to time, so that an endless search finds violations
+                // too.
                 let states = self.counts().states;
                 let has_states = !self.frontier.is_empty();
                 if states >= next_decision && has_states && !self.settings.keeps_going {
@@ -221,8 +225,8 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
         }
     }
 
-    /// Starts the next level, if it `has_states` in any process. Returns the states to expand here, or `None` if the
-    /// search is over.
+    /// Starts the next level. `has_states` is true if any process has states to expand in it. Returns the states that
+    /// this process must expand, or `None` if the search is over.
     fn next_level(&mut self, has_states: bool) -> Option<Vec<Range<u32>>> {
         let settings = self.settings;
         let is_violated = self
@@ -279,7 +283,7 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
         self.end_level();
         self.states.spill_links(self.first_needed_state())?;
         if self.can_continue_on_disk() {
-            // Memory that only this level needed is free now.
+            // The memory that only this level needed is free now, so check again whether a limit is still reached.
             self.limits.set(self.current_limit());
         }
         Ok(remaining)
@@ -324,8 +328,9 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
 
 /// The threads.
 impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
-    /// Expands `units` until they are finished, or a pause is requested. Returns what is left. Only a distributed search
-    /// has a `partition` and a `pump`.
+    /// Expands `units` until they are finished, or a pause is requested. Returns the states that are left. In a
+    /// distributed search, `partition` says which process owns a state, and `pump` exchanges messages with the other
+    /// processes meanwhile. Otherwise both are `None`.
     fn expand_until_pause(
         &mut self,
         units: &[Range<u32>],
@@ -384,7 +389,8 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         result
     }
 
-    /// Runs each worker on a thread. The current thread is one of them, unless it has to `pump`.
+    /// Runs each worker on its own thread. Without a `pump`, the current thread runs the first worker. With one, it
+    /// calls the pump until all workers have finished.
     fn run_threads(
         &self,
         workers: &mut [Worker<C>],
@@ -392,7 +398,8 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         pump: Option<Pump<Self>>,
     ) -> Result<(), Error> {
         let run = |worker| self.guard(level, || self.space.expand(worker, level));
-        let (here, elsewhere) = workers.split_at_mut(usize::from(pump.is_none()));
+        let workers_here = usize::from(pump.is_none());
+        let (here, elsewhere) = workers.split_at_mut(workers_here);
 
         std::thread::scope(|scope| {
             let mut threads = Vec::new();
@@ -405,7 +412,8 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
                 return Ok(());
             };
             while !threads.iter().all(ScopedJoinHandle::is_finished) {
-                // After an error, the threads must pause too, because the scope waits for them.
+                // If the pump fails, the threads are told to pause before the error is returned. Otherwise the scope
+                // would wait until they have finished the level.
                 let asks_for_pause = pump(self);
                 if asks_for_pause != Ok(false) || self.must_pause() {
                     level.pause.store(true, Ordering::Relaxed);
@@ -431,8 +439,8 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
 
 /// The reasons to pause or to stop.
 impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
-    /// Returns whether there is a reason to pause, and reports the progress. Threads call this after every few states. It
-    /// does something only once in a millisecond.
+    /// Returns whether there is a reason to pause, and reports the progress. Threads call this after every few states,
+    /// so it checks only once in a millisecond, and returns false in between.
     fn must_pause(&self) -> bool {
         let due = self.clock.due(|| self.counts().states);
         if due == Due::Nothing {

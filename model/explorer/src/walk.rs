@@ -174,8 +174,9 @@ pub fn replay<'a, M: Walkable<Action: 'a>>(
     })
 }
 
-/// Removes ever shorter stretches from a walk, as long as it still has a finding, or still panics. It stops when no
-/// single step can be removed, or when `has_time` returns false.
+/// Removes ever shorter stretches from the walk `best`, as long as it still has a finding, or still panics. It stops
+/// when no single step can be removed, or when `has_time` returns false. Findings of the `skipped` properties do not
+/// count.
 pub fn shrink<M: Walkable>(
     model: &M,
     start: &M::State,
@@ -198,6 +199,8 @@ pub fn shrink<M: Walkable>(
                 if ends_alike {
                     best = shorter;
                 } else {
+                    // A removable stretch can start anywhere, so the attempts overlap. Moving on by a quarter of the
+                    // length tries several offsets, without a replay for every single one.
                     first += length.div_ceil(4);
                 }
             }
@@ -254,6 +257,7 @@ pub(crate) fn run<S: Explorable>(
     let steps_max = settings.max_depth.unwrap_or(STEPS_DEFAULT) as usize;
 
     let began = Instant::now();
+    // With 0 states, only the timeout and an interrupt are tested. The limit on states is tested between walks.
     let has_time = || settings.reached_limit(began, 0).is_none();
     let mut last_shown = began;
 
@@ -341,7 +345,8 @@ impl<S: Explorable> Discoveries<'_, S> {
                 continue;
             }
 
-            // The shrunk walk must have the same finding, not just any.
+            // The shrunk walk must have the same finding, not just any, so all other properties are skipped. A walk
+            // that panics is shrunk with the same skipped properties that it was taken with.
             let skipped = match taken.outcome {
                 Outcome::Panic(_) => self.reported,
                 _ => !only_this,

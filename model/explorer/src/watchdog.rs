@@ -147,6 +147,8 @@ impl Watchdog {
             // The sender is dropped when `run` ends, and that wakes the watching thread.
             let (_running, ended) = mpsc::channel::<()>();
             scope.spawn(move || {
+                // Wait until the timeout has passed. From then on, look at the threads `LOOKS` times in each grace
+                // period.
                 let mut wait = timeout;
                 while ended.recv_timeout(wait) == Err(mpsc::RecvTimeoutError::Timeout) {
                     wait = (GRACE + timeout / 10) / LOOKS;
@@ -178,7 +180,8 @@ impl Watchdog {
             }
 
             let name = call_name(code, properties);
-            // Unlike `eprintln`, this is not held back by the test harness.
+            // Write to standard error directly: the test harness would capture the output of `eprintln`, and lose it at
+            // the exit.
             let _ = writeln!(
                 std::io::stderr(),
                 "\nERROR the timeout has ended, but {name} does not return\n  \

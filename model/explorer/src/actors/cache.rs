@@ -174,7 +174,7 @@ impl<'m> ThreadCache<'m> {
         let row = self.machine.row_of(number, cell);
         let waits = self.machine.locals.get(cell.local).waits_for.is_some();
 
-        let flag = |is_set: bool, flag: u32| if is_set { flag } else { 0 };
+        let flag = |is_set: bool, bit: u32| if is_set { bit } else { 0 };
         let flags = flag(row.is_special, CachedCell::SPECIAL)
             | flag(cell.crashed, CachedCell::CRASHED)
             | flag(waits, CachedCell::WAITS);
@@ -212,11 +212,11 @@ impl<'m> ThreadCache<'m> {
         }
     }
 
-    /// Returns whether the send-only steps of a cell change nothing in `state`, because all their messages are
-    /// already in flight. `send_only` is the number from the row.
+    /// Returns whether the send-only steps of a cell change nothing in `state`, because all their messages are already
+    /// in flight. `send_only` identifies these messages: see [`CachedCell::send_only`].
     #[inline]
     pub fn is_send_only_redundant(&mut self, state: &[u32], send_only: u32) -> bool {
-        const YES: u64 = 1 << 63;
+        const IS_REDUNDANT: u64 = 1 << 63;
         let machine = self.machine;
 
         machine.tables.send_only.get(send_only).iter().all(|send| {
@@ -225,14 +225,14 @@ impl<'m> ThreadCache<'m> {
             let slot = slot_hash(key) & (self.redundant.len() - 1);
 
             let known = &mut self.redundant[slot];
-            if *known & !YES != key {
+            if *known & !IS_REDUNDANT != key {
                 *known = if machine.is_redundant(machine.cells.get(cell), &send.mask) {
-                    key | YES
+                    key | IS_REDUNDANT
                 } else {
                     key
                 };
             }
-            *known & YES != 0
+            *known & IS_REDUNDANT != 0
         })
     }
 

@@ -32,7 +32,8 @@ impl Machine<'_> {
         });
         to.put_all(cells)?;
 
-        // These two lists are for the test of dropped messages.
+        // The test of dropped messages needs to know which messages were dropped in each actor state, and which actor
+        // state leads to which.
         to.put_all((0..self.locals.len()).map(|local| (local, self.dropped_at(local))))?;
         to.put_all(self.local_steps.lock().iter().copied())?;
 
@@ -44,7 +45,8 @@ impl Machine<'_> {
         ])
     }
 
-    /// Returns how each actor state, message and global state was created. Each comes after those that it was made from.
+    /// Returns how each actor state, message and global state was created, sorted so that each comes after the entries
+    /// that it was made from.
     fn creations(&self) -> Vec<Creation> {
         let mut creations = Vec::new();
         for number in 0..self.locals.len() {
@@ -74,7 +76,7 @@ impl Machine<'_> {
 
     /// Recreates all tables, in a machine that has only its initial state.
     pub fn restore_tables(&self, from: &mut Reader) -> io::Result<()> {
-        let require = |is_same: bool| {
+        let require_same = |is_same: bool| {
             if is_same {
                 Ok(())
             } else {
@@ -83,10 +85,10 @@ impl Machine<'_> {
                 ))
             }
         };
-        from.get_all(|creation| require(self.recreate(creation)))?;
+        from.get_all(|creation| require_same(self.recreate(creation)))?;
         from.get_all(|(number, local, inbox): (u32, u32, Vec<u32>)| {
             self.cells.number_from(number);
-            require(self.cell(local, &inbox) == number)
+            require_same(self.cell(local, &inbox) == number)
         })?;
 
         // The test of dropped messages must also cover the part of the search before the checkpoint.
@@ -97,6 +99,7 @@ impl Machine<'_> {
         })?;
         from.get_each(|(before, after): (u32, u32)| self.record_step(before, after))?;
 
+        // New entries must get numbers after all restored ones.
         let [locals, envelopes, globals, cells] = from.get()?;
         self.locals.number_from(locals);
         self.envelopes.number_from(envelopes);

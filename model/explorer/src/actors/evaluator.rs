@@ -41,8 +41,8 @@ impl<'m> Evaluator<'m> {
 
     /// Evaluates the properties that read pairs of actors or all actors. Returns the violated or reached ones as bits.
     ///
-    /// `changed` is the only actor that differs from a state that was already evaluated. Then only the pairs with this
-    /// actor are evaluated. `None` evaluates all pairs.
+    /// If the state differs in only one actor from a state that was already evaluated, pass that actor as `changed`:
+    /// only the pairs that contain it are then evaluated. With `None`, all pairs are evaluated.
     pub fn of_actors(&mut self, cells: &[u32], changed: Option<usize>) -> u32 {
         let machine = self.machine;
         let properties = &machine.tables.properties;
@@ -141,10 +141,11 @@ impl<'m> Evaluator<'m> {
     }
 }
 
-/// Returns the result of `evaluate`, or 0 if it panics. The first panic message is kept.
-fn catch(first: &mut Option<String>, what: &str, evaluate: impl FnOnce() -> u32) -> u32 {
+/// Returns the result of `evaluate`, or 0 if it panics. A panic's message is stored in `first_panic`, unless that
+/// already holds one. `what` names the evaluated code in the message.
+fn catch(first_panic: &mut Option<String>, what: &str, evaluate: impl FnOnce() -> u32) -> u32 {
     panics::catch(evaluate).unwrap_or_else(|panic| {
-        first.get_or_insert_with(|| format!("{what} panicked: {panic}"));
+        first_panic.get_or_insert_with(|| format!("{what} panicked: {panic}"));
         0
     })
 }

@@ -117,7 +117,7 @@ impl<'m, const W: usize> Space<W> for Machine<'m> {
             worker.insert_initial(level, &state);
         }
 
-        // There is no path to report.
+        // A panic in the initial state has no path that could be reported, so it ends the search with an error.
         if let Some(panic) = worker.cache.evaluator.panic.take() {
             level.fail(Error::Panicked(panic));
         }
@@ -199,7 +199,8 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         level.count_words(1, 0);
         level.totals.take_steps(&mut self.tally);
 
-        // No step has led here, so all properties are evaluated, including those of the first messages.
+        // No step has led to this state, so all properties must be evaluated, including those that read the messages
+        // that are in flight at the start.
         let mut findings = self.cache.evaluator.of_parts(state);
         findings |= self
             .cache
@@ -254,7 +255,8 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         }
     }
 
-    /// Expands a few states. Looks up all their cells first, so that cache misses overlap.
+    /// Expands the states with the numbers in `block`. Their cells (each actor's state and inbox) are all looked up
+    /// first, so that cache misses overlap. `cells` is only a buffer, which the caller keeps to reuse its memory.
     fn expand_block(
         &mut self,
         level: &LevelContext<W>,
@@ -267,26 +269,31 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         cells.clear();
         for (state, number) in states.iter_mut().zip(block.clone()) {
             *state = level.known.records.read(number);
-            let numbers = state[..actors].iter();
-            cells.extend(numbers.map(|&cell| self.cache.tables.cell(cell)));
+            let cell_ids = state[..actors].iter();
+            cells.extend(cell_ids.map(|&cell| self.cache.tables.cell(cell)));
         }
 
-        // Bring the rows into the processor's cache.
+        // Read the first step of each cell, to bring its steps into the processor's cache. The value of `touched` means
+        // nothing: storing it only keeps the compiler from removing the reads.
         for cell in cells.iter() {
             self.cache.touched ^= cell.steps.first().map_or(0, |step| step.delta);
         }
 
-        for ((number, state), cells) in block.zip(&states).zip(cells.chunks(actors.max(1))) {
+        // Each state has one cell for each actor. A model may have no actors, but `chunks` panics at a size of 0.
+        let cells_by_state = cells.chunks(actors.max(1));
+        let numbered_states = block.zip(&states);
+        for ((number, state), state_cells) in numbered_states.zip(cells_by_state) {
             let first_edge = self.log.edges.len();
             self.cache.has_edges = level.needs_edges(number);
-            self.expand(level, number, state, cells);
+            self.expand(level, number, state, state_cells);
             if self.cache.has_edges {
                 self.log.close(number, first_edge);
             }
 
             if self.cache.batch.len() >= BATCH {
                 self.flush(level);
-                // The table may be too full for the successors of the remaining states.
+                // The flush may have asked for a pause, because the table is too full for more successors. The rest of
+                // the block is then handed back, to be expanded after the pause.
                 if level.is_paused() {
                     level.unfinished.lock().push(number + 1..end);
                     return;
@@ -319,13 +326,15 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
             && cells.iter().filter(|cell| cell.is_crashed()).count() < machine.max_crashes;
 
         for (actor, cell) in cells.iter().enumerate() {
+            // Count the cell's actions for the statistics.
             if cell.is_special() {
                 self.visit_special(machine, &from, actor, cell.summary());
             } else {
                 self.visit(cell.summary());
             }
 
-            // Steps that only send lead nowhere if all their messages are in flight already.
+            // Steps that only send lead back to this state if all their messages are in flight already. They are then
+            // counted, but not taken.
             let mut steps = cell.steps;
             if cell.has_send_only()
                 && self
@@ -345,15 +354,15 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
                     // Most steps change only this cell.
                     let mut next = *state;
                     next[actor] = step.cell;
-                    let fingerprint = fingerprint.wrapping_add(step.delta);
                     let candidate = Candidate {
-                        fingerprint,
+                        fingerprint: fingerprint.wrapping_add(step.delta),
                         check: 0,
                         state: next,
                         parent: number,
                         via,
                     };
-                    self.queue_candidate(level, candidate, 0, state);
+                    let no_findings = 0;
+                    self.queue_candidate(level, candidate, no_findings, state);
                 }
             }
         }
@@ -380,15 +389,12 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
     /// Adds the action counts of each `Summary` to the statistics, multiplied by its `visits`, and resets `visits`.
     fn count_visits(&mut self, level: &LevelContext<W>) {
         let machine = self.cache.machine;
-        for (summary, visits) in (0..).zip(&mut self.cache.visits) {
+        for (summary_id, visits) in (0..).zip(&mut self.cache.visits) {
             let visits = std::mem::take(visits);
             if visits > 0 {
-                count_actions(
-                    &mut self.tally,
-                    machine.summaries.get(summary),
-                    visits,
-                    |_| true,
-                );
+                let summary = machine.summaries.get(summary_id);
+                let affords_all = |_| true;
+                count_actions(&mut self.tally, summary, visits, affords_all);
             }
         }
 
@@ -419,8 +425,10 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
             .or_insert_with(first_visit);
         visits.count += 1;
 
-        let Some(panic) = visits.panic else { return };
-        let reaction = machine.reaction(panic);
+        let Some(panicking_reaction) = visits.panic else {
+            return;
+        };
+        let reaction = machine.reaction(panicking_reaction);
         self.cut_off(reaction.class);
         if let ReactionResult::Panic(message) = &reaction.result {
             let last = LastStep {
@@ -446,7 +454,8 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         let machine = self.cache.machine;
         let reaction = machine.reaction(step.reaction());
         if reaction.is_crash && !may_crash {
-            // The summary has counted this crash as possible in every state.
+            // The cell's summary counts a crash without a global effect as taken in every state. Here too many actors
+            // are down already, so that count is corrected.
             if reaction.effect == 0 {
                 self.tally.uncount_step(reaction.kind);
             }
@@ -474,9 +483,9 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
 
         for &(to, bundle) in &reaction.sends {
             let to = to as usize;
-            let (cell, added) = self.cache.tables.add(from.state[to], bundle);
+            let (cell, cell_fingerprint) = self.cache.tables.add(from.state[to], bundle);
             fingerprint = fingerprint
-                .wrapping_add(added)
+                .wrapping_add(cell_fingerprint)
                 .wrapping_sub(from.cells[to].fingerprint);
             next[to] = cell;
         }
@@ -491,8 +500,8 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         self.queue_candidate(level, candidate, findings, from.state);
     }
 
-    /// Records a step that cannot be taken, for lack of budget or because it panics. A limit on faults is an assumption of
-    /// the model, and cuts nothing off.
+    /// Adds an edge that leads nowhere to the state graph, for a step that lacks budget or panics. A fault (class
+    /// [`UNFAIR`]) gets no such edge: a limit on faults is an assumption of the model, and does not cut off a path.
     #[inline]
     fn cut_off(&mut self, class: u32) {
         if self.cache.has_edges && class != UNFAIR {
@@ -511,6 +520,7 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
     ) {
         self.tally.generated += 1;
         if self.cache.machine.reductions.replies_at_once {
+            // The replies change further cells, so the fingerprint is computed anew.
             let add = |cell, bundle| self.cache.tables.add(cell, bundle).0;
             self.cache
                 .machine
@@ -591,7 +601,7 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
                 check: 0,
                 state: next,
                 parent,
-                via: StepId::new(machine.actors, index, false),
+                via: StepId::loss(machine.actors, index),
             };
             self.queue_candidate(level, candidate, after.findings, state);
         }
@@ -606,6 +616,7 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         }
 
         let fresh_before = self.tally.fresh;
+        // Number of candidates that are not in the table, but may be known to another process or on disk.
         let mut undecided = 0;
         for (index, candidate) in batch.iter().enumerate() {
             let Candidate {
@@ -615,7 +626,8 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
                 ..
             } = *candidate;
 
-            // The boundary is slow to evaluate, and known states were within it.
+            // The boundary is slow to evaluate, so it is only tested for states that are not in the table. Those in the
+            // table have passed it before.
             let mut known = None;
             if self.cache.machine.has_boundary {
                 known = level.known.find(fingerprint, check, state);
@@ -700,8 +712,10 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
             self.tally.full += self.cache.orbit.orbit_size();
         }
 
-        // Only what the step has changed is evaluated again. The parent was evaluated under the same names, because a state
-        // is stored as it was first reached. Goals are the exception: each state stores all that it meets.
+        // Only the properties that read what the step has changed are evaluated again. That is valid under symmetry
+        // too: a state is stored as it was first reached, so its parent was evaluated with the same names of actors.
+        // Liveness goals are the exception. Each state stores all goals that it meets, so if a goal reads parts of
+        // states, all parts are evaluated.
         let evaluator = &mut self.cache.evaluator;
         let cells = &candidate.state[..machine.actors];
         let goals_of_parts = machine

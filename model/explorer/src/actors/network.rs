@@ -56,11 +56,13 @@ impl<S: System> Explorer<'_, S> {
         let has_messages = tables.envelopes.len() > 0;
         let may_crash = tables.max_crashes > 0;
 
-        let mut no_ops =
+        // An action that has a budget does not use it when the actor ignores the action.
+        let mut all_no_ops =
             (0..tables.summaries.len()).flat_map(|number| &tables.summaries.get(number).no_ops);
-        let has_free_inputs = no_ops.any(|no_ops| no_ops.cause.is_some());
+        let has_free_inputs = all_no_ops.any(|no_ops| no_ops.cause.is_some());
 
-        // Where nothing waits behind a message or looks at it, an endless delay covers its loss.
+        // The search covers endless delays, which usually look the same as losses. The two differ only if the message
+        // must arrive eventually, if others queue behind it, or if a property or the boundary can see it.
         let loss_matters = is_liveness || is_ordered || reads_states || tables.has_boundary;
         let assumes_no_loss = has_messages && !tables.lossy && loss_matters;
         report.assumptions.extend(applicable([
@@ -101,7 +103,7 @@ impl<S: System> Explorer<'_, S> {
         ]));
     }
 
-    /// Returns whether a search has left out something about ignored deliveries that a property could see.
+    /// Returns whether the verdict could change if the delivery of an ignored message were a step like any other.
     pub(super) fn may_depend_on_ignored(&self, model: &TypedModel<Erased<S>>) -> bool {
         let tables = &model.tables;
         let is_visible = match tables.ignored {
@@ -111,14 +113,15 @@ impl<S: System> Explorer<'_, S> {
             Ignored::Consumed => tables.records_history,
             Ignored::Recorded => false,
         };
-        // Some deliveries may have happened in another process, or before a checkpoint.
+        // `has_ignored` only covers this run of this process. A message may also have been ignored in another process,
+        // or before a checkpoint.
         let has_seen_all = self.settings.cluster.is_none() && self.settings.resume.is_none();
         let may_have_ignored = tables.has_ignored.load(Ordering::Relaxed) || !has_seen_all;
         is_visible && may_have_ignored && tables.network != NetworkKind::Queues
     }
 
-    /// Searches again with ignored deliveries as steps. Adds the new violations to the report of the complete first
-    /// search, and the assumptions that remain.
+    /// Searches again with ignored deliveries as steps. `report` is that of the first search, which was complete. It
+    /// gets the violations that only the second search finds, and an assumption if that search is skipped or cut short.
     pub(super) fn test_ignored_deliveries(&self, report: &mut Report<S>) -> Result<(), Error> {
         if self.settings.takes_ignored == Some(false) {
             report
@@ -175,10 +178,11 @@ impl<S: System> Explorer<'_, S> {
             }
         }
 
-        // With `keep_going`, the report would say that this property holds.
-        let is_decided = report.violations().next().is_some() && !self.settings.keeps_going;
+        // An undecided property is an error, unless the search has ended at another violation anyway. With
+        // `keep_going`, it is an error even then, because the report would suggest that the property holds.
+        let ends_at_violation = report.violations().next().is_some() && !self.settings.keeps_going;
         match undecided {
-            Some(property) if !is_decided => Err(Error::IgnoredDuplicates(property)),
+            Some(property) if !ends_at_violation => Err(Error::IgnoredDuplicates(property)),
             _ => Ok(()),
         }
     }

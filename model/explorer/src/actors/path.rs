@@ -18,22 +18,26 @@ pub(crate) struct NumberedPath {
 impl Machine<'_> {
     /// Returns the states and steps of a path.
     pub fn follow(self, hops: &[Hop]) -> Result<NumberedPath, Error> {
-        // A step that panics has no next state, so it cannot be followed.
-        let (hops, panics) = match &hops[1..] {
+        // The first hop only leads to the initial state. A final step that panics has no next state, so it cannot be
+        // followed, and is appended afterwards.
+        let (hops, panicking_step) = match &hops[1..] {
             [hops @ .., Hop::Via(last)] if last.is_panic() => (hops, Some(*last)),
             hops => (hops, None),
         };
 
-        let is_next = |position: usize, from: &[u32], step: StepId, next: &[u32]| match &hops
-            [position]
-        {
-            Hop::Via(via) => *via == step,
-            Hop::To(state, class) => {
-                state.starts_with(next) && class.is_none_or(|class| class == self.class(from, step))
+        let is_next = |position: usize, from: &[u32], step: StepId, next: &[u32]| {
+            let hop = &hops[position];
+            match hop {
+                Hop::Via(via) => *via == step,
+                Hop::To(state, class) => {
+                    // A stored state is padded with zeros, so it may be longer than `next`.
+                    state.starts_with(next)
+                        && class.is_none_or(|class| class == self.class(from, step))
+                }
             }
         };
         let mut path = self.follow_by(hops.len(), &is_next)?;
-        path.steps.extend(panics);
+        path.steps.extend(panicking_step);
         Ok(path)
     }
 

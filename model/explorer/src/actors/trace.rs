@@ -126,7 +126,7 @@ impl<S: System + ?Sized> Replay<'_, S> {
                     msg: msg.clone(),
                 };
                 event.delivered = self.take(&envelope);
-                // The number of the message is not read.
+                // `react` takes the message from the envelope and ignores its number, so 0 is a placeholder.
                 self.react(*dst, local::Event::Deliver(0), Some(&envelope), &mut event);
             }
             ActorModelAction::Drop(envelope) => event.dropped = self.take(envelope),
@@ -135,7 +135,9 @@ impl<S: System + ?Sized> Replay<'_, S> {
             | ActorModelAction::Recover(id)
             | ActorModelAction::SelectRandom { actor: id, .. } => {
                 let local = &self.locals[usize::from(*id)];
-                let mut enabled = local.events(true).into_iter();
+                // Find the actor's own event that corresponds to this action.
+                let may_crash = true;
+                let mut enabled = local.events(may_crash).into_iter();
                 let trigger = enabled.find(|trigger| local.action(*trigger, None) == *action);
                 self.react(*id, trigger.expect("an enabled action"), None, &mut event);
             }
@@ -155,7 +157,7 @@ impl<S: System + ?Sized> Replay<'_, S> {
         event.server = Some(self.system.name(id));
         event.mark = (event.kind == Kind::Crash).then_some(Mark::Fault);
 
-        // The last step can panic.
+        // The last step of a path can panic. Its event then has neither a new state nor messages.
         let react = || self.locals[actor].react(self.system, trigger, envelope);
         let Ok(Some((after, sent))) = catch(react) else {
             return;

@@ -174,7 +174,7 @@ impl<S: Explorable> Report<S> {
             lines.extend(violation_lines(violation, describe));
         }
 
-        // What it leaves open.
+        // What the exploration leaves open.
         for (name, paths) in &self.cut_off {
             lines.push(format!(
                 "undecided: {name} (paths cut off by a bound or limit: {paths})"
@@ -217,7 +217,8 @@ impl<S: Explorable> Report<S> {
     fn junit(&self, system: &S::Model) -> String {
         let mut cases = self.properties.clone();
         cases.push((PANIC, Claim::Always));
-        // Without a failed test, continuous integration would show a search without properties as passed.
+        // Continuous integration would show a search that has checked nothing as passed. So such a search gets an extra
+        // test, which fails as "never reached".
         if self.vacuities().contains(&Vacuity::NoProperty) || self.progress.states == 0 {
             cases.push(("a property is checked", Claim::Sometimes));
         }
@@ -225,7 +226,7 @@ impl<S: Explorable> Report<S> {
         let mut failures = 0;
         let mut skipped = 0;
         let mut body = String::new();
-        for (name, expectation) in &cases {
+        for (name, claim) in &cases {
             let result = match self.discovery(name) {
                 Some(violation) if violation.is_violation => {
                     failures += 1;
@@ -243,7 +244,7 @@ impl<S: Explorable> Report<S> {
                     skipped += 1;
                     "<skipped message=\"not checked, for lack of data\"/>".to_string()
                 }
-                None if *expectation == Claim::Sometimes => {
+                None if *claim == Claim::Sometimes => {
                     failures += 1;
                     "<failure message=\"never reached\"/>".to_string()
                 }

@@ -25,7 +25,8 @@ impl<C: Hash + PartialEq> Classes<C> {
         Classes(DashMap::default())
     }
 
-    /// Returns the number of a class: its hash, so that it is the same after a checkpoint, or the next free number.
+    /// Returns the number of a class. It is derived from the class's hash, so that it stays the same after a
+    /// checkpoint. If another class already has that number, the next free one is used.
     #[expect(
         clippy::cast_possible_truncation,
         reason = "any 32 bits of a hash are a hash"
@@ -33,8 +34,9 @@ impl<C: Hash + PartialEq> Classes<C> {
     pub fn number(&self, class: C) -> u32 {
         let mut number = self.0.hasher().hash_one(&class) as u32;
         loop {
+            // Go to the next number in `1..DUPLICATE`: 0 means `UNFAIR`, and the highest bit is a flag.
             number = number % (DUPLICATE - 1) + 1;
-            // Most classes are known, and reading does not block other threads.
+            // Most classes are known, so try a read first: unlike `entry`, it does not block other threads.
             if self.0.get(&number).is_some_and(|known| *known == class) {
                 return number;
             }

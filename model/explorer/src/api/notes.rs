@@ -133,7 +133,8 @@ impl fmt::Display for Difference {
 }
 
 impl<S: Explorable> Report<S> {
-    /// Adds the notes that apply to every kind of model. `fairness` is what the exploration assumed about it.
+    /// Adds the notes that apply to every kind of model. `fairness` is the exploration's assumption about fairness,
+    /// which is listed only if a property depends on it.
     pub(crate) fn add_common_notes(&mut self, fairness: Assumption) {
         let has_claim = |wanted| self.properties.iter().any(|(_, claim)| *claim == wanted);
         let has_eventually = has_claim(Claim::Eventually);

@@ -128,12 +128,13 @@ impl Reductions {
             || system.records_history()
             || system.remembers_last_message();
         let is_possible = !reads_messages && model.lossy_network == LossyNetwork::No;
-        // stateright limits how many actors are down at once, which depends on the order of steps.
-        let has_terms =
+        // Term order reorders steps, so it rules out crashes: stateright limits how many actors are down at once, and
+        // that number depends on the order of steps.
+        let allows_term_order =
             system.terms().is_some() && model.max_crashes == 0 && first_messages.is_empty();
         Reductions {
             replies_at_once: self.replies_at_once && is_possible,
-            term_order: self.term_order && is_possible && has_terms,
+            term_order: self.term_order && is_possible && allows_term_order,
             ..self
         }
     }

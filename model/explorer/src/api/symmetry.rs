@@ -59,14 +59,16 @@ impl Permutation {
             return Err("a permutation appears twice".into());
         }
 
-        // A finite set that is closed under composition contains every inverse.
-        for (a, b) in group.iter().flat_map(|a| group.iter().map(move |b| (a, b))) {
-            let both = a.then(b);
-            if !all.contains(&both) {
-                return Err(format!(
-                    "{:?} followed by {:?} is {:?}, which is missing from the group",
-                    a.0, b.0, both.0
-                ));
+        // It remains to check that the set is closed under composition. A finite set then contains every inverse too.
+        for first in group {
+            for second in group {
+                let both = first.then(second);
+                if !all.contains(&both) {
+                    return Err(format!(
+                        "{:?} followed by {:?} is {:?}, which is missing from the group",
+                        first.0, second.0, both.0
+                    ));
+                }
             }
         }
         Ok(())

@@ -14,6 +14,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
     pub fn action_of(&self, state: &[u32], via: StepId) -> Action<S> {
         let machine = self.machine();
         let global = state[machine.actors];
+        // A step that belongs to no actor is the loss of an undeliverable message.
         if via.actor() == machine.actors {
             let lost = machine.losses(global)[via.step()].envelope;
             return ActorModelAction::Drop(self.envelope(lost).clone());
@@ -21,12 +22,12 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
 
         let cell = state[via.actor()];
         let row = machine.row(cell);
-        let panic = if via.is_panic() {
+        let panicking_reaction = if via.is_panic() {
             machine.panic(row.summary, global)
         } else {
             None
         };
-        let reaction = panic.unwrap_or_else(|| row.steps[via.step()].reaction());
+        let reaction = panicking_reaction.unwrap_or_else(|| row.steps[via.step()].reaction());
         self.action(
             machine.cells.get(cell).local,
             machine.reaction(reaction).event,
@@ -93,7 +94,7 @@ impl Machine<'_> {
             if next_global != NOT_AFFORDABLE {
                 let mut next = state.to_vec();
                 next[self.actors] = next_global;
-                steps.push((StepId::new(self.actors, index, false), next));
+                steps.push((StepId::loss(self.actors, index), next));
             }
         }
         let mut next = state.to_vec();

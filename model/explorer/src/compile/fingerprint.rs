@@ -69,10 +69,10 @@ impl OrbitFingerprints {
     /// Returns a second fingerprint, which tells states apart whose first one collides. It is the minimum over all
     /// renamings of the actors that have the lowest first fingerprint.
     pub fn check(&self, machine: Machine, state: &[u32]) -> u64 {
-        // The second fingerprints of a part are stored after the first ones.
-        let order = self.sums.len();
+        // Each part of a state stores one first fingerprint for each permutation, followed by the second ones.
+        let permutations = self.sums.len();
         let second = |permutation: usize| {
-            let index = order + permutation;
+            let index = permutations + permutation;
             let mut sum =
                 machine.global_fingerprints(state[machine.actors])[index].load(Ordering::Relaxed);
             for &cell in &state[..machine.actors] {
@@ -82,7 +82,7 @@ impl OrbitFingerprints {
         };
 
         let canonical = self.canonical();
-        let lowest = (0..order).filter(|&permutation| self.sums[permutation] == canonical);
+        let lowest = (0..permutations).filter(|&permutation| self.sums[permutation] == canonical);
         lowest.map(second).min().unwrap_or(0)
     }
 }

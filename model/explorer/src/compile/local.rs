@@ -265,7 +265,8 @@ impl<S: System + ?Sized> Local<S> {
                     msg,
                 }),
                 Command::SetTimer(timer, _) => {
-                    // `Ord` may not tell all timers apart: the inputs of a node are ordered by their texts.
+                    // Look for the timer with `==` instead of a binary search, because `Ord` may not tell all timers
+                    // apart: the inputs of a node are ordered by their texts.
                     if !self.timers.contains(&timer) {
                         let index = self.timers.partition_point(|other| *other <= timer);
                         self.timers.insert(index, timer);

@@ -218,7 +218,8 @@ impl Tables {
             seed,
             max_crashes: model.max_crashes,
             lossy: model.lossy_network == LossyNetwork::Yes,
-            // A dead message at the head of a queue still blocks the messages behind it.
+            // An ordered network keeps its dead messages, because one at the head of a queue still blocks the messages
+            // behind it.
             removes_dead: (system.removes_dead() || reductions.term_order)
                 && network != NetworkKind::Queues,
             has_boundary: system.has_boundary(),
@@ -310,11 +311,11 @@ impl Tables {
     /// Sets the fingerprints of a cell or of a global state. `key` returns its content hash under the permutation with
     /// a given index.
     pub fn set_fingerprints(&self, fingerprints: &[AtomicU64], key: impl Fn(usize) -> u128) {
-        let order = self.group.len();
-        for by in 0..order {
+        let permutations = self.group.len();
+        for by in 0..permutations {
             let key = key(by);
             fingerprints[by].store(fold(key, self.seed), Ordering::Relaxed);
-            if let Some(second) = fingerprints.get(order + by) {
+            if let Some(second) = fingerprints.get(permutations + by) {
                 second.store(fold(key, !self.seed), Ordering::Relaxed);
             }
         }

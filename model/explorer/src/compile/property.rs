@@ -23,7 +23,8 @@ pub(crate) struct Properties<S: System + ?Sized> {
 }
 
 impl<S: System + ?Sized> Properties<S> {
-    /// Returns an error if these properties cannot be checked. `claims` replace the expectations of the first ones.
+    /// Prepares the properties in `list`, or returns an error if they cannot be checked. `claims` has the claims of the
+    /// first properties in the list. Those of the remaining properties follow from their expectations.
     pub fn new(
         list: Vec<Property<S>>,
         mut claims: Vec<(&'static str, Claim)>,

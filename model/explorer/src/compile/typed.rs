@@ -161,7 +161,8 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         let number = self.tables.locals.intern_at(key, make).0;
         self.check_hash(number, unused.as_ref());
 
-        // Symmetry merges states by the hashes of their renamed parts, so these must not collide either.
+        // Symmetry merges states by the hashes of their renamed parts. So a renamed actor state must also equal the
+        // stored one that has the same hash, if there is one.
         for (local, &key) in renamed
             .iter()
             .zip(&self.tables.locals.get(number).keys[1..])
@@ -407,8 +408,8 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         self.local(local).action(event, self.envelope_of(event))
     }
 
-    /// Returns whether the [guide](TypedModel::guide) allows an action. It has no steps into new terms, because the
-    /// reduced search has entered them without a message.
+    /// Returns whether the [guide](TypedModel::guide) allows an action. The delivery of a message of a later term is
+    /// always allowed. The guide lacks such deliveries, because the reduced search entered each term without a message.
     fn is_guided(&self, local: &Local<S>, action: &Action<S>) -> bool {
         let Some(guide) = &self.guide else {
             return true;
@@ -473,7 +474,8 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             .react(self.system, event, self.envelope_of(event))
     }
 
-    /// Returns the number of the initial global state. The actors have `sent` these messages when they started.
+    /// Returns the number of the initial global state. `sent` are the messages that the actors have sent when they
+    /// started, and `undeliverable` are the initial messages to actors that do not exist.
     fn initial_global(&self, sent: Vec<u32>, undeliverable: Vec<u32>) -> u32 {
         let model = self.system.model();
         let last = match &model.init_network {
@@ -503,7 +505,8 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     fn add_transition(&self, reaction: &mut Reaction, number: u32, transition: Transition<S>) {
         let tables = &self.tables;
         let before = self.local(number);
-        let news = self.system.observation(&before.state, &transition.0.state);
+        let (after, _) = &transition;
+        let news = self.system.observation(&before.state, &after.state);
         self.audit_order(&transition, news.is_some());
 
         let (after, sent) = transition;
@@ -569,9 +572,12 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         let mut locals = Vec::new();
         let mut sent = Vec::new();
         for actor in 0..tables.actors {
-            let mut started = Local::start(self.system, actor);
-            started.0.current_term = self.terms().map(|_| 0);
-            self.audit_order(&started, false);
+            let (mut local, envelopes) = Local::start(self.system, actor);
+            // A search in term order begins in term 0.
+            local.current_term = self.terms().map(|_| 0);
+            let started = (local, envelopes);
+            let has_news = false;
+            self.audit_order(&started, has_news);
 
             let (local, envelopes) = started;
             locals.push(self.local_number(local, Origin::Start));
@@ -585,6 +591,7 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
             state.push(machine.cell(local, &machine.without_dead(local, inbox)));
         }
         if tables.reductions.replies_at_once {
+            // There is no previous state, so the replies of all actors are sent.
             machine.send_replies(&mut state, &[], |cell, bundle| machine.add(cell, bundle));
         }
         state.push(self.initial_global(sent, undeliverable));
@@ -606,7 +613,8 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
             tables.kinds,
             self.fairness.is_some(),
         );
-        // This fingerprint depends on the seed. Fingerprints with different seeds cannot be compared.
+        // The fingerprint depends on the seed, so it also makes the identity differ between seeds. That is needed,
+        // because fingerprints with different seeds cannot be compared.
         let fingerprint = tables.global_fingerprint(initial[tables.actors]);
         let network = (
             tables.network as u8,
@@ -636,7 +644,7 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
     fn react(&self, number: u32, event: Event) -> Reaction {
         let local = self.local(number);
         let action = self.action(number, event);
-        let narrow = |number: usize| u8::try_from(number).expect("at most 256");
+        let narrow = |index: usize| u8::try_from(index).expect("at most 256");
         let mut reaction = Reaction {
             effect: 0,
             findings: 0,
@@ -659,7 +667,7 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         match answer {
             Err(panic) => reaction.result = ReactionResult::Panic(panic),
             Ok(None) => {
-                // A crashed actor ignores nothing: its messages wait.
+                // A message to a crashed actor does not count as ignored: it waits for the restart.
                 if let Event::Deliver(envelope) = event
                     && !local.crashed
                 {
@@ -688,10 +696,10 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
             || self.system.removes_dead() && self.system.is_dead(*dst, &receiver.state, *src, msg)
     }
 
-    fn apply_effect(&self, global: u32, number: u32) -> u32 {
+    fn apply_effect(&self, global: u32, effect_id: u32) -> u32 {
         let tables = &self.tables;
         let old = tables.globals.get(global);
-        let effect = tables.effects.get(number);
+        let effect = tables.effects.get(effect_id);
 
         let mut spent = old.spent.clone();
         if let Some(cause) = effect.cause
@@ -719,7 +727,7 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
             last: effect.last.or(old.last),
             arrived: old.arrived_after(effect),
             undeliverable: undeliverable.into(),
-            origin: Some((global, number)),
+            origin: Some((global, effect_id)),
             ..Global::default()
         };
         self.global_number(next, self.history_after(history, effect))

@@ -314,7 +314,7 @@ impl<N: Node> Replay<N> {
         let (mut node, _) = self.start(id);
         for event in events {
             node = apply(node, event);
-            // These messages were sent long ago, so they need no texts.
+            // Discard the messages: they were already sent when the event first happened.
             node.take_messages();
         }
         node
@@ -415,7 +415,8 @@ impl<N: Node> Replay<N> {
         let mut inputs: Vec<_> = state.inputs.iter().map(rename).collect();
         sort_short(&mut inputs, Ord::cmp);
 
-        // Entries can name nodes. Those that have left the view can only be renamed by repeating the past.
+        // Log entries can contain ids of nodes, and the record has entries that are no longer in the view. The only way
+        // to rename those is to replay the renamed past.
         let past = state.past.then(PastEntry::Renaming(by.clone()));
         let record = Record {
             led: state.record.led.clone(),
@@ -451,7 +452,9 @@ impl<N: Node> Replay<N> {
         }
         send(sent, out);
 
-        // Each possible input is modelled as a stateright timer. The timer that just fired is no longer set.
+        // Each possible input is modelled as a stateright timer. Cancel the timers of the inputs that are no longer
+        // possible, and set those of the new ones. stateright has already removed the timer that just fired, so it
+        // needs no cancelling, but must be set again if it is still possible. A restart always is.
         for input in &state.inputs {
             if next.inputs.contains(input) {
                 continue;

@@ -83,8 +83,9 @@ impl<N: Node> Nodes<N> {
         Ok(audit)
     }
 
-    /// Adds the views of a history to `known`. For a sample of those that other events have led to before, tests that
-    /// the rest of the history would have been the same. Returns the number of these tests.
+    /// Adds the views of a history to `known`. If other events have led to one of these views before, tests that the
+    /// rest of the history would have been the same after them. Only a sample of such views is tested. Returns the
+    /// number of tests.
     fn compare_with_known(
         &self,
         history: &History<N>,
@@ -151,7 +152,8 @@ impl<N: Node> Nodes<N> {
         }
     }
 
-    /// Replays `past` on a new node, and returns the outcome of each event in `future`. A panic ends the list early.
+    /// Replays `past` on a new node. Returns an observation of the node at that point, followed by the outcome of each
+    /// event in `future`. A panic ends the list early.
     fn outcomes(&self, id: u64, past: &[EventOf<N>], future: &[EventOf<N>]) -> Vec<Observation<N>> {
         let mut outcomes = Vec::new();
         let run = || {

@@ -12,6 +12,10 @@ use crate::store::hash::Random;
 
 /// Maximum number of events in an execution.
 const EVENTS_MAX: usize = 100;
+/// While a message can arrive, inputs and restarts are considered in only one of this many steps.
+const INPUTS_ONE_IN: usize = 8;
+/// In a duplicating network, one of this many delivered messages stays in flight.
+const DUPLICATES_ONE_IN: usize = 4;
 
 /// Outcome of an event at a node.
 pub(super) struct Observation<N: Node> {
@@ -115,7 +119,7 @@ pub(super) fn execute<N: Node>(
 
         // Messages usually arrive before anything else happens. Otherwise, elections would rarely succeed.
         let is_delivery = |choice: &Choice<N>| choice.flight.is_some();
-        if random.below(8) > 0 && choices.iter().any(is_delivery) {
+        if random.below(INPUTS_ONE_IN) > 0 && choices.iter().any(is_delivery) {
             choices.retain(is_delivery);
         }
 
@@ -126,9 +130,10 @@ pub(super) fn execute<N: Node>(
             break;
         }
 
-        // If every message stayed in a duplicating network, most events would be duplicates.
+        // Remove the delivered message. Even a duplicating network keeps only some: if it kept all, most events would
+        // be duplicates.
         if let Some(flight) = delivered
-            && (execution.network != NetworkKind::Set || random.below(4) > 0)
+            && (execution.network != NetworkKind::Set || random.below(DUPLICATES_ONE_IN) > 0)
         {
             execution.flights.remove(flight);
         }
@@ -233,7 +238,8 @@ impl<N: Node> Execution<'_, N> {
             (node, outcome)
         });
 
-        // A dead message must have no effect. From the others, learn how long their types of message live.
+        // A message that was declared dead must have no effect. Any other message that has one shows that its type is
+        // still alive at this age, which is recorded.
         let is_ignored = match &result {
             Ok((_, outcome)) => outcome.view == view && outcome.sent.is_empty(),
             Err(_) => false,

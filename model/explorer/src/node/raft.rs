@@ -227,9 +227,10 @@ impl Record {
     pub fn after(&self, before: &RaftState, now: &RaftState) -> Record {
         let mut record = self.clone();
 
-        let has_led = before.role == Role::Leader && before.term == now.term;
-        if now.role == Role::Leader && !has_led {
-            // Two wins of a term are a violation already. Counting more would make the exploration endless.
+        let was_already_leader = before.role == Role::Leader && before.term == now.term;
+        if now.role == Role::Leader && !was_already_leader {
+            // At most two wins of a term are recorded. Two are a violation already, and recording more would make the
+            // exploration endless.
             let wins = self.led.iter().filter(|term| **term == now.term).count();
             if wins < 2 {
                 record.led.push(now.term);

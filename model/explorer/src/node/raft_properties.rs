@@ -59,6 +59,7 @@ pub fn log_matching<S: Copy, V: Copy + PartialEq>(
         if !other.is_same(&entry) {
             return Err(([*first, server], entry));
         }
+        // The first copy of the entry may not know the previous term. Keep it, to compare it with later copies.
         other.previous_term = other.previous_term.or(entry.previous_term);
     }
     Ok(())
@@ -93,7 +94,8 @@ fn leader_completeness(leader: Seen, other: Seen) -> bool {
     leader.raft.term <= other.record.committed_in || has_committed(leader.raft, other.record)
 }
 
-/// Returns whether a leader has the committed entries of a record. Its own are earlier, whatever its term is now.
+/// Returns whether `leader` has all entries that `record` lists as committed, or does not lead. Terms are not compared:
+/// a node's own record only has entries that were committed earlier, whatever its term is now.
 fn has_committed(leader: &RaftState, record: &Record) -> bool {
     let has = |(index, entry)| index <= leader.snapshot || leader.entry(index) == Some(entry);
     leader.role != Role::Leader || record.committed().all(has)
@@ -116,8 +118,9 @@ fn next_above_match(node: Seen) -> bool {
 
 /// Returns the properties that [`Raft`](super::raft::Raft) lists, for a cluster of `count` nodes.
 pub(super) fn all<N: Node>(count: usize) -> Vec<Property<Nodes<N>>> {
+    // Builds a property that compares each node with every other node, and with its own past.
     let compared = |name, with_other: fn(Seen, Seen) -> bool, with_itself: fn(Seen) -> bool| {
-        // A single node is in no pair.
+        // A cluster of one node has no pairs, so the node is only compared with its own past.
         if count == 1 {
             return of_one(Expectation::Always, name, with_itself);
         }

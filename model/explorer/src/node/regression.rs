@@ -96,11 +96,12 @@ pub(super) fn write<N: Node>(
                 (*dst, Event::Deliver { from, message })
             }
             ActorModelAction::Timeout(id, event) => (*id, event.clone()),
-            // A lost message is one that is never delivered.
+            // The loss of a message needs no statement: the test simply never delivers it.
             _ => continue,
         };
         let statement = test.statement(number(id), &event);
 
+        // A step that panics is written into the test, but not executed here.
         let is_last = position + 1 == violation.path.len();
         if is_last && ends_in_panic {
             test.add(number(id), statement, &[]);
@@ -122,6 +123,7 @@ pub(super) fn write<N: Node>(
         after,
         helpers,
     } = checks;
+    // The first `count` steps start the nodes, and the others are the events.
     let steps = test.steps.iter().enumerate();
     let lines: Vec<_> = steps.map(|(index, step)| step.write(index)).collect();
     let count = nodes.len();
@@ -206,8 +208,11 @@ impl<M: Clone + PartialEq + Debug> Test<M> {
     /// Adds a step of node `id`, and the messages that it sends.
     fn add(&mut self, id: u64, statement: String, sent: &[(u64, M)]) {
         let step = self.steps.len();
-        for (at, (to, message)) in sent.iter().enumerate() {
-            let position = sent[..at].iter().filter(|(other, _)| other == to).count();
+        for (index, (to, message)) in sent.iter().enumerate() {
+            let position = sent[..index]
+                .iter()
+                .filter(|(other, _)| other == to)
+                .count();
             self.flights.push(Flight {
                 from: id,
                 to: *to,
@@ -229,18 +234,18 @@ impl<M: Clone + PartialEq + Debug> Test<M> {
             Event::Restart => format!("    n{id} = n{id}.restart();\n"),
             Event::Input(input) => format!("    n{id}.input(&{input:?});\n"),
             Event::Deliver { from, message } => {
-                let is_it = |other: &Flight<M>| {
+                let is_delivered = |other: &Flight<M>| {
                     (other.from, other.to) == (*from, id) && other.message == *message
                 };
-                let at = self
+                let index = self
                     .flights
                     .iter()
-                    .position(is_it)
+                    .position(is_delivered)
                     .expect("only sent messages are delivered");
-                let Flight { step, position, .. } = self.flights[at];
+                let Flight { step, position, .. } = self.flights[index];
 
                 if !self.duplicates {
-                    self.flights.remove(at);
+                    self.flights.remove(index);
                 }
                 self.steps[step].is_used = true;
                 format!(

@@ -107,7 +107,8 @@ impl<N: Node> Nodes<N> {
         state: &NodeState<N>,
         dropped: &[&Envelope<MessageOf<N>>],
     ) -> bool {
-        // In this case a dropped message may be young again, and the search is repeated without lifetimes anyway.
+        // If a node has made messages younger, a message that was dropped as too old may have an effect again. That
+        // must not be reported as an error: `correct_lifetimes` will have the search repeated without lifetimes anyway.
         let Lifetimes {
             by_type,
             went_back,
@@ -149,7 +150,8 @@ impl<N: Node> Nodes<N> {
         catch_panic(deliver).ok().flatten()
     }
 
-    /// Tests that these states ignore all of these messages that are too old. Returns whether a lifetime was too short.
+    /// Tests that each of the `states` ignores those of the `messages` that count as too old for it. Extends the
+    /// lifetimes that prove too short, and returns whether there were any, so that the search must be repeated.
     pub(super) fn correct_lifetimes(
         &self,
         states: &[(Id, &NodeState<N>)],
@@ -159,12 +161,13 @@ impl<N: Node> Nodes<N> {
             return false;
         }
 
-        // If messages can get younger, none may be dropped. Only the first search that notices this is repeated.
+        // If messages can get younger, none may be dropped for its age, so all lifetimes become endless. The search
+        // must be repeated unless they were endless already.
         if self.lifetimes().went_back.load(Relaxed) {
             let were_endless = self.lifetimes().are_endless.swap(true, Relaxed);
             return !were_endless;
         }
-        // With symmetry, the search knows each message under only some of its names.
+        // With symmetry, the search knows each message under only some of its names, so all renamings are collected.
         let mut inboxes = BTreeMap::<Id, BTreeSet<_>>::new();
         for by in &self.symmetries {
             for Envelope { src, dst, msg } in messages {
@@ -217,7 +220,7 @@ impl<N: Node> Terms<Replay<N>> for Nodes<N> {
             self.model.actors[0].step(id, state, event, out);
         }
 
-        // The elections of earlier terms are over.
+        // The elections of earlier terms are over, so the record can forget which of them the node has won.
         state.to_mut().record.led.retain(|led| *led >= term);
     }
 

@@ -44,7 +44,7 @@ pub(super) fn heap_bytes<T: Hash>(value: &T) -> usize {
     if std::mem::needs_drop::<T>() {
         value.hash(&mut heap);
     }
-    // Allocations have headers and unused capacity.
+    // The factor of 2 is a rough allowance for the headers and the unused capacity of allocations.
     2 * heap.0
 }
 

@@ -62,6 +62,7 @@ impl<T: Clone + Debug + Hash + PartialEq> Kept<T> {
                     format!("{state:?}"),
                 ));
             }
+            // The copies of the sample may take as much memory again as those of all states did.
             Entry::Vacant(place) if self.bytes() < 2 * self.bytes_max => {
                 place.insert(state.clone());
                 self.count(state, is_sampled);

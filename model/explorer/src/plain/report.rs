@@ -97,7 +97,7 @@ impl<M: PlainModel> Explorable for Plain<M> {
         };
 
         for (at, action) in (1..).zip(&discovery.path) {
-            // The last step can panic.
+            // The last step of a path can panic. The state then stays as it is.
             if let Ok(Some(next)) = catch(|| model.next_state(&state, action.clone())) {
                 state = next;
             }
@@ -181,7 +181,7 @@ impl<'a, M: PlainModel> PlainSpace<'a, M> {
 
     /// Returns the report with its assumptions, and its differences from stateright.
     fn with_notes(&self, mut report: Report<Plain<M>>) -> Report<Plain<M>> {
-        // A checkpoint has no copies of states.
+        // A checkpoint has no copies of states, so a resumed search cannot have compared all states with equal hashes.
         let is_resumed = report.assumptions.contains(&Assumption::SameModel);
         report.assumptions.extend(applicable([
             (Assumption::EqualHashes, is_resumed || !self.kept.has_all()),
@@ -190,11 +190,12 @@ impl<'a, M: PlainModel> PlainSpace<'a, M> {
         ]));
 
         let has_fairness = self.fairness.is_some();
-        report.add_common_notes(if has_fairness {
+        let fairness = if has_fairness {
             Assumption::DeclaredFairness
         } else {
             Assumption::NoStop
-        });
+        };
+        report.add_common_notes(fairness);
         report
     }
 

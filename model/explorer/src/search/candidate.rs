@@ -48,6 +48,13 @@ impl StepId {
         StepId(u32::from(changes_actor) << 31 | (actor as u32) << StepId::STEP_BITS | step as u32)
     }
 
+    /// Returns the id for the loss of the undeliverable message at `index`, in a model with this many `actors`.
+    #[inline]
+    pub fn loss(actors: usize, index: usize) -> StepId {
+        let changes_actor = false;
+        StepId::new(actors, index, changes_actor)
+    }
+
     /// Returns the id for a panic in the code of `actor`.
     pub fn panic(actor: usize) -> StepId {
         StepId::new(actor, StepId::PANIC, false)

@@ -19,7 +19,8 @@ pub(crate) const FILE: &str = "checkpoint";
 impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
     /// Returns whether the search resumes a checkpoint that is known to be of the same model.
     ///
-    /// That is not enough for liveness: if the hashes of two fairness classes collide, their numbers depend on the run.
+    /// A search with liveness properties never trusts a checkpoint: if the hashes of two fairness classes collide,
+    /// their numbers can differ from run to run.
     pub(super) fn trusts_checkpoint(&self) -> bool {
         self.settings.resume.is_some()
             && self.settings.model_id.is_some()
@@ -42,9 +43,9 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
 
         let save = || {
             fs::create_dir_all(directory)?;
-            let next = directory.join("next");
-            self.write(Writer::create(&next)?, remaining)?;
-            fs::rename(&next, directory.join(FILE))?;
+            let temporary = directory.join("next");
+            self.write(Writer::create(&temporary)?, remaining)?;
+            fs::rename(&temporary, directory.join(FILE))?;
             fs::File::open(directory)?.sync_all()
         };
         save().map_err(|error| Error::checkpoint(directory, error))?;
@@ -94,7 +95,8 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         self.check_header(&mut from)?;
         self.space.restore(&mut from)?;
 
-        // The first worker takes over the results of all threads, so their number may differ from before.
+        // The first worker takes over the saved results of all threads. That way, the resumed search may use another
+        // number of threads.
         let worker = self.pool.gather();
         let (remaining, next_level, found, kept) = from.get()?;
         self.frontier.set_next(next_level);

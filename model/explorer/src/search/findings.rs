@@ -28,8 +28,8 @@ impl Findings {
         self.reported
     }
 
-    /// Empties a worker's findings, and keeps those that are the first of their property. It is no discovery that a
-    /// state meets one of the `goals`.
+    /// Empties a worker's findings, and keeps those of properties that have none yet. Findings of the liveness `goals`
+    /// are discarded, because a state that meets a goal is nothing to report.
     pub fn take_from(&mut self, found: &mut [Option<LastStep>], goals: PropertySet) {
         for (property, last_step) in found.iter_mut().enumerate() {
             let last_step = last_step.take();

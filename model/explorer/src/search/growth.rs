@@ -12,6 +12,8 @@ use crate::search::path::Hop;
 
 /// Maximum number of fields that are reported.
 const FIELDS_MAX: usize = 3;
+/// Approximate maximum number of states of one path that are measured.
+const SAMPLED_STATES: usize = 60;
 
 /// The meaning of a field's size.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,9 +36,11 @@ pub(crate) fn find(
     let mut fields = BTreeMap::<(String, Measure), [u64; 3]>::new();
     for hops in paths {
         let steps = hops.len() - 1;
+        let stride = steps / SAMPLED_STATES + 1;
         follow(hops, &mut |position, name, part| {
-            // Of a long path, only a sample of the states is printed.
-            if !(steps - position).is_multiple_of(steps / 60 + 1) {
+            // Of a long path, only a sample of the states is measured. It is counted from the end, so that it includes
+            // the deepest state.
+            if !(steps - position).is_multiple_of(stride) {
                 return;
             }
 
@@ -64,7 +68,8 @@ pub(crate) fn find(
     Ok(growing.into_iter().rev().take(FIELDS_MAX).collect())
 }
 
-/// Calls `each` with the name, the kind and the size of each field in a `Debug` text that has a line for each element.
+/// Calls `each` with the name, the measure and the size of each field in `text`. The text must be formatted with
+/// `{:#?}`, which puts each element on its own line. `name` is the name of the whole value.
 fn measure_fields(name: &str, text: &str, each: &mut dyn FnMut(&str, Measure, u64)) {
     // Each open bracket has the name of its field, and the number of its elements so far.
     let mut open = vec![(name.to_string(), 0)];
@@ -77,7 +82,8 @@ fn measure_fields(name: &str, text: &str, each: &mut dyn FnMut(&str, Measure, u6
             && let Some((field, length)) = open.pop()
         {
             each(&field, Measure::Length, length);
-            // After a key of several lines, its value follows in the same line.
+            // Usually the bracket is alone on its line. But if it ends a map's key, the value follows on the same line,
+            // and is measured below.
             if line.len() == 1 {
                 continue;
             }

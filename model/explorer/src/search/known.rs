@@ -70,6 +70,7 @@ impl<const W: usize> Known<'_, W> {
                     self.is_same(stored, fingerprint, check, state)
                 })
         } else {
+            // The word 0 marks an empty slot, so the fingerprint 0 is stored as 1.
             let word = fingerprint.max(1);
             self.visited
                 .insert(table_key(fingerprint), word, write, |stored| stored == word)
@@ -101,13 +102,17 @@ impl<const W: usize> Known<'_, W> {
 
     #[inline]
     fn is_same(&self, stored: u64, fingerprint: u64, check: u64, state: &State<W>) -> bool {
+        let has_same_tag = (stored ^ tag(fingerprint)) >> 32 == 0;
+        if !has_same_tag {
+            return false;
+        }
+
         let other = number_in(stored);
-        (stored ^ tag(fingerprint)) >> 32 == 0
-            && if self.symmetric {
-                self.records.check(other) == check
-            } else {
-                self.records.equals(other, state)
-            }
+        if self.symmetric {
+            self.records.check(other) == check
+        } else {
+            self.records.equals(other, state)
+        }
     }
 
     /// Inserts the stored states with these numbers into the table, without looking for duplicates. Rebuilds the table

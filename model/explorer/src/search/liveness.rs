@@ -125,10 +125,11 @@ impl<'a> Graph<'a> {
         misses: &impl Fn(u32) -> bool,
         differ: &impl Fn(u32, u32) -> bool,
     ) -> Decision {
-        let (trapped, ending) = match claim {
-            Claim::Eventually => return self.eventually(misses),
+        match claim {
+            Claim::Eventually => self.eventually(misses),
             Claim::AlwaysReachable => {
-                (self.trap(misses, |edge| !edge.is_duplicate()), Ending::Trap)
+                let trapped = self.trap(misses, |edge| !edge.is_duplicate());
+                self.decide_by_trap(trapped, Ending::Trap)
             }
             Claim::NoDeadlock => {
                 let can_move = |state| {
@@ -136,11 +137,15 @@ impl<'a> Graph<'a> {
                     fair_steps.any(|edge| edge.to == NONE || differ(state, edge.to))
                 };
                 let is_stuck = |state| misses(state) && !can_move(state);
-                (self.trap(&is_stuck, Edge::is_fair), Ending::Stop)
+                let trapped = self.trap(&is_stuck, Edge::is_fair);
+                self.decide_by_trap(trapped, Ending::Stop)
             }
             Claim::Always | Claim::Sometimes => unreachable!("these are decided state by state"),
-        };
+        }
+    }
 
+    /// Decides a claim that a trap violates. `trapped` is the first state in a trap, if there is one.
+    fn decide_by_trap(&self, trapped: Option<u32>, ending: Ending) -> Decision {
         if let Some(from) = trapped {
             return Decision::Violated {
                 from,
@@ -148,7 +153,8 @@ impl<'a> Graph<'a> {
                 ending,
             };
         }
-        // These two claims are about every state, also about those behind a bound.
+        // Such a claim is about every state, including those behind a bound. So each state with a step that a bound
+        // forbids leaves it undecided.
         let cut_off = self
             .all_states()
             .filter(|&state| self.is_cut_off(state))
@@ -167,10 +173,11 @@ impl<'a> Graph<'a> {
         // Among the states before the goal, mark the components in which a fair execution can stay.
         let mut is_fair = vec![false; self.edges.len()];
         let mut cut_off = 0;
+        let all_steps: fn(Edge) -> bool = |_| true;
         let component = self.components(
             initial.iter().copied(),
             misses,
-            |_| true,
+            all_steps,
             |members, is_inside| {
                 cut_off += members
                     .iter()
@@ -216,13 +223,15 @@ impl<'a> Graph<'a> {
             !self.is_enabled(state, class) || self.edges_of(state).iter().any(is_taken)
         };
 
-        // The first member serves every class that it does not enable.
+        // Only the classes that the first member enables need a test. Every other class is disabled in that member.
         self.enabled(members[0])
             .all(|class| members.iter().any(|&state| serves(state, class)))
     }
 
     /// Returns a fair cycle through `entry` in a fair component. It is empty if an execution may end there.
     fn fair_cycle(&self, entry: u32, is_inside: &dyn Fn(u32) -> bool) -> Vec<Edge> {
+        // A step serves a class if it takes that class, or leads to a state in which the class is disabled. The cycle
+        // is fair once it has served every class that `entry` enables.
         let serves = |edge: &Edge, class| edge.takes(class) || !self.is_enabled(edge.to, class);
         let mut waiting: Vec<u32> = self.enabled(entry).collect();
         let mut cycle = Vec::new();
@@ -244,17 +253,19 @@ impl<'a> Graph<'a> {
         cycle
     }
 
-    /// Returns the first state from which the steps that `count` lead neither to the goal nor to a bound.
-    fn trap(&self, misses: &impl Fn(u32) -> bool, counts: fn(Edge) -> bool) -> Option<u32> {
+    /// Returns the first state from which neither the goal nor a bound can be reached. Only the steps for which
+    /// `is_followed` holds are considered.
+    fn trap(&self, misses: &impl Fn(u32) -> bool, is_followed: fn(Edge) -> bool) -> Option<u32> {
         let mut is_trap = vec![false; self.edges.len()];
         let roots = self.all_states().filter(|&state| misses(state));
 
-        // A component is a trap if its steps only lead to itself or to other traps, which are known by then.
-        self.components(roots, misses, counts, |members, is_inside| {
+        // A component is a trap if its steps only lead to itself or to other traps. Those are already marked, because
+        // `components` reports a component after all that it leads to.
+        self.components(roots, misses, is_followed, |members, is_inside| {
             let stays =
                 |edge: &Edge| is_inside(edge.to) || is_trap.get(edge.to as usize) == Some(&true);
             let steps = members.iter().flat_map(|&state| self.edges_of(state));
-            let has_no_exit = steps.filter(|edge| counts(**edge)).all(stays);
+            let has_no_exit = steps.filter(|edge| is_followed(**edge)).all(stays);
             for &state in members {
                 is_trap[state as usize] = has_no_exit;
             }
@@ -264,21 +275,25 @@ impl<'a> Graph<'a> {
     }
 
     /// Finds the strongly connected components of the `allowed` states that `roots` lead to, with Gabow's path-based
-    /// algorithm (2000). Returns a number for each state, which only the members of its component share. Only the
-    /// steps that `count` are followed.
+    /// algorithm (2000). Returns a number for each state, which only the members of its component share. Only the steps
+    /// for which `is_followed` holds are considered.
     ///
-    /// `each` gets the members of a component and a test for membership, after all components that it leads to.
+    /// `each` is called for every component, with its members and a test for membership. A component comes after all
+    /// components that it leads to.
     fn components(
         &self,
         roots: impl Iterator<Item = u32>,
         allowed: &impl Fn(u32) -> bool,
-        counts: fn(Edge) -> bool,
+        is_followed: fn(Edge) -> bool,
         mut each: impl FnMut(&[u32], &dyn Fn(u32) -> bool),
     ) -> Vec<u32> {
-        // A mark is 0 at first, then the state's position in `open` from 1, and then its component, from the top down.
+        // A state's mark is 0 until it is visited. While the state is in `open`, the mark is its position there,
+        // counted from 1. Finally it is the number of its component. These numbers count down from `NONE`, so that
+        // they are higher than all positions.
         let mut marks = vec![0; self.edges.len()];
         let mut component = NONE;
-        // The visited states that have no component yet, and the positions among them at which one may start.
+        // `open` has the visited states that have no component yet. `starts` has the positions in `open` at which a
+        // component may start.
         let mut open = Vec::new();
         let mut starts = Vec::new();
         // The stack of the depth-first search: each state with its remaining steps.
@@ -298,13 +313,15 @@ impl<'a> Graph<'a> {
                     starts.push(position);
                 }
 
-                if let Some(edge) = edges.find(|edge| counts(**edge)) {
+                if let Some(edge) = edges.find(|edge| is_followed(**edge)) {
                     match marks.get(edge.to as usize) {
                         Some(0) if allowed(edge.to) => {
                             path.push((edge.to, self.edges_of(edge.to).iter()));
                         }
+                        // A bound forbids the step, or its next state is not allowed.
                         None | Some(0) => {}
-                        // A step back to an open state closes a cycle, so no component starts after that state.
+                        // A step back to an open state closes a cycle, so no component starts after that state. The
+                        // mark of a finished component is above all starts, and removes none.
                         Some(&mark) => while starts.pop_if(|start| *start > mark).is_some() {},
                     }
                     continue;
@@ -326,8 +343,8 @@ impl<'a> Graph<'a> {
         marks
     }
 
-    /// Returns the first state and the steps of a shortest path through `allowed` states, from one of the `starts`, that
-    /// ends with a wanted step. There must be one.
+    /// Finds a shortest path through `allowed` states that begins at one of the `starts`, and ends with a step for
+    /// which `is_wanted` holds. Returns its first state and its steps. Such a path must exist.
     fn shortest(
         &self,
         starts: &[u32],

@@ -77,7 +77,8 @@ impl NumberedDiscovery {
         }
     }
 
-    /// Returns whether the last state agrees with the discovery. `findings` evaluates a bit set of properties there.
+    /// Returns whether the last state of the path confirms the discovery. `findings` gets a bit set of properties, and
+    /// returns those that the state violates or reaches. A panic is accepted without a test.
     pub fn is_confirmed(
         &self,
         properties: &PropertyList,
@@ -141,7 +142,7 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
     pub(super) fn discoveries(&self) -> Result<Vec<NumberedDiscovery>, Error> {
         let mut discoveries = Vec::new();
         for (property, last) in self.findings.last_steps() {
-            let mut hops = self.states.path(last.parent, 0, self.levels.depth())?;
+            let mut hops = self.states.path(last.parent, self.levels.depth())?;
             hops.push(Hop::Via(last.via));
             discoveries.push(NumberedDiscovery {
                 property,
@@ -153,13 +154,16 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         Ok(discoveries)
     }
 
-    /// Decides the properties of the state graph, as far as it is known. Returns only discoveries and cut-off paths.
+    /// Decides the liveness properties on the part of the state graph that is known so far. Only the fields
+    /// `discoveries` and `cut_off` of the result are set.
     pub(super) fn decide_liveness(&self) -> Result<Numbered, Error> {
         let properties = self.facts.properties;
         let mut decided = Numbered::default();
-        let first_level = match self.levels.finished().first() {
-            Some(level) if properties.needs_graph() => level,
-            _ => return Ok(decided),
+        if !properties.needs_graph() {
+            return Ok(decided);
+        }
+        let Some(first_level) = self.levels.finished().first() else {
+            return Ok(decided);
         };
 
         let states = self.all_states();
@@ -182,7 +186,7 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
                     steps,
                     ending,
                 } => {
-                    let mut hops = self.states.path(from, 0, self.levels.depth())?;
+                    let mut hops = self.states.path(from, self.levels.depth())?;
                     for edge in steps {
                         let state = self.states.read(edge.to).to_vec();
                         hops.push(Hop::To(state, Some(edge.class)));
@@ -215,11 +219,12 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         units
             .iter()
             .step_by(distance)
-            .map(|unit| self.states.path(unit.start, skipped, depth))
+            .map(|unit| self.states.path_prefix(unit.start, skipped, depth))
             .collect()
     }
 
-    /// Adds the counts to what the search has `found`. `tally` has those of all threads and processes.
+    /// Completes the discoveries in `found` with the statistics of the search. `tally` has the counts of all threads
+    /// and processes.
     pub(super) fn report(&self, found: Numbered, tally: &Tally) -> Numbered {
         let progress = self.progress();
         let symmetry = self.facts.symmetry;

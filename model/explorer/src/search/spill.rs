@@ -53,7 +53,7 @@ impl Files {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         fs::create_dir_all(base)?;
 
-        // Another machine, or an earlier process with the same id, may have taken a name.
+        // Try names until one is free: another machine, or an earlier process with the same id, may have taken some.
         let directory = loop {
             let serial = NEXT.fetch_add(1, Ordering::Relaxed);
             let directory = base.join(format!("spill-{}-{serial}", std::process::id()));
@@ -182,7 +182,8 @@ impl Files {
             .directory
             .join(format!("merged-{:06}", self.counts.runs));
 
-        // The next word is the lowest among the runs. Duplicates are read from all runs at once.
+        // The next word is the lowest among the runs. Every run that has this word advances, so that it is written only
+        // once.
         let mut next = || -> io::Result<Option<u64>> {
             let lowest = runs
                 .iter()
@@ -213,6 +214,8 @@ impl Files {
     fn keep_unknown(&mut self, deferred: &mut Vec<Deferred>) -> io::Result<()> {
         for run in &self.runs {
             let mut run = run.open()?;
+            // Both lists are sorted, so one pass over the run is enough. `retain` cannot return an error, so a failed
+            // read is kept here until it has finished.
             let mut advanced = Ok(());
             deferred.retain(|&Deferred { key, .. }| {
                 while advanced.is_ok() && run.next.is_some_and(|word| table_key(word) < key) {

@@ -91,8 +91,19 @@ impl<const W: usize> StateStore<W> {
         PropertySet(self.goals.get(number).load(Ordering::Relaxed))
     }
 
-    /// Returns the path to a state, without its last `skipped` hops. `depth` is that of the search.
-    pub fn path(&self, mut number: u32, skipped: u32, depth: u32) -> Result<Vec<Hop>, Error> {
+    /// Returns the path to a state. `depth` is the current depth of the search.
+    pub fn path(&self, number: u32, depth: u32) -> Result<Vec<Hop>, Error> {
+        let skipped = 0;
+        self.path_prefix(number, skipped, depth)
+    }
+
+    /// Returns the path to a state, without its last `skipped` hops. `depth` is the current depth of the search.
+    pub fn path_prefix(
+        &self,
+        mut number: u32,
+        skipped: u32,
+        depth: u32,
+    ) -> Result<Vec<Hop>, Error> {
         let mut hops = Vec::new();
 
         // The loop is bounded, because damaged files could contain a cycle.
@@ -266,7 +277,7 @@ impl<const W: usize> StateStore<W> {
         )?;
         to.put_all((0..records.numbers()).map(|number| records.link_of(number)))?;
 
-        // The table of an exact store is rebuilt from the states.
+        // An exact store writes an empty list here, because its table is rebuilt from the states.
         let words = self.visited.words().take_while(|_| !self.exact);
         to.put_all(words.map(u64::to_le_bytes))?;
 
@@ -274,8 +285,9 @@ impl<const W: usize> StateStore<W> {
         to.put_all(with_goals.map(|number| (number, self.goals_met(number))))
     }
 
-    /// Reads what `save` wrote into a new store. `kept` and `next_number` are those of the saved one, whose table had
-    /// this many `words`. An exact store must then be [refilled](StateStore::refill).
+    /// Reads what `save` wrote into a new store. `kept` and `next_number` are the values of the saved store, and
+    /// `words` is the number of used slots in its table. An exact store must be [refilled](StateStore::refill)
+    /// afterwards.
     pub fn restore(
         &mut self,
         from: &mut Reader,
@@ -297,6 +309,7 @@ impl<const W: usize> StateStore<W> {
             number += 1;
         })?;
 
+        // The new table starts at most half full.
         let slots = usize::try_from(words * 2).map_err(io::Error::other)?;
         self.visited = Visited::new(slots.max(self.slots()));
         from.get_each(|bytes| {

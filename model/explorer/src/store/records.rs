@@ -88,11 +88,10 @@ impl<const W: usize> Records<W> {
     fn refill(&self, cursor: &mut Cursor) -> Option<()> {
         cursor.close();
         // The last block is never used, because it contains NONE.
+        let increment = |block: u32| Some(block + 1).filter(|&next| next < u32::MAX / BLOCK);
         let block = self
             .blocks
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |block| {
-                Some(block + 1).filter(|&next| next < u32::MAX / BLOCK)
-            });
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, increment);
         cursor.start = block.ok()? * BLOCK;
         cursor.next = cursor.start;
         cursor.end = cursor.start + BLOCK;
@@ -222,10 +221,10 @@ impl<const W: usize> Records<W> {
         };
 
         let numbers = disk.below..number.max(disk.below);
-        let mut to = BufWriter::with_capacity(1 << 20, disk.file.get_mut());
-        for number in numbers.clone() {
-            // Some numbers may never have been assigned. Nothing refers to them.
-            let (parent, via) = self.link_of(number);
+        let mut to = BufWriter::with_capacity(WRITE_BUFFER, disk.file.get_mut());
+        for state in numbers.clone() {
+            // Numbers that were never assigned are written too, because a link is found by its position in the file.
+            let (parent, via) = self.link_of(state);
             to.write_all(&parent.to_le_bytes())?;
             to.write_all(&via.to_le_bytes())?;
         }
@@ -252,6 +251,8 @@ impl<const W: usize> Records<W> {
 
 /// Size of the parent and the step of one state in the file, in bytes.
 const LINK: usize = 8;
+/// Buffer size for writing to that file, in bytes.
+const WRITE_BUFFER: usize = 1 << 20;
 
 fn read_link(mut file: &File, number: u32) -> io::Result<(u32, u32)> {
     let mut bytes = [0; LINK];

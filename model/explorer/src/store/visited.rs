@@ -134,22 +134,23 @@ impl Visited {
     /// that is not full: such a stretch contains exactly the words that belong there. The exceptions are words that
     /// were pushed past the end of the table and continue at its start.
     pub fn words_in_order(&self, key: impl Fn(u64) -> u64) -> impl Iterator<Item = u64> {
-        // Words in the first stretch that belong behind it have wrapped around, and come last.
-        let (first, mut next) = self.stretch(0);
+        // A word in the first stretch whose home bucket lies beyond that stretch has wrapped around from the end of the
+        // table. It is sorted together with the last stretch.
+        let (first, mut next_bucket) = self.stretch(0);
         let (mut start, mut wrapped): (Vec<_>, Vec<_>) = first
             .into_iter()
-            .partition(|&word| self.home(key(word)) < next);
+            .partition(|&word| self.home(key(word)) < next_bucket);
         start.sort_unstable_by_key(|&word| key(word));
 
         let buckets = self.buckets.len();
         let rest = std::iter::from_fn(move || {
-            if next == buckets {
+            if next_bucket == buckets {
                 return None;
             }
 
-            let (mut words, end) = self.stretch(next);
-            next = end;
-            if next == buckets {
+            let (mut words, end) = self.stretch(next_bucket);
+            next_bucket = end;
+            if next_bucket == buckets {
                 words.append(&mut wrapped);
             }
             words.sort_unstable_by_key(|&word| key(word));

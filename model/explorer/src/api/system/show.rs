@@ -40,12 +40,14 @@ pub(crate) fn fields(value: &impl Debug) -> ServerState {
     }
 }
 
-/// Splits the `Debug` text of a struct into its fields. Other text remains in one piece.
+/// Splits the `Debug` text of a struct into its name and its fields: `Log { term: 1, commit: 0 }` gives `Log`, `term:
+/// 1` and `commit: 0`. Other text remains in one piece.
 fn split(text: &str) -> Vec<String> {
-    let inner = text
+    let name_and_body = text
         .strip_suffix(" }")
         .and_then(|text| text.split_once(" { "));
-    let Some((name, inner)) = inner.filter(|(name, _)| name.chars().all(char::is_alphanumeric))
+    let Some((name, inner)) =
+        name_and_body.filter(|(name, _)| name.chars().all(char::is_alphanumeric))
     else {
         return vec![text.to_string()];
     };

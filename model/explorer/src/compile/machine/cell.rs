@@ -77,8 +77,8 @@ impl Tables {
         messages
     }
 
-    /// Calls `each` for the messages that are in only one of two cells of an actor, with true for those of `new`. Only for
-    /// duplicating networks.
+    /// Calls `each` for every message that is in only one of two cells of an actor. Its second argument is true if the
+    /// message is in `new`, and false if it is in `old`. Only for duplicating networks.
     #[inline]
     pub fn each_difference(
         &self,
@@ -142,7 +142,8 @@ impl Tables {
         let word = ordinal / u32::BITS;
         let bit = 1 << (ordinal % u32::BITS);
         let dead = &self.locals.get(local).dead;
-        // Most messages are dropped many times, and threads share a word faster if they only read it.
+        // The bit is usually set already, because most messages are dropped many times. Testing it first avoids a
+        // write, which would slow down the other threads that read this word.
         if dead.bits(word) & bit == 0 {
             dead.add(word, bit);
         }
@@ -200,6 +201,7 @@ impl Machine<'_> {
                 inbox,
             };
 
+            // With symmetry, the cell needs fingerprints under each permutation. Permutation 0 is the identity.
             if self.group.len() > 1 {
                 let messages = self.messages(&cell);
                 self.set_fingerprints(self.cell_fingerprints.make_all(number), |by| match by {
@@ -227,7 +229,8 @@ impl Machine<'_> {
             return self.cell(cell.local, &messages);
         }
 
-        // The new key is known before anything is built. Usually the cell exists already.
+        // Without order, the key is a sum, so the new key can be computed before the new inbox is built. Usually a cell
+        // with that key exists already, and nothing has to be built.
         let is_set = self.network == NetworkKind::Set;
         let mut key = self.cells.key(number);
         let mut added = MessageList::new();
@@ -255,14 +258,15 @@ impl Machine<'_> {
         })
     }
 
-    /// Returns the actor's cell (state and inbox) after `event`: without the consumed message and those that it will
-    /// ignore forever, but with the messages that it sent to itself.
+    /// Returns the number of the cell that follows `cell` after `event`. `number` is the number of `cell`, and
+    /// `next_local` is the actor's state after the event. The new inbox lacks the consumed message and those that the
+    /// actor will ignore forever, and gains the messages `to_self`.
     pub fn next_cell(
         &self,
         number: u32,
         cell: &Cell,
         event: Event,
-        local: u32,
+        next_local: u32,
         to_self: &[u32],
     ) -> u32 {
         // A duplicating network keeps a message that it has delivered.
@@ -271,12 +275,13 @@ impl Machine<'_> {
             Event::Drop(message) => Some(message),
             _ => None,
         };
+        // There are shortcuts for events that neither remove nor add a message.
         if taken.is_none() && to_self.is_empty() {
-            if local == cell.local {
+            if next_local == cell.local {
                 return number;
             }
             if self.network == NetworkKind::Set {
-                return self.cell_of_changed_actor(cell, local);
+                return self.cell_of_changed_actor(cell, next_local);
             }
         }
 
@@ -291,20 +296,21 @@ impl Machine<'_> {
             messages
         };
         if self.network != NetworkKind::Bag || self.removes_dead {
-            return self.cell(local, &self.without_dead(local, next_inbox()));
+            return self.cell(next_local, &self.without_dead(next_local, next_inbox()));
         }
 
-        // As in `add`, the new key follows from the old one. Usually the cell exists already, and needs no new inbox.
+        // The inbox is a multiset from which no dead messages are removed. So, as in `add`, the new key follows from
+        // the old one. Usually the cell exists already, and needs no new inbox.
         let mut key = self.cells.key(number);
         key = key.wrapping_sub(self.locals.key(cell.local));
-        key = key.wrapping_add(self.locals.key(local));
+        key = key.wrapping_add(self.locals.key(next_local));
         if let Some(message) = taken {
             key = key.wrapping_sub(self.envelopes.key(message));
         }
         for &message in to_self {
             key = key.wrapping_add(self.envelopes.key(message));
         }
-        self.cell_of(key, local, || next_inbox().into())
+        self.cell_of(key, next_local, || next_inbox().into())
     }
 
     /// Returns the id of the cell with the actor state `local` and the messages of `cell`, except those that the actor
@@ -369,7 +375,8 @@ impl Machine<'_> {
         receiver.dead.bits(index)
     }
 
-    /// Returns whether a message to an actor in state `local` is dead. The caller drops it then, so this is recorded.
+    /// Returns whether a message to an actor in state `local` is dead. Every caller drops a dead message, so this
+    /// function also records it for the test of dropped messages.
     fn is_dead(&self, local: u32, envelope: u32) -> bool {
         let is_dead = self.removes_dead && self.code.is_dead(local, envelope);
         if is_dead {

@@ -132,7 +132,8 @@ impl Tables {
         }
     }
 
-    /// Completes the reaction of an actor in state `local` that ignores the message `envelope`.
+    /// Completes the `reaction` of an actor in state `local` that ignores the message `envelope`. With
+    /// [`Ignored::Skipped`], it remains a no-op. Otherwise it becomes a step that leaves the actor as it is.
     pub fn ignore(&self, reaction: &mut Reaction, local: u32, envelope: u32) {
         self.has_ignored.store(true, Ordering::Relaxed);
         reaction.effect = match self.ignored {
@@ -144,10 +145,16 @@ impl Tables {
                     ..Effect::default()
                 })
             }
-            Ignored::Recorded => self.effect(reaction.event, None, None, Vec::new(), Vec::new()),
+            Ignored::Recorded => {
+                let cause = None;
+                let news = None;
+                let sent = Vec::new();
+                let undeliverable = Vec::new();
+                self.effect(reaction.event, cause, news, sent, undeliverable)
+            }
         };
 
-        // Like every action without an effect, it uses no budget.
+        // An ignored delivery uses no budget, like every other action that the actor ignores.
         reaction.cause = None;
         reaction.result = ReactionResult::Step {
             local,
@@ -155,7 +162,9 @@ impl Tables {
         };
     }
 
-    /// Returns the number of the effect that a reaction has on the global state.
+    /// Returns the number of the effect that a reaction has on the global state. `cause` is the budget that the
+    /// reaction uses, and `news` is its [observation](crate::System::observation). `undeliverable` are those of the
+    /// `sent` messages whose receiver does not exist.
     pub fn effect(
         &self,
         event: Event,
@@ -171,7 +180,9 @@ impl Tables {
         };
         let remembers_last = self.network == NetworkKind::Set && self.remembers_last_message;
 
-        // Leave out what the model does not record, so that as many steps as possible have the empty effect.
+        // Leave out what the model does not record, so that as many steps as possible have the empty effect. `received`
+        // and `sent` are for the history. `arrived` and `due` are for liveness in a duplicating network, where a
+        // message that has arrived need not arrive again until it is sent again.
         self.effect_number(Effect {
             cause: cause.map(usize::from),
             news,

@@ -57,8 +57,9 @@ impl<'m> Machine<'m> {
         self.tables.replies.get(number)
     }
 
-    /// Adds to `state` all replies that are sent at once, and the replies to those. The state `before` had all of its
-    /// own. `add` does what [`Machine::add`] does.
+    /// Adds to `state` all replies that are sent at once, and the replies to those replies. `before` is the previous
+    /// state, which already contains all of its replies, so only cells that differ from it are examined. `add` must
+    /// give the same results as [`Machine::add`].
     ///
     /// The result does not depend on the order, because no actor changes, and messages are only added.
     #[inline]
@@ -82,6 +83,7 @@ impl<'m> Machine<'m> {
                 "actors that do not change answer each other without end"
             );
 
+            // Remove the lowest actor from the set, and send its replies.
             let actor = changed.trailing_zeros() as usize;
             changed &= changed - 1;
             for &(to, bundle) in self.replies_of(state[actor]) {

@@ -131,15 +131,17 @@ impl<'m> Machine<'m> {
         cell.row.get_or_init(|| self.make_row(number, cell))
     }
 
+    /// Computes the row of `cell`, whose id is `number`, from the actor's reactions to its messages and to its own
+    /// events.
     fn make_row(&self, number: u32, cell: &Cell) -> Row {
         let mut steps = Vec::new();
         let mut send_only_steps = Vec::new();
         let mut summary = Summary::default();
-        let mut add = |reaction: u32| {
-            let Some(step) = self.step(number, cell, reaction, &mut summary) else {
+        let mut add = |reaction_id: u32| {
+            let Some(step) = self.step(number, cell, reaction_id, &mut summary) else {
                 return;
             };
-            let reaction = self.reaction(reaction);
+            let reaction = self.reaction(reaction_id);
             let only_sends = self.network == NetworkKind::Set
                 && step.cell == number
                 && reaction.effect == 0
@@ -181,11 +183,11 @@ impl<'m> Machine<'m> {
         let depends_on_budgets = summary.no_ops.iter().any(|no_ops| no_ops.cause.is_some());
         let is_special = depends_on_budgets || !summary.panics.is_empty();
         let key = content_hash(Domain::Summary, &summary);
-        let (summary, _) = self.summaries.intern(key, || summary);
+        let (summary_id, _) = self.summaries.intern(key, || summary);
 
         Row {
             steps: steps.into(),
-            summary,
+            summary: summary_id,
             is_special,
             send_only_from,
             send_only,
@@ -222,7 +224,10 @@ impl<'m> Machine<'m> {
         summary: &mut Summary,
     ) -> Option<Successor> {
         let reaction = self.reaction(reaction_id);
-        let next = match &reaction.result {
+        let (next_local, to_self): (u32, &[u32]) = match &reaction.result {
+            ReactionResult::Step { local, to_self } => (*local, &to_self[..]),
+            ReactionResult::Loss => (cell.local, &[]),
+            // The other results are no steps, and only appear in the summary.
             ReactionResult::NoOp => {
                 summary.count_no_op(reaction);
                 return None;
@@ -234,13 +239,11 @@ impl<'m> Machine<'m> {
                 }
                 return None;
             }
-            ReactionResult::Loss => self.next_cell(number, cell, reaction.event, cell.local, &[]),
-            ReactionResult::Step { local, to_self } => {
-                self.next_cell(number, cell, reaction.event, *local, to_self)
-            }
         };
+        let next = self.next_cell(number, cell, reaction.event, next_local, to_self);
 
-        // A step with an effect depends on the budgets, so the search counts it state by state.
+        // A step without a global effect is possible in every state that contains the cell, so the summary counts it. A
+        // step with an effect depends on the budgets, so the search counts it state by state.
         if reaction.effect == 0 {
             summary.count_unconditional(reaction.kind);
             if next == number

@@ -48,7 +48,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             self.tables.record_error(Error::NotDeterministic {
                 action: self.system.describe(&self.action(number, event)).1,
                 state: format!("{:?}", local.state),
-                results: [answer, &repeated].map(details),
+                results: [answer, &repeated].map(answer_text),
             });
         }
 
@@ -115,7 +115,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             self.record_asymmetry("renaming a state and back changes it", by, local);
         }
 
-        // The properties must have the same results.
+        // The properties must have the same results for the renamed actor state, and for the renamed message.
         let findings = self
             .properties
             .of_local(Id::from(permuted.actor), &permuted.state);
@@ -133,7 +133,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             }
         }
 
-        // Renaming first and reacting then must give the same as the other way round.
+        // Renaming the actor and then running its code must give the same result as running the code and then renaming.
         let Some(permuted_event) = self.event_of_permuted(local, &permuted, event, by) else {
             return self.record_asymmetry("a renamed actor lacks the renamed timer", by, local);
         };
@@ -146,8 +146,8 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             let details = (
                 self.action(number, event),
                 &local.state,
-                details(&expected),
-                details(&actual),
+                answer_text(&expected),
+                answer_text(&actual),
             );
             self.record_asymmetry(
                 "an event has another result after renaming (event, state, expected, actual)",
@@ -189,8 +189,8 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
     /// network.
     fn is_same(&self, a: &Answer<S>, b: &Answer<S>) -> bool {
         match (a, b) {
-            (Ok(Some((a, to_a))), Ok(Some((b, to_b)))) => {
-                a == b && self.in_order(to_a) == self.in_order(to_b)
+            (Ok(Some((after_a, sent_a))), Ok(Some((after_b, sent_b)))) => {
+                after_a == after_b && self.in_order(sent_a) == self.in_order(sent_b)
             }
             (Ok(None), Ok(None)) | (Err(_), Err(_)) => true,
             _ => false,
@@ -293,7 +293,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         let before = number.saturating_sub(1);
         let sample = (number.saturating_sub(HASH_SAMPLE)..number).chain([before / 2, before / 3]);
         for other in sample.filter(|&other| other < number) {
-            // Another thread may not have stored it yet.
+            // Another thread may still be creating the other state. It is then left out of the sample.
             if self.try_local(other).is_some_and(|known| known == stored) {
                 self.tables
                     .record_error(Error::HashAdds(format!("{:?}", stored.state)));
@@ -323,7 +323,7 @@ impl<S: System + ?Sized> Debug for Local<S> {
     }
 }
 
-fn details<S: System + ?Sized>(answer: &Answer<S>) -> String {
+fn answer_text<S: System + ?Sized>(answer: &Answer<S>) -> String {
     match answer {
         Ok(Some((after, sent))) => format!("{after:?}, sending {sent:?}"),
         Ok(None) => "nothing".into(),

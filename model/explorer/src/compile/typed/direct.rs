@@ -53,7 +53,8 @@ impl<S: System + ?Sized> Walkable for TypedModel<'_, S> {
         let system = self.system;
         let state = &from.model;
 
-        // A delivery without budget is still tried: if its receiver ignores it, it needs none.
+        // An action without budget is impossible. A delivery is tried anyway, because it needs no budget if its
+        // receiver ignores the message.
         let mut spent = from.spent.clone();
         let is_affordable = system
             .cause(action)
@@ -70,6 +71,7 @@ impl<S: System + ?Sized> Walkable for TypedModel<'_, S> {
             ActorModelAction::SelectRandom { actor, .. } => (Call::Random, *actor),
         };
         let next = watchdog::during(call, || system.model().next_state(state, action.clone()));
+        // stateright has no next state if the actor ignores the action. An ignored delivery may still be a step.
         let Some(next) = next else {
             let next = self.deliver_ignored(state, action)?;
             let spent = from.spent.clone();
@@ -78,12 +80,10 @@ impl<S: System + ?Sized> Walkable for TypedModel<'_, S> {
                 .then_some(DirectState { model: next, spent });
         };
 
-        let step = state
-            .actor_states
-            .iter()
-            .zip(&next.actor_states)
-            .nth(actor.into());
-        if let Some((before, after)) = step
+        // The actor may not exist: a message to an unknown id can still be lost.
+        let index = usize::from(actor);
+        if let Some(before) = state.actor_states.get(index)
+            && let Some(after) = next.actor_states.get(index)
             && let Some(news) = system.observation(before, after)
         {
             system.record_observation(news, &mut spent);
@@ -108,7 +108,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         };
         let mut before = after.clone();
 
-        // The last action of a path to a panic is not repeated.
+        // The last action of a path to a panic is not replayed, because it may panic again.
         let length = actions.len() - usize::from(found.message.is_some());
         for action in &actions[..length] {
             let Some(next) = self.take(&after, action) else {
@@ -117,15 +117,18 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             before = std::mem::replace(&mut after, next);
         }
 
-        let evaluate = |only: u64| self.judge(&before, &after, !only);
+        let evaluate = |wanted: u64| {
+            let skipped = !wanted;
+            self.judge(&before, &after, skipped)
+        };
         if !found.is_confirmed(&self.tables.properties, evaluate) {
             return Err(Error::Unconfirmed("the property has another result".into()));
         }
         Ok(())
     }
 
-    /// Returns the state after an action for which stateright has none, if it is the delivery of a message that its
-    /// receiver ignores, and the search takes such steps.
+    /// Returns the state after the delivery of a message that its receiver ignores, for which stateright has no next
+    /// state. Returns `None` for any other action, and if the search does not take such steps.
     fn deliver_ignored(
         &self,
         state: &ActorModelState<S::Actor, S::History>,
@@ -185,9 +188,10 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         match reads {
             Reads::State(holds) => holds(self.system.model(), after) == result,
             Reads::One(holds) => actors().any(|(id, state)| holds(id, state) == result),
-            Reads::Pair(holds) => {
-                actors().any(|a| actors().any(|b| a.0 != b.0 && holds(a, b) == result))
-            }
+            Reads::Pair(holds) => actors().any(|first| {
+                let mut others = actors().filter(|(id, _)| *id != first.0);
+                others.any(|second| holds(first, second) == result)
+            }),
             Reads::All(holds) => {
                 holds(&actors().map(|(_, state)| state).collect::<Vec<_>>()) == result
             }

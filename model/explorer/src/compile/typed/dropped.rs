@@ -88,7 +88,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             result
         };
 
-        // This thread tests the first part itself.
+        // Split the orbits into one part for each thread. The current thread tests the first part itself.
         let mut parts = orbits.chunks(orbits.len().div_ceil(threads).max(1));
         let first_part = parts.next().unwrap_or_default();
         std::thread::scope(|scope| {
@@ -113,7 +113,8 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
                 continue;
             }
 
-            // Different permutations can give the same message, so keep the first for each.
+            // Add each distinct renaming of the message. Several permutations can give the same one, so `permutations`
+            // gets only the first permutation for each.
             let mut permutations = Vec::new();
             for (by, key) in keys.iter().enumerate() {
                 indexes.entry(*key).or_insert_with(|| {
@@ -124,13 +125,11 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
                     envelopes.len() - 1
                 });
             }
+            // Renaming one of these messages once more is the same as renaming the original by the product of both
+            // permutations.
             for by in permutations {
-                renamed.push(
-                    group.products[by]
-                        .iter()
-                        .map(|product| indexes[&keys[*product]])
-                        .collect(),
-                );
+                let index_of = |product: &usize| indexes[&keys[*product]];
+                renamed.push(group.products[by].iter().map(index_of).collect());
             }
         }
         Messages {
@@ -149,8 +148,10 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
 
         for number in 0..tables.locals.len() {
             let keys = &tables.locals.get(number).keys;
+            // All states of an orbit have the same lowest hash. The first of them becomes the representative.
             let orbit = *by_lowest_key.entry(keys.iter().min()).or_insert_with(|| {
-                // A renaming that leaves the state as it is may still turn one dropped message into another.
+                // A renaming that leaves the state as it is may still turn one dropped message into another. So each
+                // such renaming counts as a step from the orbit to itself.
                 let keeps_state = (1..keys.len()).filter(|by| keys[*by] == keys[0]);
                 let next = keeps_state.map(|by| (orbits.len(), by)).collect();
                 orbits.push(Orbit {
@@ -177,8 +178,9 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         for &(before, after) in tables.local_steps.lock().iter() {
             let before = members[before as usize];
             let after = members[after as usize];
-            let by =
-                group.products[group.inverses[before.to_representative]][after.to_representative];
+            // Translate from the names of the old representative to those of the step, and on to those of the new one.
+            let from_representative = group.inverses[before.to_representative];
+            let by = group.products[from_representative][after.to_representative];
             orbits[before.orbit].next.insert((after.orbit, by));
         }
         (orbits, members)
@@ -228,6 +230,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
                 continue;
             }
 
+            // The message was declared dead, so it must neither change the actor nor make it send or panic.
             let delivery = catch(|| self.delivered(local, envelope));
             if delivery.is_ok_and(|(after, sent)| after == *local && sent.is_empty()) {
                 continue;

@@ -50,7 +50,9 @@ impl<T> Spares<T> {
         Spares((0..SPARES).map(|_| None).collect())
     }
 
-    /// Calls `swap`, which must replace the value with the number `new` by that with the number `old`.
+    /// Replaces the value with the number `old` in the built state by the value with the number `new`, and keeps the
+    /// old one as a spare. `copy` creates the new value if there is no spare of it. `swap` must swap its argument with
+    /// the value in the built state.
     fn exchange(
         &mut self,
         old: u32,
@@ -143,6 +145,7 @@ impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
         }
     }
 
+    /// Changes `state` so that `actor` has the actor state and the inbox of the cell `new`.
     fn update_actor(
         &mut self,
         actor: usize,
@@ -218,12 +221,16 @@ impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
             return exchange(model, network, old, new);
         };
 
-        // Only the messages between the common start and the common end differ.
-        let start = count_equal(old.iter(), new.iter());
-        let end = count_equal(old[start..].iter().rev(), new[start..].iter().rev());
+        // Both lists begin with `same_start` equal messages, and end with `same_end`. Only those in between differ.
+        let same_start = count_equal(old.iter(), new.iter());
+        let same_end = count_equal(
+            old[same_start..].iter().rev(),
+            new[same_start..].iter().rev(),
+        );
 
-        // Insert the new ones before the old ones. Each goes behind the earlier messages of its queue.
-        for index in start..new.len() - end {
+        // First insert the new messages. Each goes directly behind the messages that precede it in its queue in `new`,
+        // and so in front of the old messages that are still to be removed.
+        for index in same_start..new.len() - same_end {
             let Envelope { src, dst, msg } = model.envelope(new[index]);
             let flow = (*src, *dst);
             let is_same_queue = |other: &&u32| model.tables.flow(**other) == flow;
@@ -235,8 +242,9 @@ impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
             queue.insert(earlier, msg.clone());
         }
 
-        // Remove the old ones. Their distance from the end of their queue has not changed.
-        for index in start..old.len() - end {
+        // Then remove the old messages. They are found by their distance from the end of their queue, which the
+        // insertions have not changed.
+        for index in same_start..old.len() - same_end {
             let flow = model.tables.flow(old[index]);
             let Entry::Occupied(mut queue) = queues.entry(flow) else {
                 unreachable!("it has a message")
@@ -287,25 +295,18 @@ fn exchange<S: System + ?Sized>(
     new: &[u32],
 ) {
     // Both lists are sorted, so one pass finds the messages that are in only one of them.
-    let mut old = old.iter().peekable();
-    let mut new = new.iter().peekable();
-
-    loop {
-        match (old.peek().copied(), new.peek().copied()) {
-            (Some(&removed), added) if added.is_none_or(|&added| removed < added) => {
-                old.next();
-                take(network, model.envelope(removed));
-            }
-            (removed, Some(&added)) if removed.is_none_or(|&removed| added < removed) => {
-                new.next();
-                put(network, model.envelope(added));
-            }
-            (None, None) => return,
-            _ => {
-                old.next();
-                new.next();
-            }
+    let mut old = old.iter().copied().peekable();
+    for &message in new {
+        while let Some(removed) = old.next_if(|&old_message| old_message < message) {
+            take(network, model.envelope(removed));
         }
+        let is_in_both = old.next_if_eq(&message).is_some();
+        if !is_in_both {
+            put(network, model.envelope(message));
+        }
+    }
+    for removed in old {
+        take(network, model.envelope(removed));
     }
 }
 

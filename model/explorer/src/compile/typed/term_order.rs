@@ -136,10 +136,11 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             self.record_disorder(&format!("an actor falls back from term {current}"), after);
         }
 
-        let mut envelopes = sent.iter();
-        if let Some(other) =
-            envelopes.find(|sent| ![current, reached].contains(&terms.of_message(&sent.msg)))
-        {
+        let has_other_term = |envelope: &&Envelope<Msg<S>>| {
+            let term = terms.of_message(&envelope.msg);
+            term != current && term != reached
+        };
+        if let Some(other) = sent.iter().find(has_other_term) {
             self.record_disorder("an actor sends a message of another term", &(after, other));
         }
 
@@ -162,7 +163,8 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         };
         let tables = &self.tables;
 
-        // With symmetry, one of the states that are equal up to renaming is enough, if it meets all renamed messages.
+        // Of the actor states that are equal up to renaming, only one is checked. That is enough, because it is checked
+        // against every renaming of the messages.
         let mut by_lowest_key = BTreeMap::new();
         for number in 0..tables.locals.len() {
             by_lowest_key.insert(tables.locals.get(number).keys.iter().min(), number);
@@ -209,8 +211,8 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         )
     }
 
-    /// Checks each of the actor states with all of the messages, or with a sample. Returns the replies to those of
-    /// earlier terms.
+    /// Checks premises 3 to 5 for each actor state of the `sample`, with all or some of the `messages` to that actor.
+    /// Returns the replies that the actors send to messages of earlier terms.
     fn audit_pairs(
         &self,
         terms: &dyn Terms<S::Actor>,
@@ -236,20 +238,21 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             let actor_term = terms.of_state(&local.state);
             let inbox = &inboxes[local.actor];
 
-            // Messages of the actor's own term are left out if the search has delivered them.
-            let later = inbox.partition_point(|(term, _)| *term <= actor_term);
-            let earlier = match sent {
+            // Split the inbox into messages of earlier and of later terms. Those of the actor's own term are left out
+            // if the search has delivered them. Otherwise they are checked like the earlier ones.
+            let later_start = inbox.partition_point(|(term, _)| *term <= actor_term);
+            let earlier_end = match sent {
                 Sent::InSearch => inbox.partition_point(|(term, _)| *term < actor_term),
-                Sent::AsReply => later,
+                Sent::AsReply => later_start,
             };
 
             let key = self.tables.locals.key(number);
-            for (_, envelope) in sample.choose(&inbox[..earlier], key) {
+            for (_, envelope) in sample.choose(&inbox[..earlier_end], key) {
                 for reply in self.audit_earlier(local, envelope, sent) {
                     replies.insert(MessageKey::of(terms, &reply), reply);
                 }
             }
-            for (term, envelope) in sample.choose(&inbox[later..], key) {
+            for (term, envelope) in sample.choose(&inbox[later_start..], key) {
                 let between = begun_terms.range(actor_term + 1..*term);
                 self.audit_later(local, envelope, between.chain([term]));
             }
@@ -268,7 +271,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             replies
         };
 
-        // This thread checks the first part itself.
+        // Split the actor states into one part for each thread. The current thread checks the first part itself.
         let mut parts = locals.chunks(locals.len().div_ceil(sample.threads).max(1));
         let first_part = parts.next().unwrap_or_default();
         std::thread::scope(|scope| {
@@ -330,12 +333,13 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         replies
     }
 
-    /// Checks premises 3 and 4 for one pair. `terms` are those that begin until the message is delivered, its own last.
+    /// Checks premises 3 and 4 for an actor state and a message of a later term. `terms_to_enter` are the terms that
+    /// the search begins before it delivers the message, in order. The last of them is the message's own.
     fn audit_later<'t>(
         &self,
         local: &Local<S>,
         envelope: &Envelope<Msg<S>>,
-        terms: impl Iterator<Item = &'t u64>,
+        terms_to_enter: impl Iterator<Item = &'t u64>,
     ) {
         let (after, sent) = self.delivered(local, envelope);
         if after == *local && sent.is_empty() {
@@ -354,7 +358,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
 
         // Premise 3: a message that has an effect takes the actor to its term.
         let mut entered = local.clone();
-        for &term in terms {
+        for &term in terms_to_enter {
             entered = self.entered(&entered, term);
         }
         let (Some(terms), Some(term)) = (self.terms(), entered.current_term) else {
@@ -365,10 +369,14 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             return self.record_disorder(what, &(envelope, local));
         }
 
-        // Premise 4: the search enters the term before the delivery, and a real actor with it. The results must be equal.
+        // Premise 4: the search enters the term before the delivery, while a real actor enters it through the delivery.
+        // Both must end in the same state, and send the same messages.
         let real = (self.entered(&after, term), sent);
         let searched = self.delivered(&entered, envelope);
-        if real.0 != searched.0 || self.in_order(&real.1) != self.in_order(&searched.1) {
+        let (real_after, real_sent) = &real;
+        let (searched_after, searched_sent) = &searched;
+        if real_after != searched_after || self.in_order(real_sent) != self.in_order(searched_sent)
+        {
             let what = "a message has another result if its term was entered before (message, actor, without, with)";
             self.record_disorder(what, &(envelope, local, real, searched));
         }
@@ -376,7 +384,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
 
     /// Returns the result of a delivery, whatever the terms are.
     pub(super) fn delivered(&self, local: &Local<S>, envelope: &Envelope<Msg<S>>) -> Transition<S> {
-        // The number of the message is not read.
+        // `react` takes the message from the envelope and ignores its number, so 0 is a placeholder.
         local
             .react(self.system, Event::Deliver(0), Some(envelope))
             .unwrap_or_else(|| (local.clone(), Vec::new()))

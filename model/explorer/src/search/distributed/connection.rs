@@ -20,6 +20,8 @@ use crate::api::settings::Cluster;
 const GREETING: [u8; 8] = *b"raftlab3";
 /// Interval between attempts to reach a process that has not started yet.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+/// Maximum time that a read of a greeting waits. No other connection is accepted meanwhile.
+const GREETING_TIMEOUT: Duration = Duration::from_secs(2);
 /// TCP keepalive settings. A host that disappears silently is noticed after `KEEPALIVE_IDLE` plus `KEEPALIVE_PROBES`
 /// times `KEEPALIVE_INTERVAL`.
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(10);
@@ -85,8 +87,10 @@ pub(crate) struct Connection {
 impl Read for Connection {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match self.stream.read(buffer) {
+            // The stream has ended in order, with timely's end marker.
             Ok(0) if self.zeros >= END_MARKER_BYTES => Ok(0),
             Ok(read) if read > 0 => {
+                // Count the trailing zeros. If all bytes are zeros, they continue those of the previous reads.
                 let zeros = buffer[..read]
                     .iter()
                     .rev()
@@ -100,6 +104,7 @@ impl Read for Connection {
                 Ok(read)
             }
             Err(error) if error.kind() == io::ErrorKind::Interrupted => Err(error),
+            // Any other error, or an end without the marker, means that the process is lost.
             _ => self.health.end(self.process),
         }
     }
@@ -232,7 +237,8 @@ fn connect_to(host: &str, me: usize, count: usize, deadline: Instant) -> io::Res
     }
 }
 
-/// Accepts connections from all processes with a higher index, starting with `first`.
+/// Accepts connections from all processes with a higher index. `streams` has one place for each of them, and `first` is
+/// the index of the process in its first place.
 fn accept_others(
     listener: &TcpListener,
     streams: &mut [Option<TcpStream>],
@@ -240,12 +246,13 @@ fn accept_others(
     deadline: Instant,
 ) -> io::Result<()> {
     listener.set_nonblocking(true)?;
+    let processes = first + streams.len();
 
     while streams.iter().any(Option::is_none) {
         match listener.accept() {
             Ok((mut stream, _)) => {
                 // Connections without a valid greeting are dropped.
-                if let Ok(process) = read_greeting(&mut stream, first + streams.len(), deadline)
+                if let Ok(process) = read_greeting(&mut stream, processes, deadline)
                     && let Some(index) = process.checked_sub(first)
                     && let Some(place) = streams.get_mut(index)
                     && place.is_none()
@@ -265,10 +272,8 @@ fn accept_others(
 /// not belong to this exploration.
 fn read_greeting(stream: &mut TcpStream, count: usize, deadline: Instant) -> io::Result<usize> {
     stream.set_nonblocking(false)?;
-    let connect_timeout = deadline
-        .saturating_duration_since(Instant::now())
-        .max(RETRY_INTERVAL);
-    stream.set_read_timeout(Some(connect_timeout.min(Duration::from_secs(2))))?;
+    let time_left = deadline.saturating_duration_since(Instant::now());
+    stream.set_read_timeout(Some(time_left.clamp(RETRY_INTERVAL, GREETING_TIMEOUT)))?;
 
     let mut greeting = [[0; 8]; 3];
     for word in &mut greeting {

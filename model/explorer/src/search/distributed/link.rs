@@ -87,9 +87,10 @@ impl Link {
 
         // Start timely with one worker, on our own sockets.
         let hooks = Hooks::default();
-        let inner = ProcessBuilder::new_typed_vector(1, hooks.refill.clone(), None);
+        let workers = 1;
+        let inner = ProcessBuilder::new_typed_vector(workers, hooks.refill.clone(), None);
         let (mut builders, guard) =
-            initialize_networking_from_sockets(inner, sockets, cluster.process, 1, hooks)
+            initialize_networking_from_sockets(inner, sockets, cluster.process, workers, hooks)
                 .map_err(to_error)?;
         let builder = builders
             .pop()
@@ -105,12 +106,12 @@ impl Link {
         let mut probe = ProbeHandle::new();
         worker.dataflow(|scope| dataflow(scope, &mut input, &mut probe, &mailbox));
 
-        let number = |place: usize| {
-            u32::try_from(place).map_err(|_| Error::Cluster("too many processes".into()))
+        let narrow = |value: usize| {
+            u32::try_from(value).map_err(|_| Error::Cluster("too many processes".into()))
         };
         Ok(Link {
-            process: number(cluster.process)?,
-            processes: number(cluster.hosts.len())?,
+            process: narrow(cluster.process)?,
+            processes: narrow(cluster.hosts.len())?,
             worker: Some(worker),
             input,
             probe,
@@ -284,7 +285,8 @@ impl Link {
         });
         health.release();
 
-        // Nothing after the last status exchange matters. But waiting for a broken thread could take forever.
+        // Dropping the guard waits for timely's threads, which could take forever if one of them is broken. In that
+        // case the guard is leaked. That does no harm, because nothing after the last status exchange matters.
         if ended.is_err() || health.lost().is_some() {
             std::mem::forget(guard);
         } else {
@@ -322,10 +324,11 @@ fn dataflow(
     probe: &mut ProbeHandle<u64>,
     mailbox: &Rc<RefCell<Mailbox>>,
 ) {
-    let of_owner = Rc::clone(mailbox);
-    let of_asker = Rc::clone(mailbox);
+    let owner_mailbox = Rc::clone(mailbox);
+    let asker_mailbox = Rc::clone(mailbox);
 
-    // An input holds messages for other processes back until its time advances. An operator sends them immediately.
+    // A timely input would hold back messages for other processes until its time advances. So they pass through an
+    // operator that only forwards them, because an operator sends immediately.
     let sent = scope
         .input_from(input)
         .unary::<Packets, _, _, _>(Pipeline, "sender", |_, _| {
@@ -339,16 +342,17 @@ fn dataflow(
     // The owner puts what arrives into the mailbox, and sends the answers that it finds there.
     let to = |packet: &Packet| u64::from(packet.to);
     let answered = sent.unary::<Packets, _, _, _>(Exchange::new(to), "owner", |_, info| {
-        of_owner.borrow_mut().activator = Some(scope.activator_for(info.address));
+        owner_mailbox.borrow_mut().activator = Some(scope.activator_for(info.address));
         move |input, output| {
             let port = output.output_index();
-            let mut mailbox = of_owner.borrow_mut();
+            let mut mailbox = owner_mailbox.borrow_mut();
             input.for_each(|capability, packets| {
                 for Packet { from, payload, .. } in packets.drain(..) {
                     let Payload::Query(number, fingerprints) = payload else {
                         mailbox.arrived(payload);
                         continue;
                     };
+                    // The query keeps a capability, so that its round stays open until it is answered.
                     if let Some(capability) = capability.retain_least(port) {
                         mailbox.queries.push_back(Query {
                             from,
@@ -369,7 +373,7 @@ fn dataflow(
     let taken = answered.unary::<Packets, _, _, _>(Exchange::new(to), "asker", |_, _| {
         move |input, _| {
             input.for_each(|_, packets| {
-                let mut mailbox = of_asker.borrow_mut();
+                let mut mailbox = asker_mailbox.borrow_mut();
                 for packet in packets.drain(..) {
                     mailbox.arrived(packet.payload);
                 }

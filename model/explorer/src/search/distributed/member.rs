@@ -107,12 +107,14 @@ fn grant<const W: usize, C>(search: &Search<W, C>, fingerprints: &[u64]) -> Vec<
 
     let mut bits = vec![0_u64; fingerprints.len().div_ceil(64)];
     for (index, &fingerprint) in fingerprints.iter().enumerate() {
+        // The word 0 marks an empty slot. The state itself stays with the asking process, so nothing else is written.
         let word = fingerprint.max(1);
         let known = visited.insert(table_key(fingerprint), word, || (), |stored| stored == word);
         bits[index / 64] |= u64::from(known.is_none()) << (index % 64);
     }
 
     let granted = bits.iter().map(|word| u64::from(word.count_ones())).sum();
+    // The new fingerprints take slots in this table, but their states are counted by the asking process.
     search.totals.add_words(0, granted);
     bits
 }

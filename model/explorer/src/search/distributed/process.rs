@@ -92,7 +92,8 @@ pub(crate) fn run<const W: usize, S: Distributable<W>>(
         .explore(cluster)
         .and_then(|()| process.share_discoveries());
 
-    // If the others do not know of an error, the link is dropped instead. They then see a lost connection.
+    // Closing the link needs all processes to take part. After an error that the others do not know of, the link is
+    // only dropped, so that they see a lost connection instead of waiting.
     if explored.is_ok() || process.agreed.is_error_announced {
         process.member.link.close();
     }
@@ -106,6 +107,7 @@ pub(crate) fn run<const W: usize, S: Distributable<W>>(
 
 /// Levels and rounds.
 impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
+    /// Runs rounds together with the other processes, until no states are left or a limit is reached.
     fn explore(&mut self, cluster: &Cluster) -> Result<(), Error> {
         let mut remaining = self.start(cluster)?;
 
@@ -125,11 +127,14 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
             if self.agreed.remaining == 0 {
                 self.end_level(&statuses);
             }
+            // Process 0 decides for all when a checkpoint is due.
             if statuses[0].saves && !self.search.limits.is_reached() {
                 self.save(&remaining)?;
             }
         }
 
+        // If no process has states left, the search is complete. Otherwise it has stopped at a limit, and writes a last
+        // checkpoint if the states were already divided among the processes.
         let limits = &mut self.search.limits;
         let is_divided = self.search.peers.distribution().split_depth.is_some();
         if self.agreed.remaining == 0 && self.agreed.frontier == 0 && !limits.has_lost_states() {
@@ -155,7 +160,7 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
             None => Ok(Vec::new()),
         };
 
-        // Tell each other what we run, and which checkpoints we have.
+        // The processes tell each other which model and options they run, and which checkpoints they have.
         let status = saved.map(|saved| Status {
             identity,
             saved,
@@ -218,6 +223,7 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
             search.peers.distribution_mut().split_depth = Some(search.levels.depth());
         }
 
+        // Every process has found the same states so far. Each keeps only those that it owns.
         let this_process = self.member.link.process as usize;
         let mut fingerprint = self.space.fingerprinter();
         let mut owned = Vec::new();
@@ -229,7 +235,8 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
         }
         search.frontier.set_next(owned);
 
-        // The first process keeps the counts of the first levels, and all others start again from 0.
+        // The counts of all processes are added up later. So that the first levels count only once, the first process
+        // keeps their counts, and all others start again from 0.
         if this_process != 0 {
             search.totals = Totals::new(Counts::default(), search.totals.words());
             search.pool.gather().tally = Tally::new(search.facts.kinds.len());
@@ -277,7 +284,7 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
 
         loop {
             if !search.has_room() {
-                // Every query must be answered, regardless of limits. Otherwise a state would be lost.
+                // Grow the table even beyond the memory limit: every query must be answered, or a state would be lost.
                 search.grow();
             }
             member.pump(search)?;
@@ -455,7 +462,8 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
                 .map_err(|error| Error::checkpoint(&directory, error))?;
         }
 
-        // Waiting for the others is part of saving. Otherwise a slow disk would leave no time to search.
+        // The interval to the next checkpoint starts only now, after waiting for the other processes. Otherwise a slow
+        // disk in one of them would leave no time to search.
         self.search.clock.note_checkpoint();
         Ok(())
     }

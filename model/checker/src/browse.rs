@@ -41,11 +41,12 @@ pub fn path(model: &RaftModel, labels: impl Iterator<Item = String>) -> Result<S
 /// Takes the steps of a path. Returns `None` if one is not possible.
 pub fn follow(model: &RaftModel, path: &str) -> Option<Execution> {
     let mut execution = Execution::at(model, model.initial());
-    for place in path.split('/').filter(|place| !place.is_empty()).skip(1) {
+    // The first number of a path chooses the initial state, and the model has only one.
+    for position in path.split('/').filter(|part| !part.is_empty()).skip(1) {
         let (action, _) = model
             .next_steps(execution.last())
             .into_iter()
-            .nth(place.parse().ok()?)?;
+            .nth(position.parse().ok()?)?;
         execution.push(model, action)?;
     }
     Some(execution)

@@ -92,8 +92,8 @@ impl Execution {
         Some(execution)
     }
 
-    /// Describes the kind of step that is taken most often, and the latest among equals. Requests do not count, because the
-    /// bounds limit them. `None` if no kind is repeated.
+    /// Describes the kind of step that is taken most often. In a tie, the kind that was taken last wins. Requests do
+    /// not count, because the bounds limit them. Returns `None` if no kind is repeated.
     pub fn most_repeated(&self) -> Option<String> {
         let kinds: Vec<String> = self
             .steps
@@ -156,7 +156,7 @@ impl Execution {
         let before = server(self.before(index), *id);
         let after = server(&step.after, *id);
 
-        // The server's disk and Raft state.
+        // First come the changes to the server's disk and Raft state.
         let mut lines = Vec::new();
         for write in &step.done.written {
             lines.push(format!("{id} disk: {write}"));
@@ -172,7 +172,7 @@ impl Execution {
             lines.push(configuration(after.raft()));
         }
 
-        // Its state machine.
+        // Then comes what its state machine has done.
         lines.extend(applications(before, after));
         if let (None, Some(through)) = (before.saving, after.saving) {
             lines.push(format!("{id} starts a snapshot up to index {through}"));
@@ -223,10 +223,14 @@ fn changes(before: &Raft, after: &Raft) -> Vec<String> {
     let id = after.id();
     let mut lines = Vec::new();
 
-    let standing =
+    let term_and_role =
         |raft: &Raft| format!("{}@{} {}", raft.id(), raft.term(), role(raft.role()).name());
-    if standing(before) != standing(after) {
-        lines.push(format!("{} ⇨ {}", standing(before), standing(after)));
+    if term_and_role(before) != term_and_role(after) {
+        lines.push(format!(
+            "{} ⇨ {}",
+            term_and_role(before),
+            term_and_role(after)
+        ));
     }
 
     if before.log() != after.log() {
@@ -274,7 +278,7 @@ fn contacts(before: &Raft, after: &Raft) -> Vec<String> {
     let id = after.id();
     let mut lines = Vec::new();
 
-    let hears = |raft: &Raft| {
+    let is_in_contact = |raft: &Raft| {
         matches!(
             raft.role(),
             Role::Follower {
@@ -283,7 +287,7 @@ fn contacts(before: &Raft, after: &Raft) -> Vec<String> {
             }
         )
     };
-    match (hears(before), hears(after), after.leader()) {
+    match (is_in_contact(before), is_in_contact(after), after.leader()) {
         (false, true, Some(leader)) => lines.push(format!("{id} is in contact with {leader}")),
         (true, false, Some(leader)) => lines.push(format!("{id} has lost contact with {leader}")),
         (true, false, None) if before.term() == after.term() => {
@@ -292,8 +296,8 @@ fn contacts(before: &Raft, after: &Raft) -> Vec<String> {
         _ => {}
     }
 
-    let transfers = |raft: &Raft| raft.runs(Timer::Transfer);
-    match (transfers(before), transfers(after)) {
+    let is_transferring = |raft: &Raft| raft.runs(Timer::Transfer);
+    match (is_transferring(before), is_transferring(after)) {
         (false, true) => lines.push(format!(
             "{id} transfers leadership, and accepts no proposals"
         )),
@@ -314,6 +318,7 @@ fn applications(before: &Server, after: &Server) -> Vec<String> {
         .applied
         .iter()
         .skip(before.ghosts.applied.len());
+    // Entries up to the base of the log have reached the state machine through a snapshot.
     let (restored, applied): (Vec<_>, Vec<_>) = new.partition(|entry| entry.id.index <= base.index);
 
     let mut lines = Vec::new();

@@ -83,6 +83,7 @@ pub fn transfer(id: NodeId, to: NodeId, answer: Option<Answer>) -> (Kind, String
     )
 }
 
+/// Returns kind, description and reason of an operator's request. `request` continues the words "n1 is asked to".
 fn request(
     id: NodeId,
     request: &str,
@@ -138,7 +139,8 @@ impl Reason {
     }
 }
 
-/// Explains what a server does with a message. `was` is its state before the step.
+/// Explains what a server does with a message. Here and below, `was` is its core before the step, and `is` is its core
+/// after the step.
 fn of_delivery(
     was: &Raft,
     from: NodeId,
@@ -163,13 +165,14 @@ fn of_delivery(
         .filter(|(to, _)| *to == from)
         .find_map(|(_, reply)| of_refusal(was, from, message, is, &reply.body));
 
-    // A server adopts a candidate's term even if it refuses the vote.
+    // A server adopts a candidate's term even if it refuses the vote, so such a step has two reasons.
     let mut reasons = Vec::new();
     if refusal.is_some() && matches!(message.body, Body::RequestVote { .. }) {
         reasons.extend(newer_term.clone());
     }
 
-    // Entries are explained by what happens to the log, even if they bring a newer term.
+    // The main reason is the first that applies: a refusal, a turn in an election, or a newer term. The newer term does
+    // not count for an AppendEntries, which `of_message` explains by what happens to the log.
     let decision = refusal
         .or_else(|| of_election(was, from, message, is))
         .or(newer_term.filter(|_| !is_append));
@@ -270,6 +273,7 @@ fn of_election(was: &Raft, from: NodeId, message: &Message, is: &Raft) -> Option
             let whom = was
                 .leader()
                 .map_or("a leader".to_string(), |leader| leader.to_string());
+            // The text cites two sections, but `Reason::section` has room for only one.
             let reason = cite!(
                 "D 4.2.3, 6.4.1",
                 "{id} ignores the vote request: it may still follow {whom}"
@@ -398,6 +402,7 @@ fn of_message(was: &Raft, from: NodeId, message: &Message, after: &Server) -> Re
             )
         }
 
+        // The log matched the snapshot, so the server should have kept the entries after it.
         Body::InstallSnapshot(Chunk { last, .. })
             if was.log().contains(*last)
                 && was.log().last() > *last
@@ -524,6 +529,7 @@ fn of_commit(leader: &Server) -> Reason {
     }
 }
 
+/// Explains a step that is neither the delivery of a message nor a fault.
 fn of_tick(was: &Raft, tick: Tick, output: &StepOutput) -> Reason {
     let id = was.id();
     match tick {
@@ -583,10 +589,12 @@ fn of_quorum(was: &Raft, is: &Raft) -> Reason {
     let id = was.id();
     let voters = was.membership().voters();
 
+    // A leader also steps down if its own disk is stalled, whichever voters it hears from.
     if let Some(awaited) = quorum.awaited
         && awaited > *own_match
         && !is.is_leader()
     {
+        // The text cites two sections, but `Reason::section` has room for only one.
         let reason = cite!(
             "D 6.2, 10.2.1",
             "{id} is still waiting for its own disk, which has reached {own_match} and not {awaited}: it steps down"
@@ -609,17 +617,18 @@ fn of_quorum(was: &Raft, is: &Raft) -> Reason {
     };
     let all = voters.len();
     let needs = voters.majority();
-    let stays = if is.is_leader() {
+    let consequence = if is.is_leader() {
         "stays leader"
     } else {
         "steps down"
     };
     cite!(
         "D 6.2",
-        "{id} has heard from {heard}, and needs {needs} of {all} voters, itself included: it {stays}"
+        "{id} has heard from {heard}, and needs {needs} of {all} voters, itself included: it {consequence}"
     )
 }
 
+/// Returns the kind and the description of a tick at server `id`.
 fn describe_tick(id: NodeId, tick: Tick) -> (Kind, String) {
     match tick {
         Tick::Election => (Kind::Timeout, format!("the election timer of {id} fires")),

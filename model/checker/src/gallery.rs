@@ -160,10 +160,10 @@ impl Trace {
         // The header may also say what the search with the rule enabled has found.
         if let Some(with_rule) = Searched::parse(self, "rule on")
             && with_rule.end == End::Exhausted
-            && let Some(last) = stream.summary.last_mut()
+            && let Some(last_sentence) = stream.summary.last_mut()
         {
             let states = counted(with_rule.states, with_rule.full_states);
-            *last = format!("{last} With it, it holds in all {states}.");
+            *last_sentence = format!("{last_sentence} With it, it holds in all {states}.");
         }
 
         let lines = self
@@ -190,6 +190,7 @@ impl Counterexample {
         } = self;
         let mut stream = execution.stream(title, Some(self.violated));
 
+        // The stream has a verdict only if the property is violated.
         let mut result = format!("“{property}” still holds.");
         if let Some(badge) = &mut stream.verdict {
             badge.name = Verdict::ViolatedAsExpected;
@@ -199,7 +200,8 @@ impl Counterexample {
             );
         }
 
-        // The consequence follows the violation wherever that is shown: at the last event, and at the end.
+        // Append the consequence, `next`, to both texts that describe the violation: that of the last event, and the
+        // ending of the stream.
         if !next.is_empty() {
             if let Some(last) = stream.events.last_mut()
                 && let Some(violation) = &mut last.violation

@@ -136,7 +136,7 @@ pub fn search(
 
     // Log each level once, even if several threads report it or a report skips it.
     let logged = AtomicU32::new(0);
-    let watch = |progress: &Progress| {
+    let watch_and_log = |progress: &Progress| {
         watch(progress);
         let Progress {
             states,
@@ -151,8 +151,8 @@ pub fn search(
     };
 
     match plan.engine {
-        Engine::Explorer => explorer::search(setup, plan, &watch),
-        _ => stateright::search(setup, plan, &watch),
+        Engine::Explorer => explorer::search(setup, plan, &watch_and_log),
+        _ => stateright::search(setup, plan, &watch_and_log),
     }
 }
 
@@ -228,6 +228,7 @@ impl SearchResult {
             && bounds.disk_io == DiskIo::Parallel
             && bounds.servers > 1;
 
+        // Each assumption comes with the condition under which this search has relied on it.
         let assumptions = [
             (Assumption::TermOrder, tested < all),
             (Assumption::Symmetry, *symmetry > 1),

@@ -23,7 +23,7 @@ pub fn shrink_with<T>(
 ) -> Vec<T> {
     let mut size = items.len().div_ceil(2);
     while size > 0 {
-        let length = items.len();
+        let length_before = items.len();
         let mut start = 0;
         while start < items.len() {
             let end = items.len().min(start + size);
@@ -34,7 +34,7 @@ pub fn shrink_with<T>(
         }
 
         // Removing one item can make another one unnecessary, so single items are tried until nothing changes.
-        let is_minimal = size == 1 && items.len() == length;
+        let is_minimal = size == 1 && items.len() == length_before;
         size = if is_minimal { 0 } else { (size / 2).max(1) };
     }
     items

@@ -32,15 +32,16 @@ impl Execution {
             ..Stream::default()
         };
 
-        // A message that arrives or is lost is the last equal one that was sent.
+        // The viewer refers to messages by ids, which the model does not have. So each message gets an id when it is
+        // sent, and a delivery or a loss refers to the latest equal message on the same link.
         let mut ids = BTreeMap::new();
         let mut next_id = 0;
         for (index, step) in self.steps.iter().enumerate() {
             let mut event = self.event(index);
-            let id = |src, dst, message| ids.get(&(node(src), node(dst), message)).copied();
+            let id_of = |src, dst, message| ids.get(&(node(src), node(dst), message)).copied();
             match &step.action {
-                Action::Deliver { src, dst, msg } => event.delivered = id(*src, *dst, msg),
-                Action::Drop(lost) => event.dropped = id(lost.src, lost.dst, &lost.msg),
+                Action::Deliver { src, dst, msg } => event.delivered = id_of(*src, *dst, msg),
+                Action::Drop(lost) => event.dropped = id_of(lost.src, lost.dst, &lost.msg),
                 _ => {}
             }
             if let Some((from, _)) = step.at {
@@ -72,7 +73,8 @@ impl Execution {
         let mut output = vec![format!("> {}", step.label)];
         output.extend(self.record(index).iter().map(|line| format!("  {line}")));
 
-        // A step in which no server takes part is the loss of a message.
+        // Start with the event for the loss of a message, the only step in which no server takes part. For any other
+        // step, kind and label are replaced below.
         let mut event = Event {
             at: index as u64 + 1,
             kind: Kind::Drop,
@@ -126,7 +128,7 @@ impl Execution {
         };
 
         // If the violation is not between two servers, blame the one that took the last step.
-        let last = self
+        let last_server = self
             .steps
             .last()
             .and_then(|step| step.at.as_ref())
@@ -134,7 +136,7 @@ impl Execution {
         let involved = property
             .violating_pair(&self.last().servers())
             .map(Vec::from)
-            .or(last);
+            .or(last_server);
         let servers = involved.iter().flatten().map(ToString::to_string).collect();
         let mut violation = Violation {
             property: property.name.to_string(),
@@ -268,7 +270,8 @@ pub fn recent_state(
     }
 }
 
-/// Returns the newest `entries_max` entries of the log, after the first uncommitted entry if that one is older.
+/// Returns the newest `entries_max` entries of the log. If the first uncommitted entry is older than these, it comes
+/// before them.
 fn recent_entries(raft: &core::Raft, entries_max: usize) -> impl Iterator<Item = &Entry> {
     let entries = raft.log().entries();
     let newest = &entries[entries.len().saturating_sub(entries_max)..];
@@ -278,9 +281,10 @@ fn recent_entries(raft: &core::Raft, entries_max: usize) -> impl Iterator<Item =
             .is_some_and(|first| entry.id.index < first.id.index)
     };
 
-    // After a restart, a server does not know which entries are committed.
+    // After a restart, a server does not know which entries are committed, so no entry is singled out as uncommitted.
     let knows_commit = raft.commit() > raft.log().base().index;
-    let first_uncommitted = raft.log().after(raft.commit(), usize::from(knows_commit));
+    let uncommitted_max = usize::from(knows_commit);
+    let first_uncommitted = raft.log().after(raft.commit(), uncommitted_max);
     first_uncommitted.iter().filter(is_older).chain(newest)
 }
 

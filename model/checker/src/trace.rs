@@ -230,8 +230,13 @@ impl Trace {
             take(&model, &mut execution, step)?;
         }
 
-        let reason = match execution.violation(property) {
-            Some(why) if why == self.why => return Ok(execution),
+        let violation = execution.violation(property);
+        if violation.as_ref() == Some(&self.why) {
+            return Ok(execution);
+        }
+
+        // The error points at the `why` line, which follows the output of the last step.
+        let reason = match violation {
             Some(why) => format!("the violation at the end is now: {why}"),
             None => format!("`{name}` is not violated at the end"),
         };
@@ -279,12 +284,12 @@ impl Trace {
         };
 
         // Record the steps in the model that a replay will use, which is not quite that of the search.
-        let bug = |error| {
+        let internal_error = |error| {
             Failure::internal(format!(
                 "the replay of a new counterexample failed: {error}"
             ))
         };
-        let model = RaftModel::new(trace.setup().map_err(bug)?);
+        let model = RaftModel::new(trace.setup().map_err(internal_error)?);
         let steps = &violation.execution.steps;
         let actions = steps.iter().map(|step| step.action.clone());
         if let Some(execution) = Execution::of(&model, actions) {
@@ -292,7 +297,7 @@ impl Trace {
             trace.why = execution.violation(property).unwrap_or_default();
         }
 
-        trace.replay().map_err(bug)?;
+        trace.replay().map_err(internal_error)?;
         Ok(trace)
     }
 }
@@ -326,6 +331,7 @@ fn take(model: &RaftModel, execution: &mut Execution, step: &Recorded) -> Result
     let (action, _) = &possible[chosen];
     execution.push(model, action.clone());
 
+    // Report the first line in which the new output differs from the recorded one.
     let output = execution.record(execution.steps.len() - 1);
     for index in 0..output.len().max(step.output.len()) {
         if output.get(index) == step.output.get(index) {

@@ -15,6 +15,9 @@ use stateright::Model;
 use crate::execution::Execution;
 use crate::search::Violation;
 
+/// The empty set of properties that the walker is to skip.
+const SKIP_NONE: u64 = 0;
+
 /// A random walk.
 #[derive(Debug)]
 pub struct Walk {
@@ -33,7 +36,7 @@ pub fn walk(model: &RaftModel, seed: u64, number: u64, max_steps: usize) -> Walk
     let mut rng = Rng::for_walk(seed, number);
     let weights = Weights::random(&mut rng);
 
-    let walk = walker::walk(&checked, &model.initial(), 0, |actions, steps| {
+    let walk = walker::walk(&checked, &model.initial(), SKIP_NONE, |actions, steps| {
         if steps >= max_steps {
             return None;
         }
@@ -75,9 +78,10 @@ pub fn shrink(
     let checked = CheckedModel::new(model, vec![property]);
     let start = model.initial();
 
-    let whole = walker::replay(&checked, &start, 0, actions);
+    let whole = walker::replay(&checked, &start, SKIP_NONE, actions);
     checked.violated(whole.outcome.clone())?;
-    let shrunk = walker::shrink(&checked, &start, 0, whole, || true);
+    let has_time = || true;
+    let shrunk = walker::shrink(&checked, &start, SKIP_NONE, whole, has_time);
 
     let execution = Execution::of(model, shrunk.actions)?;
     let why = execution.violation(property)?;
@@ -162,7 +166,7 @@ impl Weights {
         const WEIGHTS: [usize; 5] = [0, 1, 2, 4, 16];
         let mut kinds = array::from_fn(|_| rng.one_of(&WEIGHTS));
 
-        // Without deliveries, syncs and timeouts, a cluster gets nowhere.
+        // Without deliveries, syncs and timeouts, a cluster gets nowhere, so their weights must not be zero.
         kinds[Kind::Deliver as usize] = rng.one_of(&[8, 32, 128]);
         kinds[Kind::Sync as usize] += 4;
         kinds[Kind::Timeout as usize] += 1;
@@ -176,12 +180,13 @@ impl Weights {
     /// The kind is chosen first, then an action of that kind, so that a hundred messages in flight do not crowd out a
     /// crash.
     fn pick(&self, actions: &mut Vec<Action>, rng: &mut Rng) -> Option<Action> {
-        let mut possible_kinds = [0; Kind::ALL.len()];
+        // A kind that no action in the list has keeps the weight 0.
+        let mut kind_weights = [0; Kind::ALL.len()];
         for action in actions.iter() {
             let kind = Kind::of(action) as usize;
-            possible_kinds[kind] = self.kinds[kind];
+            kind_weights[kind] = self.kinds[kind];
         }
-        let kind = rng.weighted_index(possible_kinds.into_iter())?;
+        let kind = rng.weighted_index(kind_weights.into_iter())?;
 
         let weights = actions.iter().map(|action| {
             if Kind::of(action) as usize == kind {

@@ -243,7 +243,7 @@ impl Server {
         self.disk.push(pending.write);
         self.outbox.extend(pending.messages);
         self.raw.on_persist_ready(pending.number);
-        // A snapshot replaces entries that were not applied.
+        // The entries that a snapshot replaces are never applied one by one. Count them as applied once it is on disk.
         let log = &self.raw.raft.raft_log;
         let applied = log.applied.max((log.first_index() - 1).min(log.persisted));
         self.raw.advance_apply_to(applied);
@@ -259,7 +259,7 @@ impl Server {
     fn apply(&mut self, entry: &Entry) {
         if entry.get_entry_type() == EntryType::EntryConfChange {
             let change = ConfChange::parse_from_bytes(&entry.data).expect("a change");
-            // The last voter cannot be removed.
+            // The library refuses to remove the last voter. Such a change is skipped.
             if let Ok(mut state) = self.raw.apply_conf_change(&change) {
                 // The library returns the voters in an order that depends on earlier changes.
                 state.voters.sort_unstable();
@@ -273,7 +273,11 @@ impl Server {
     pub fn view(&self) -> View {
         let raft = &self.raw.raft;
         let snapshot = raft.raft_log.first_index() - 1;
-        let after_crash = || Server::run(self.config.clone(), self.disk.clone(), false).view();
+        let after_crash = || {
+            // The restarted copy gets a fast disk. Otherwise its view would need a view after a crash too, without end.
+            let is_slow = false;
+            Server::run(self.config.clone(), self.disk.clone(), is_slow).view()
+        };
 
         let mut peers = BTreeMap::new();
         for (id, peer) in raft.prs().iter() {

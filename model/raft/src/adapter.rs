@@ -197,7 +197,8 @@ impl ServerActor {
             return (server, StepOutput::default());
         }
 
-        // Check the step properties. A restart may lose unsynced writes, so it is compared with what was on disk.
+        // Check the step properties. A restart may lose unsynced writes, so the restarted server is compared with what
+        // its disk had before, and not with what it had in memory.
         let restarted = matches!(event, Event::Fault(fault) if fault.is_restart());
         let step_violation = if restarted && !before.is_synced() {
             property::broken_step(self.focus, &self.synced(before), &server, restarted)
@@ -239,8 +240,9 @@ impl ServerActor {
     /// Returns a violation of [`NO_GROWTH`](property::NO_GROWTH) if `event` has made a number of the server so large
     /// that only an endless repetition can explain it.
     ///
-    /// The limits are higher than what any correct server needs: a no-op and one more entry in each term, two rounds of
-    /// heartbeats for each cause, and one more term for each change, in which a removed leader may hand over.
+    /// The limits are higher than what any correct server needs. They allow a no-op and one more entry in each term,
+    /// and two rounds of heartbeats for each event that can cause one. They also allow one more term for each
+    /// configuration change, because a removed leader may hand over its leadership.
     fn endless_growth(&self, server: &Server, event: &Event) -> Option<StepViolation> {
         if !self.checks_growth() {
             return None;
@@ -281,8 +283,8 @@ impl ServerActor {
                 .is_none_or(|focus| focus.name == property::NO_GROWTH)
     }
 
-    /// Returns `server` with its core recovered from disk, which means without unsynced writes. A restart must preserve
-    /// all of this state.
+    /// Returns `server` as it would be if its core were recovered from disk now, and so lost its unsynced writes. A
+    /// restart must preserve at least this state.
     fn synced(&self, server: &Server) -> Server {
         let options = self.bounds.options(Index(0));
         let driver = Driver::start(

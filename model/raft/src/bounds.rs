@@ -94,6 +94,9 @@ pub struct Bounds {
     pub restart_reads: Option<ReadMode>,
 }
 
+/// Maximum number of servers.
+pub(crate) const SERVERS_MAX: usize = 9;
+
 /// Function that returns the flag of one feature.
 type Feature = fn(&mut Features) -> &mut bool;
 
@@ -236,7 +239,8 @@ impl Bounds {
         // A command of the model has two bytes.
         let command_bytes = |entries: u64| entries * (Entry::OVERHEAD_BYTES + 2);
 
-        // The core has two limits for a message. If no entry is larger than a command, either has the same effect.
+        // The core can limit a message by its number of entries or by its bytes. If no entry is larger than a command,
+        // both have the same effect, and the model uses the limit in bytes for messages of several entries.
         let counts_bytes = self.max_entries > 1 && self.max_config_changes + self.max_resends == 0;
         Limits {
             message_entries: if counts_bytes {
@@ -452,9 +456,9 @@ impl Bounds {
         if let Some((name, limit)) = part.split_once(" <= ") {
             self.read_limit(name, limit)?;
         } else if let Some(servers) = part.strip_suffix(" servers") {
-            self.servers = parse_within(servers, 1..=9)?;
+            self.servers = parse_within(servers, 1..=SERVERS_MAX)?;
         } else if let Some(initial_voters) = part.strip_suffix(" initial voters") {
-            self.initial_voters = Some(parse_within(initial_voters, 1..=9)?);
+            self.initial_voters = Some(parse_within(initial_voters, 1..=SERVERS_MAX)?);
         } else if let Some(network) = part.strip_suffix(" network") {
             self.network = network.parse().ok()?;
         } else if let Some(reads) = Reads::parse(part) {

@@ -22,7 +22,7 @@
 use raftlab_core::Index;
 use stateright::actor::ActorModelAction;
 
-use crate::bounds::Bounds;
+use crate::bounds::{Bounds, SERVERS_MAX};
 use crate::event::{Action, Fault, Tick};
 use crate::meters::Kind;
 use crate::server::Server;
@@ -56,8 +56,6 @@ const READS: usize = 7;
 const ACKNOWLEDGED: usize = COUNTED.len();
 /// Slot of `spent` that holds the clock of `n1`. The other clocks follow. `cause` returns a clock's slot for its tick.
 const CLOCKS: usize = ACKNOWLEDGED + 1;
-/// Maximum number of servers.
-const SERVERS_MAX: usize = 9;
 /// Base of the codes for pauses: `cause` returns `PAUSES + i` if server `i` (from 0) is paused and its clock stops.
 const PAUSES: usize = CLOCKS + SERVERS_MAX;
 /// Base of the codes for reads: `cause` returns `READS_KNOWING + i` if `i` is the last index acknowledged before a

@@ -68,9 +68,10 @@ fn lifetime_to_reach(server: &Server, message: &Message) -> Lifetime {
 /// A dead message stays dead for three reasons: terms only grow, a server becomes candidate or leader at most once
 /// per term, and matchIndex only grows while a leader is in office.
 ///
-/// nextIndex is not such a reason. A leader ignores a rejection whose `prev` is not below nextIndex, but pipelining moves
-/// nextIndex past it again before anything is acknowledged. So a rejection dies only when matchIndex has reached `prev`,
-/// or is bound to: a transfer ends only when the follower has all that the leader has compacted.
+/// nextIndex cannot be used in the same way. A leader ignores a rejection whose `prev` is not below nextIndex, but
+/// pipelining can move nextIndex past `prev` again before anything is acknowledged. So a rejection dies only when
+/// matchIndex has reached `prev`, or is certain to reach it. The latter is the case while the leader sends a snapshot
+/// and has compacted `prev`, because that transfer ends only when the follower has all compacted entries.
 ///
 /// `Removed` never dies, because a restart makes a server forget it.
 ///
@@ -87,7 +88,8 @@ pub fn is_dead(server: &Server, from: NodeId, message: &Message) -> bool {
 
     // With check-quorum, any reply tells the leader that the follower is alive.
     let any_reply_counts = receiver.is_leader() && receiver.config().features().check_quorum;
-    // Replies to a leader are dead if they are from an earlier term, or say nothing new about the follower.
+    // Replies to a leader are dead if they are from an earlier term, or say nothing new about the follower. `is_known`
+    // returns whether the leader's progress for that follower already covers what the reply says.
     let is_outdated = |is_known: &dyn Fn(Progress) -> bool| {
         is_earlier_term
             || (is_current_term
@@ -123,7 +125,8 @@ pub fn is_dead(server: &Server, from: NodeId, message: &Message) -> bool {
                 || last.index < receiver.log().base().index
                 || progress.match_index >= last.index
         }),
-        // A heartbeat round may be waiting for this reply. No round starts twice.
+        // A reply is alive while a round of heartbeats waits for it. No round starts twice, so once the round has
+        // stopped waiting, it never needs the reply again.
         Body::AppendReply { round, .. } if is_current_term && awaits(receiver, from, *round) => {
             false
         }

@@ -27,7 +27,8 @@ impl System for RaftModel {
     }
 
     fn properties(&self) -> Vec<ExplorerProperty<RaftModel>> {
-        // Bounds that need the properties of several features can exceed the explorer's limit.
+        // Bounds with several features can need more properties than the explorer supports. In that case, the step
+        // properties are merged into one.
         let is_crowded = self.setup.judged().count() + self.setup.witnesses.len() > PROPERTIES_MAX;
 
         let mut properties = Vec::new();
@@ -117,6 +118,8 @@ impl System for RaftModel {
     fn symmetries(&self) -> Vec<Permutation> {
         let servers = self.inner.actors.len();
         let initial_voters = self.setup.bounds.initial_voters.unwrap_or(servers);
+
+        // The schedules of liveness properties refer to servers by name, so no two servers are interchangeable.
         if self.setup.checks_liveness() {
             return vec![Permutation::identity(servers)];
         }

@@ -159,7 +159,7 @@ impl HostBug {
                     round: Round::default(),
                 };
             }
-            // The other half of this bug: the follower accepts what it should reject.
+            // The follower's half of `ProbeAdvancesMatch`: it accepts what it should reject.
             (HostBug::ProbeAdvancesMatch, Body::AppendReply { answer, .. }) => {
                 if let AppendResult::Rejected { prev, .. } = *answer {
                     *answer = AppendResult::Accepted { matched: prev };

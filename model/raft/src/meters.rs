@@ -127,8 +127,8 @@ impl Kind {
         }
     }
 
-    /// Returns whether the bounds allow actions of this kind. If the search never takes one anyway, its result is
-    /// weaker than the bounds suggest.
+    /// Returns whether the bounds allow actions of this kind, so that a search is expected to take one. If the search
+    /// takes none, its result is weaker than the bounds suggest.
     pub fn is_allowed_by(self, bounds: &Bounds) -> bool {
         match self {
             Kind::Deliver => bounds.servers > 1,
@@ -157,7 +157,8 @@ impl Kind {
             Kind::Crash => bounds.max_crashes > 0,
             Kind::FailSnapshot => bounds.max_failed_snapshots > 0,
             Kind::Group => bounds.max_groups > 0,
-            // Not every world with snapshots sends one, and a core that announces commits at once needs no timer for it.
+            // No bound guarantees that these happen. For example, a world with compaction may never send a snapshot,
+            // and a core that announces each commit at once needs no commit timer.
             Kind::Store | Kind::Announce | Kind::Grant | Kind::Fault => false,
         }
     }

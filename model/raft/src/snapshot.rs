@@ -66,7 +66,8 @@ impl Received {
             return Some(chunk.stored());
         }
 
-        // Only the entries of the first writer become readable.
+        // The snapshot is complete. Mark the entries from the sender of its first chunk as intact, by clearing their
+        // writer. Entries from any other sender keep theirs, and will decode as garbage.
         let mut state = std::mem::take(&mut self.part);
         let first_writer = state.get(WRITER_AT).copied();
         for writer in writers(&mut state) {
@@ -253,6 +254,7 @@ pub(crate) fn renamed(state: &[u8], node: impl Fn(NodeId) -> NodeId) -> Vec<u8> 
         };
     }
 
+    // Writer 0 marks an intact entry, and is not the name of a server.
     let rename_writer = |writer: u8| {
         if writer == 0 {
             0

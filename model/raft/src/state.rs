@@ -175,8 +175,8 @@ impl RaftModel {
             NetworkKind::Bag => Network::new_unordered_nonduplicating([]),
             NetworkKind::Ordered => Network::new_ordered([]),
         };
-        // In an unordered network, a lost message is simply one that is never delivered. In a queue it would block
-        // the rest.
+        // Only an ordered network needs an action that loses a message, because an undelivered message would block the
+        // rest of its queue. In an unordered network, a lost message is simply one that is never delivered.
         let lossy = if setup.bounds.network == NetworkKind::Ordered {
             LossyNetwork::Yes
         } else {
@@ -267,7 +267,7 @@ impl RaftModel {
         self.spends(&action, &mut spent);
         let mut inner = self.inner.next_state(&state.inner, action)?;
 
-        // A later read must see each command that this step has applied.
+        // Record the last command that this step has applied, because every later read must reflect it.
         for (before, after) in state.inner.actor_states.iter().zip(&inner.actor_states) {
             if !Arc::ptr_eq(before, after)
                 && let Some(index) = self.acknowledges(before, after)

@@ -85,18 +85,24 @@ impl StateMachine {
         self.fails = true;
     }
 
+    /// Applies a committed entry: a command is executed, and a no-op opens a session.
     pub(crate) fn apply(&mut self, entry: &Entry, bug: Option<HostBug>) {
         let index = entry.id.index;
-        let command = match &entry.payload {
-            Payload::Command(command) if client(command).is_some() => command,
+        match &entry.payload {
+            Payload::Command(command) if client(command).is_some() => {
+                self.apply_command(command, index, bug)
+            }
             Payload::Noop => {
                 self.sessions.open(index);
-                return;
             }
             // Skip configurations, and real clients' commands, which occur if a search starts from a recorded run.
-            Payload::Command(_) | Payload::Membership(_) => return,
-        };
+            Payload::Command(_) | Payload::Membership(_) => {}
+        }
+    }
 
+    /// Executes the command at `index`, or answers it from the session table if it is a retry.
+    fn apply_command(&mut self, command: &Command, index: Index, bug: Option<HostBug>) {
+        // A command that fails through a host bug is skipped without an error.
         if std::mem::take(&mut self.fails) {
             return;
         }

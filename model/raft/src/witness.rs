@@ -573,9 +573,13 @@ fn has_room_for_two(progress: Progress) -> bool {
     progress.window.is_open(2 * Entry::OVERHEAD_BYTES - 1)
 }
 
-/// Returns whether both inputs of a group made a leader pipeline one entry to the same follower.
+/// Returns whether each of the two inputs of a group made a leader send one entry to the same follower.
 fn joined(before: &Server, after: &Server) -> bool {
-    let continues = |(to, message): &(NodeId, raftlab_core::Message)| {
+    if before.group != Group::Started {
+        return false;
+    }
+
+    let is_continued = |(to, message): &(NodeId, raftlab_core::Message)| {
         let Body::AppendEntries { prev, entries, .. } = &message.body else {
             return false;
         };
@@ -586,14 +590,8 @@ fn joined(before: &Server, after: &Server) -> bool {
         let sent = progress.next_index.prev().0.saturating_sub(prev.index.0);
         entries.len() == 1 && sent == 2
     };
-    before.group == Group::Started
-        && before
-            .driver
-            .clone()
-            .output()
-            .messages
-            .iter()
-            .any(continues)
+    let messages_of_first_input = before.driver.clone().output().messages;
+    messages_of_first_input.iter().any(is_continued)
 }
 
 /// Returns whether a leader changed its configuration in this step, and `condition` holds for the old configuration and
@@ -811,6 +809,8 @@ fn restarted(before: &Server, after: &Server) -> bool {
         || lost_writes(before, after)
 }
 
+/// Returns whether the step was a crash that lost unsynced writes: the server had such writes before, and is now in the
+/// state in which a restart from its disk leaves it.
 fn lost_writes(before: &Server, after: &Server) -> bool {
     let in_memory = (
         before.raft().term(),

@@ -66,6 +66,7 @@ impl Buggify {
             return None;
         }
         let random = rng.next_u64();
+        // Halve the upper bound up to five times, which favours short durations.
         let halvings = rng.next_u32() % 6;
         let longest_us = (event.ms_max * 1000) >> halvings;
         Some(Span(random % (longest_us + 1)))

@@ -345,6 +345,7 @@ impl Clients {
         let Some(request) = in_progress.filter(|request| request.attempt == attempt) else {
             return Ok(());
         };
+        // Sessions expire only when the table is full, which it cannot be until more have been requested than it holds.
         let opens_sent = || {
             self.all
                 .values()
@@ -437,13 +438,16 @@ impl Client {
                     in_progress.times_sent += 1;
                     execute(Some(session.request(sequence, self.options)), operation)
                 } else {
+                    // The client first needs a session. It sends the command when the session is open.
                     self.opens_sent += 1;
                     node::Request::Execute(Command::Open)
                 }
             }
         };
 
-        // A configuration change or transfer is slow, so one attempt may use the whole timeout of the request.
+        // An attempt normally times out early, so that another server can be tried. It may use the whole timeout of the
+        // request if that is a configuration change or a transfer, which are slow, if there is no other server, or if
+        // the client is patient.
         let is_slow = in_progress.request.reconfigures();
         let has_no_other_server = self.options.only.is_some() && servers.len() == 1;
         let deadline = self.retry.deadline();
@@ -460,6 +464,8 @@ impl Client {
         }
     }
 
+    /// Handles the result of the current attempt, and returns what the client does next: it reports a response, tries
+    /// again, or waits.
     fn end_attempt(
         &mut self,
         id: ClientId,
@@ -490,7 +496,8 @@ impl Client {
             }
         }
 
-        // The attempt has failed. Neither a read nor the opening of a session can have changed a key.
+        // The attempt has failed. Find out whether the request may have taken effect all the same. That is impossible
+        // for a read, and for an attempt that only tried to open a session.
         let (reason, effect) = result.failure();
         in_progress.last_failure = reason;
         let uses_session = matches!(in_progress.request, ClientRequest::Execute(_));
@@ -509,8 +516,8 @@ impl Client {
         } else {
             servers.len()
         };
-        let step = self.retry.fail(failure, server_count, now, rng);
-        self.follow_decision(id, step, servers, now)
+        let decision = self.retry.fail(failure, server_count, now, rng);
+        self.follow_decision(id, decision, servers, now)
     }
 
     /// Handles the reply that the session has expired. If no earlier attempt can have taken effect, the command is sent
@@ -528,6 +535,7 @@ impl Client {
         self.session = None;
         request.last_failure = "the session has expired";
 
+        // Let the retry policy end the request. It decides `NotDone` only if no earlier attempt can have taken effect.
         let failure = FailedAttempt {
             may_be_done: false,
             is_final: true,
@@ -538,6 +546,7 @@ impl Client {
             return self.follow_decision(id, decision, servers, now);
         }
 
+        // Start again with the same deadline. The next attempt opens a new session.
         request.has_changed_session = true;
         request.sequence = None;
         request.times_sent = 0;
@@ -562,18 +571,21 @@ impl Client {
             return ClientAction::Nothing;
         };
 
-        let response = match decision {
-            RetryDecision::Send => return self.attempt(servers, now),
-            RetryDecision::Backoff(until) => {
-                return ClientAction::Backoff {
-                    attempt: *attempt,
-                    until,
-                };
+        match decision {
+            RetryDecision::Send => self.attempt(servers, now),
+            RetryDecision::Backoff(until) => ClientAction::Backoff {
+                attempt: *attempt,
+                until,
+            },
+            RetryDecision::NotDone => {
+                let response = ClientResponse::NotDone((*last_failure).into());
+                self.done(id, response, now)
             }
-            RetryDecision::NotDone => ClientResponse::NotDone((*last_failure).into()),
-            RetryDecision::Unknown => ClientResponse::Unknown((*last_failure).into()),
-        };
-        self.done(id, response, now)
+            RetryDecision::Unknown => {
+                let response = ClientResponse::Unknown((*last_failure).into());
+                self.done(id, response, now)
+            }
+        }
     }
 
     fn done(&mut self, client: ClientId, response: ClientResponse, now: Time) -> ClientAction {

@@ -233,8 +233,9 @@ impl Host {
         self.replaces().is_some() || self.writing().iter().any(is_snapshot)
     }
 
-    /// Finishes the writes in progress, and asserts that the server would have survived a power cut before their disk
-    /// operation with this number, or after the last one.
+    /// Finishes the writes in progress, and tests on a copy of the disk that the server would have survived a power cut
+    /// during them. The cut comes before the disk operation with the number `operation`, counted from 1, or at the end
+    /// if there are fewer. `survives` decides for each unsynced change whether the cut keeps it.
     pub(crate) fn finish_with_test_cut(
         &mut self,
         now: Time,
@@ -277,8 +278,9 @@ impl Host {
         self.wal.room() < RECORD_BYTES_MIN
     }
 
-    /// Asserts that the server starts from `disk` with one of the `possible` contents, and after another power cut with
-    /// the same. A start rewrites files, so its mistakes may show only at the next one.
+    /// Asserts that the server can start from `disk`, and finds one of the `possible` contents there. A start rewrites
+    /// files, so its mistakes may show only at the next start. Therefore the server must also find the same contents
+    /// after a second power cut, which loses everything that was not synced.
     fn assert_recovers(&self, disk: &MemoryDisk, possible: &[Durable]) {
         // The server is right to refuse a disk that still has the damaged file.
         if let Some(name) = &self.damaged_snapshot
@@ -293,18 +295,18 @@ impl Host {
             snapshots::load(disk, durable.snapshot.as_deref())?;
             Ok(durable)
         };
-        let recovered = |disk| {
+        let recover_or_panic = |disk| {
             recover(&disk)
                 .unwrap_or_else(|error| panic!("{id} could not start after a power cut: {error}"))
         };
 
-        let found = recovered(disk.clone());
+        let found = recover_or_panic(disk.clone());
         assert!(
             possible.contains(&found),
             "{id} would not recover its confirmed writes after a power cut"
         );
         assert!(
-            recovered(disk.crash(|| false)) == found,
+            recover_or_panic(disk.crash(|| false)) == found,
             "{id} would lose writes in a second power cut"
         );
     }

@@ -69,9 +69,9 @@ pub struct Incarnation {
     /// Time until which the state machine applies nothing.
     applies_from: Time,
     /// Store whose snapshot is being taken, until the node has heard of the result.
-    taking: Option<Store>,
+    snapshotted_store: Option<Store>,
     /// Last entry of the latest snapshot that the server has begun to take.
-    taken: Index,
+    last_snapshot_index: Index,
     /// Number of entries after which a snapshot is due, if that is what decides.
     snapshot_count: Option<u64>,
     /// True time at which the simulation will next check the timers. `None` if no check is scheduled.
@@ -80,7 +80,7 @@ pub struct Incarnation {
     status: Status,
     bugs: Arc<dyn HostBugs>,
     /// Time on the server's own clock at the last call of `turn`. A host bug uses it in place of the current time.
-    sampled: Time,
+    last_clock_reading: Time,
     /// Set only by a host bug that replaces entries in two writes.
     torn_window: Option<TornWindow>,
     /// Output of the current turn.
@@ -188,12 +188,12 @@ impl Incarnation {
             writing: None,
             chunks_stored_at: now,
             applies_from: now,
-            taking: None,
-            taken: Index(0),
+            snapshotted_store: None,
+            last_snapshot_index: Index(0),
             snapshot_count,
             wake_at: None,
             bugs,
-            sampled: local,
+            last_clock_reading: local,
             torn_window: None,
             out: Outgoing::default(),
         }
@@ -213,7 +213,7 @@ impl Incarnation {
             ("writes in progress", self.host.writing().len() as u64),
             (
                 "snapshots that are being taken",
-                u64::from(self.taking.is_some()),
+                u64::from(self.snapshotted_store.is_some()),
             ),
         ]);
         work
@@ -226,7 +226,7 @@ impl Incarnation {
     /// Returns the input if the inbox is full.
     #[expect(clippy::result_large_err, reason = "the input is only handed back")]
     pub fn enqueue(&mut self, input: Input) -> Result<(), Input> {
-        // The thread of a job waits until there is room.
+        // In a real process, the thread of a job waits until there is room, so an input from a job is never refused.
         let is_from_job = matches!(input, Input::Node(NodeInput::Snapshot(_)) | Input::Job(_));
         if self.inbox.len() >= INBOX_MAX && !is_from_job {
             return Err(input);
@@ -244,7 +244,7 @@ impl Incarnation {
             return None;
         }
 
-        // A peer that has moved before it learned the founding id gets that at its new address.
+        // If a peer has moved before it learned the founding id, greet it at its new address, so that it learns the id.
         let announced = &announcement.address.peer;
         let has_moved = self
             .routes
@@ -265,15 +265,19 @@ impl Incarnation {
         self.host.amnesia.founding_id().is_some() && received.header.claims.founding_id.is_none()
     }
 
-    /// Checks the claims of a datagram that comes from `source`. Returns the input for the core, if there is one.
+    /// Passes a datagram from the address `source` through the guard against lost data, and notes what it says about
+    /// the sender's address. Returns the input for the core, if there is one: the datagram's message, or the proof that
+    /// this server has lost data.
     pub fn accept(&mut self, received: Received, source: &Address, local: Time) -> Option<Input> {
         let from = received.from;
+        // Only host bugs let a datagram bypass the guard.
         let is_member = || self.host.node.raft().peers().any(|peer| peer == from);
         let is_trusted = self.bugs.trusts_disks() || (self.trusts_members && is_member());
         let is_outside = self.is_from_outside(&received);
 
         let guard = &mut self.host.amnesia;
         if self.bugs.takes_senders_for_members() {
+            // `greetings` also tells the guard who the members are. Only that effect is wanted here.
             guard.greetings(self.host.node.raft().peers().chain([from]), local);
         }
         guard.note_sender(&received, local);
@@ -290,14 +294,13 @@ impl Incarnation {
                 .note_announced(from, announcement.address.clone());
         }
 
-        let checked = if is_trusted {
+        let may_use_message = if is_trusted {
             Ok(true)
         } else {
             guard.receive(&received, local)
         };
-        match checked {
+        match may_use_message {
             Ok(true) => Some(Input::Node(receive(from, received.message?))),
-            // The guard does not allow this message to be used.
             Ok(false) => None,
             Err(proof) => Some(Input::Amnesia(proof)),
         }
@@ -326,6 +329,7 @@ impl Incarnation {
         disk: &DiskCondition<'_>,
         rng: &mut ChaCha8Rng,
     ) -> Outgoing {
+        // Now and then, the thread is held up, which acts as a short pause, or the state machine falls behind.
         let buggify = disk.physics.buggify;
         if self.paused_until.is_none() {
             let delay = buggify.draw(LATE_TURN, now, rng);
@@ -338,13 +342,13 @@ impl Incarnation {
             return Outgoing::default();
         }
 
-        let previous_reading = mem::replace(&mut self.sampled, local);
-        let believed = if self.bugs.reads_clock_too_early() {
+        let previous_reading = mem::replace(&mut self.last_clock_reading, local);
+        let believed_time = if self.bugs.reads_clock_too_early() {
             previous_reading
         } else {
             local
         };
-        match self.process(now, believed, disk, rng) {
+        match self.process(now, believed_time, disk, rng) {
             Ok(()) => self.follow_up(now, local),
             Err(error) => self.out.ended = Some(error),
         }
@@ -376,7 +380,8 @@ impl Incarnation {
         let mut greetings = self.host.amnesia.greetings(node.raft().peers(), local);
         greetings.retain(|peer| self.out.messages.iter().all(|(to, _)| to != peer));
 
-        // Messages usually take the place of greetings. But only a greeting has the address, which a member may lack.
+        // A message to a peer usually makes a greeting unnecessary. But only a greeting carries this server's address,
+        // which a member may lack, so all members are greeted once per election timeout.
         if self.announces && self.announce_at <= now {
             self.announce_at = now.after(node.timing().election());
             greetings.extend(node.raft().peers());
@@ -425,7 +430,8 @@ impl Incarnation {
         }
         self.assert_nothing_is_forgotten();
 
-        // This write takes no time here, so it waits for a disk without faults.
+        // Save what peers have announced of their writes. The simulator gives this save no duration, so a slow or
+        // stalled disk could not delay it. It is therefore put off until the disk is idle and has no faults.
         if self.writing.is_none() && disk.fault == DiskFault::default() {
             self.host.save_if_due(local)?;
         }
@@ -446,7 +452,8 @@ impl Incarnation {
             TEST_CUT_IN_APPEND
         };
         if buggify.happens(test_cut, now, rng) {
-            // An append has two operations, and a checkpoint up to a dozen. So prefer the early ones.
+            // Draw the operation before which the power fails, from 1 to 16. An append has only two operations and a
+            // checkpoint up to a dozen, so the random shift favours the early ones.
             let operation = 1 + u64::from((rng.next_u32() % 16) >> (rng.next_u32() % 4));
             self.host
                 .finish_with_test_cut(local, operation, || coin_flip(rng))?;
@@ -516,7 +523,8 @@ impl Incarnation {
         });
     }
 
-    /// Asserts that the node still knows of every client without a reply, and takes a snapshot when one is due.
+    /// Asserts that the node has forgotten no work: it still knows of every client that waits for a reply, and it has
+    /// begun a snapshot if one is due.
     fn assert_nothing_is_forgotten(&self) {
         let node = &self.host.node;
         let raft = node.raft();
@@ -529,7 +537,7 @@ impl Incarnation {
         // A snapshot may wait for the previous one, for the state machine, or for a follower that still needs the old one.
         let applied = node.store().applied().index;
         let base = raft.log().base().index;
-        let is_idle = self.taking.is_none() && node.next_due() != Some(Time(0));
+        let is_idle = self.snapshotted_store.is_none() && node.next_due() != Some(Time(0));
         let waits_for_follower = raft
             .all_progress()
             .any(|(_, progress)| progress.match_index < base);
@@ -538,7 +546,8 @@ impl Incarnation {
             && !waits_for_follower
             && raft.can_compact(applied)
         {
-            let entries = applied.0.saturating_sub(self.taken.max(base).0);
+            let covered = self.last_snapshot_index.max(base);
+            let entries = applied.0.saturating_sub(covered.0);
             assert!(
                 entries <= count,
                 "{id} takes no snapshot, although it has applied {entries} entries since the last"
@@ -546,7 +555,9 @@ impl Incarnation {
         }
     }
 
-    /// Returns the event that the core receives for an input, or `None` if a host bug postpones it.
+    /// Converts an input into the event that the node receives, and applies the host's bugs to it. Returns `None` if a
+    /// host bug postpones it, and an error if it proves that this server has lost data. `write_time` draws the duration
+    /// of a disk write, which is how long those bugs last.
     fn event_for(
         &mut self,
         input: Input,
@@ -581,10 +592,11 @@ impl Incarnation {
             }
             Input::Node(event) => {
                 if ends_own_snapshot(&event) {
-                    self.taking = None;
+                    self.snapshotted_store = None;
                 }
                 Some(event)
             }
+            // The caller runs jobs itself.
             Input::Job(_) => None,
             Input::Deferred(from, mut message) => {
                 self.bugs.skip_check(raft, &mut message);
@@ -603,7 +615,9 @@ impl Incarnation {
 
     /// Passes an event to the core, and then the messages that a host bug injects.
     fn step(&mut self, local: Time, event: NodeInput) {
-        let heard = match &event {
+        // A bug that injects messages needs the received message, and the core as it was before. The step consumes the
+        // one and changes the other, so copy both.
+        let before_message = match &event {
             NodeInput::Core(CoreInput::Receive { from, message })
                 if self.bugs.injects_messages() =>
             {
@@ -622,7 +636,7 @@ impl Incarnation {
         }
         self.tickets.note_commits(self.host.node.raft());
 
-        let Some((before, from, message)) = heard else {
+        let Some((before, from, message)) = before_message else {
             return;
         };
         let after = self.host.node.raft();
@@ -674,7 +688,8 @@ impl Incarnation {
         self.out.messages.push((to, message));
     }
 
-    /// Runs one step of a job. It changes the files at once, but its result or its rest follows only after its duration.
+    /// Runs one step of a job on snapshot files. The step changes the files at once. Its result, or the rest of the
+    /// job, comes back as an input only after the time that the step would take.
     fn run_job(
         &mut self,
         job: Job,
@@ -689,8 +704,8 @@ impl Incarnation {
             Job::Receive(chunk, _) => received_bytes = Some(chunk.data.len() as u64),
             Job::Send(chunk) => chunk_to_send = Some(chunk.clone()),
             Job::Take(store) => {
-                self.taken = store.applied().index;
-                self.taking = Some(store.clone());
+                self.last_snapshot_index = store.applied().index;
+                self.snapshotted_store = Some(store.clone());
             }
             _ => {}
         }
@@ -699,6 +714,7 @@ impl Incarnation {
             None => (SLOW_SNAPSHOT, NO_ROOM_FOR_SNAPSHOT),
         };
 
+        // Now and then, the disk is full for just this step.
         let buggify = physics.buggify;
         self.host
             .disk()
@@ -706,6 +722,7 @@ impl Incarnation {
         let result = self.host.snapshots.step(job);
         self.host.disk().set_full(false);
 
+        // A step that ends with nothing or with a message is complete here. Any other leaves an input for later.
         let (mut took, input) = match result? {
             ControlFlow::Break(Done::Nothing) => {
                 if buggify.happens(TEST_CUT_IN_REMOVAL, now, rng) {
@@ -730,7 +747,7 @@ impl Incarnation {
             took.0 += delay.0;
         }
 
-        // Chunks are stored one after another.
+        // Chunks are stored one after another, so this one has to wait for those that arrived before it.
         if let Some(bytes) = received_bytes {
             let begins = self.chunks_stored_at.max(now);
             let transfer = physics.disk_bandwidth.time_for(bytes);
@@ -784,7 +801,9 @@ impl Incarnation {
 
     /// Asserts that the snapshot that was just taken contains the whole store.
     fn assert_restorable(&self, length: u64, reference: &Arc<[u8]>) {
-        let Some(store) = &self.taking else { return };
+        let Some(store) = &self.snapshotted_store else {
+            return;
+        };
         let id = self.host.node.raft().id();
         let last = store.applied();
         let snapshot = Snapshot {
@@ -834,8 +853,9 @@ impl Incarnation {
         (now <= window.until && self.writing.is_none()).then_some(window.kept)
     }
 
-    /// Ends the process, and returns the disk and the waiting clients. `killed_after` is the number of disk operations
-    /// of a write in progress that take effect. Without it, the process stops in an orderly way, and finishes the write.
+    /// Ends the process. Returns the disk, and the clients that still wait, each with its attempt. If the process is
+    /// killed, `killed_after` is the number of disk operations of the write in progress that still take effect. With
+    /// `None`, the process stops in an orderly way, and finishes that write.
     pub fn end(
         mut self,
         now: Time,
@@ -897,7 +917,8 @@ fn receive(from: NodeId, message: Message) -> NodeInput {
     NodeInput::Core(CoreInput::Receive { from, message })
 }
 
-/// Draws the duration of the step after which `rest` remains of a job. The step before the publication writes the snapshot.
+/// Draws the duration of the step that a job has just taken, given the `rest` of the job. If only the publication is
+/// left, that step has written the snapshot, and takes longer by the time for its bytes.
 fn time_before(rest: &Job, physics: &Durations, rng: &mut ChaCha8Rng) -> Span {
     let written_bytes = match rest {
         Job::Publish(_, summary) => summary.length,

@@ -77,6 +77,7 @@ impl Latency {
 
         let slow_one_in = u64::from(self.slow_one_in);
         if slow_one_in > 0 && outlier.is_multiple_of(slow_one_in) {
+            // The quotient is still random, and selects a factor from 2 to 10.
             let factor = 2 + outlier / slow_one_in % 9;
             return Span(took * factor);
         }

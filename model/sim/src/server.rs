@@ -401,7 +401,7 @@ impl SimulatedServer {
         let disk = self.disk.process_exit();
         let fatal_operation = 1 + u64::from(rng.next_u32() % RECOVERY_OPERATIONS_MAX);
         disk.inject_fault(fatal_operation, disk::Fault::Killed);
-        // The next start reports what is wrong with the log.
+        // Ignore the result. If something is wrong with the log, the next start reports it.
         let _ = Wal::open(disk.clone(), self.identity(), segment_bytes);
 
         let has_power = coin_flip(rng);
@@ -415,7 +415,8 @@ impl SimulatedServer {
     /// Records the result of a start, and whether an injected fault explains its error.
     pub(crate) fn note_start(&mut self, error: Option<&StartError>) {
         match error {
-            // If there was damage, it was in a file that recovery does not need.
+            // The server has started. So any damage was in a file that recovery does not need, and excuses no later
+            // failure.
             None => {
                 self.refusal = None;
                 self.excuses.log_is_damaged = false;
@@ -496,6 +497,7 @@ impl SimulatedServer {
         if self.bugs.truncates_at_corruption() {
             return self.truncate(segment_bytes, rng);
         }
+        // Take the disk as a restart of the machine leaves it if no unsynced write is lost.
         self.disk = self.disk.crash(|| true);
         self.log_complete_until = Time(0);
         let random = usize::try_from(rng.next_u32()).unwrap_or(0);

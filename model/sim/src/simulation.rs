@@ -199,16 +199,16 @@ impl Simulation {
     /// Two simulations with the same seed and the same calls have the same fingerprint. Any difference changes it, except
     /// for hash collisions.
     pub fn fingerprint(&self) -> u64 {
-        let mut print = self.fingerprint.clone();
+        let mut hasher = self.fingerprint.clone();
         for (id, server) in &self.servers {
-            (id, server.incarnations, server.is_up()).hash(&mut print);
+            (id, server.incarnations, server.is_up()).hash(&mut hasher);
             if let Some(node) = server.node() {
                 let raft = node.raft();
-                (raft.term(), raft.commit(), raft.log()).hash(&mut print);
-                node.store().summary().checksum.hash(&mut print);
+                (raft.term(), raft.commit(), raft.log()).hash(&mut hasher);
+                node.store().summary().checksum.hash(&mut hasher);
             }
         }
-        print.finish()
+        hasher.finish()
     }
 
     /// Returns what has happened at the servers since the last call. Their times are virtual.
@@ -375,7 +375,7 @@ impl Simulation {
             Scheduled::Datagram { to, received } => self.arrive(to, &received),
             Scheduled::DelayedDatagram { to, received } => self.deliver(to, *received),
 
-            // These are for one incarnation, and are dropped if that has ended.
+            // The next three events belong to one incarnation of a server, and are dropped if it has ended.
             Scheduled::Wakeup {
                 server,
                 incarnation,
@@ -492,7 +492,7 @@ impl Simulation {
                 };
                 self.queue.push(self.now.after(took), arrival);
 
-                // If another result comes first, the client ignores this one.
+                // Always schedule the timeout too. If another result arrives first, the client ignores the timeout.
                 let timeout = Scheduled::Result {
                     client,
                     attempt,
@@ -562,7 +562,7 @@ impl Simulation {
             return;
         };
 
-        // If an earlier wakeup is scheduled, that one will schedule the next.
+        // Nothing needs to be scheduled if an earlier wakeup is pending, because each wakeup schedules the next.
         let incarnation = server.incarnations;
         if let Some(running) = &mut server.incarnation
             && running.wake_at.is_none_or(|scheduled| due < scheduled)

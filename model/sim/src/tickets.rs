@@ -118,7 +118,8 @@ impl Tickets {
         );
         let last = raft.log().last();
 
-        // A promotion begins with a probe. Its own entry comes later.
+        // Leave out promotions: the entry that a promotion appends at once is only a probe. Its own entry comes later,
+        // and `note_promotion` notes that.
         if is_proposal && ticket.learner().is_none() && last != ticket.arrival.last {
             ticket.entry = Some((last, Fate::of(last, raft)));
         }
@@ -134,11 +135,11 @@ impl Tickets {
         let entry = LogId::new(raft.term(), index);
 
         let is_promoted = |learner| members.standing(learner) == Standing::Voter;
-        let waiting = self
+        let without_entry = self
             .open
             .values_mut()
             .filter(|ticket| ticket.entry.is_none());
-        let waiting: Vec<_> = waiting
+        let waiting: Vec<_> = without_entry
             .filter(|ticket| ticket.learner().is_some_and(is_promoted))
             .collect();
         let is_entry_shared = waiting.len() > 1;
@@ -220,6 +221,7 @@ impl Arrival {
 /// Returns whether a server has a reason to refuse a request as busy.
 fn is_busy(request: &Request, node: &Node) -> bool {
     let raft = node.raft();
+    // Only a leader has reads, and only a leader can be busy.
     let Some(reads) = raft.reads() else {
         return false;
     };
@@ -232,6 +234,7 @@ fn is_busy(request: &Request, node: &Node) -> bool {
             let backlog = (uncommitted.len() - inherited).max(reads.waiting.len());
             backlog as u64 >= node.limits().uncommitted
         }
+        // A change has to wait until the previous change is applied.
         Request::Change(_) | Request::Add(..) => raft
             .log()
             .changes()
@@ -244,7 +247,8 @@ impl Fate {
     fn of(entry: LogId, raft: &Raft) -> Fate {
         let log = raft.log();
         if entry.index > raft.commit() {
-            // No log has an entry of an earlier term after one of a later term.
+            // The entry is beyond commitIndex. If an entry of a later term is committed before it, it is lost, because
+            // terms never decrease along a log.
             let is_overtaken = log
                 .term_at(raft.commit())
                 .is_some_and(|term| term > entry.term);
@@ -286,6 +290,8 @@ impl Ticket {
         ))
     }
 
+    /// Checks that a reply agrees with the server's state when the request arrived, and with the fate of the request's
+    /// entry.
     fn check_reply(&self, reply: &Reply, node: &Node, now: Time) -> Possible {
         if let Some(expected) = &self.arrival.local_reply {
             require(reply == expected, "its store held something else")?;
@@ -326,6 +332,7 @@ impl Ticket {
                 require(self.arrival.is_leader, "it was not the leader")
             }
             Reply::Store(_) => Err("the client did not ask for the store"),
+            // Every other reply tells the client that its request had no effect.
             refusal => {
                 let has_entry = self.entry.is_some() && !self.is_entry_shared;
                 require(
@@ -355,6 +362,7 @@ impl Ticket {
             (Reply::NotLeader(named), _) if !is_leader => {
                 require(*named == leader, "it knew another leader")
             }
+            // Reads and promotions wait at the leader, which may stop leading before it answers them.
             (Reply::NotLeader(named), Request::Get(_) | Request::Change(Change::Promote(_))) => {
                 let has_stepped_down = !raft.is_leader() || raft.term() > term;
                 let names_successor = successor.is_some() && *named == successor;
@@ -404,6 +412,8 @@ impl Ticket {
         }
     }
 
+    /// Checks a reply which says that the entry `id` was applied with the outcome `applied`. That must be the request's
+    /// own entry, it must be committed and applied, and the outcome must fit the kind of request.
     fn check_done(&self, id: LogId, applied: &Applied, store: &Store) -> Possible {
         let Some((entry, fate)) = self.entry else {
             return Err("it appended no entry for the request");
@@ -463,6 +473,7 @@ fn check_response(
 ) -> Possible {
     match (response, operation) {
         (Response::Done { revision, existed }, _) => {
+            // A repeated command returns the revision of its first execution, which was in an earlier entry.
             let is_own_revision = if is_repeated {
                 *revision < index
             } else {

@@ -553,7 +553,8 @@ impl Model for OneServer {
         let waits_for_chunk = host.has_chunks() && self.row.has(FastChunks);
         let takes_input = !waits_for_write && !waits_for_chunk;
 
-        // A message from a peer's twin would lead to the same state, apart from the names.
+        // Twins are peers that the server cannot tell from an earlier peer. Leave out their messages, which would lead
+        // to the same states as those of that peer, apart from the names.
         let twins = if takes_input {
             symmetry::twins(host)
         } else {

@@ -89,29 +89,31 @@ impl Proof {
         let mut known = self.facts(&[Keyword::Invariant]);
         let mut conditions = Vec::new();
 
-        // Each lemma holds for any step from a state within the invariant.
+        // Each lemma holds for any step from a state within the invariant. A lemma with a `using` clause is proved from
+        // the facts that the clause lists. Any other lemma is proved from the invariant and all lemmas before it.
         for lemma in self.all(Keyword::Lemma) {
-            let used = match &lemma.body {
-                Body::Lemma { using, .. } if self.is_known(using, &known) => {
-                    std::slice::from_ref(using)
-                }
-                Body::Lemma { .. } => {
-                    let message = format!(
-                        "`{}` uses something that is not proved before it",
-                        lemma.name
-                    );
-                    return Err(Error {
-                        place: lemma.place,
-                        message,
-                    });
-                }
-                _ => &known,
+            let using = match &lemma.body {
+                Body::Lemma { using, .. } => Some(using),
+                _ => None,
             };
+            if using.is_some_and(|using| !self.is_known(using, &known)) {
+                let message = format!(
+                    "`{}` uses something that is not proved before it",
+                    lemma.name
+                );
+                return Err(Error {
+                    place: lemma.place,
+                    message,
+                });
+            }
+
+            let used = using.map_or(known.as_slice(), std::slice::from_ref);
             conditions.push(self.condition(lemma, "any step", &[&step, used], lemma.call()));
             known.push(lemma.call());
         }
 
-        // Each step belongs to one of the cases.
+        // Each step belongs to one of the cases. This condition has no statement of its own, so it is labelled with the
+        // name of the first case, followed by "or any other case".
         let Some(first_case) = self.all(Keyword::Case).next() else {
             let place = Place {
                 page: PROOF_PAGE.name,
@@ -196,7 +198,7 @@ impl Proof {
         })
     }
 
-    /// Returns the claim that `goal` follows from the `facts`.
+    /// Returns the claim that `goal` follows from the `facts`. Reports name it by `statement` and `case`.
     fn condition<'a>(
         &self,
         statement: &'a Statement,
@@ -219,6 +221,7 @@ impl Proof {
                 query.assert(fact);
             }
         }
+        // The goal follows from the facts if its negation contradicts them.
         query.assert(&Expr::Not(goal.into()));
         VerificationCondition {
             statement,
@@ -256,7 +259,8 @@ impl Proof {
             .collect()
     }
 
-    /// Returns the facts about the first state.
+    /// Returns the facts about the first state: the axioms, and that each state variable has its first value, if the
+    /// page gives one.
     fn start(&self) -> Vec<Expr> {
         let mut facts = self.facts(&[Keyword::Axiom]);
         for state in self.all(Keyword::State) {

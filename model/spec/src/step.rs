@@ -192,25 +192,24 @@ impl<'a> Transition<'a> {
 
     /// Describes what the step changes, such as "n1 changes its vote from n2 to n3".
     pub fn describe(&self) -> String {
-        let names = ["term", "vote", "commitIndex", "last entry"];
-        let values = |raft: &Raft| {
+        let named_values = |raft: &Raft| {
             let vote = match raft.voted_for() {
                 Some(candidate) => candidate.to_string(),
                 None => "nobody".to_string(),
             };
             let last = LogView::of_server(raft).last();
             [
-                raft.term().to_string(),
-                vote,
-                raft.commit().to_string(),
-                last.to_string(),
+                ("term", raft.term().to_string()),
+                ("vote", vote),
+                ("commitIndex", raft.commit().to_string()),
+                ("last entry", last.to_string()),
             ]
         };
-        let old_values = values(self.before);
-        let new_values = values(self.after);
+        let old_values = named_values(self.before);
+        let new_values = named_values(self.after);
 
         let mut changes = Vec::new();
-        for ((name, old), new) in names.iter().zip(old_values).zip(new_values) {
+        for ((name, old), (_, new)) in old_values.into_iter().zip(new_values) {
             if old != new {
                 changes.push(format!("its {name} from {old} to {new}"));
             }

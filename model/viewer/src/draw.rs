@@ -60,7 +60,7 @@ pub fn select(stream: &mut Stream, selection: &Selection) {
     let last = stream.events.last().cloned().unwrap_or_default();
     hide_unselected(stream, selection);
 
-    // The violation stays, even if its step is hidden.
+    // The violation must stay visible even if its step is hidden, so attach it to the last step that is shown.
     if last.violation.is_some()
         && let Some(last_shown) = stream.events.last_mut()
     {
@@ -76,7 +76,8 @@ pub fn select(stream: &mut Stream, selection: &Selection) {
 
 /// Removes the servers and messages that are not selected, and the events that only concern those.
 fn hide_unselected(stream: &mut Stream, selection: &Selection) {
-    // Events name the messages that they deliver or drop only by their ids.
+    // Events name the messages that they deliver or drop only by their ids, so first collect the ids of the selected
+    // messages.
     let mut of_shown_kind = BTreeSet::new();
     let mut shown = BTreeSet::new();
     for (id, sent) in messages(stream) {
@@ -118,6 +119,7 @@ fn hide_unselected(stream: &mut Stream, selection: &Selection) {
             || drops_hidden_message
             || (delivers_hidden_kind && event.after.is_empty());
 
+        // An event that stays must not refer to a message that is hidden.
         event.delivered.take_if(|id| !shown.contains(id));
         !is_hidden
     });

@@ -107,7 +107,8 @@ pub const FEATURES: &[Feature] = &[
             bounds.features.pre_vote = true;
             // One more timeout starts a pre-vote that leads to no election.
             bounds.max_timeouts = bounds.max_timeouts.map(|timeouts| timeouts + 1);
-            // A pre-candidate shows its restart only by what it had applied, and one follower needs a heartbeat for that.
+            // With pre-vote, `has_restarted` notices a restart only if the server had applied an entry. The follower in
+            // a cluster of two needs a heartbeat to get that far.
             bounds.max_heartbeats = u32::from(bounds.max_crashes > 0 && bounds.servers == 2);
         },
         is_at_work: |server| matches!(server.raft().role(), Role::PreCandidate { .. }),
@@ -186,8 +187,9 @@ pub const FEATURES: &[Feature] = &[
             bounds.max_reads = 1;
             bounds.features.reads = ReadMode::Lease(LEASE);
 
-            // With more servers, clocks would multiply the states. They do not advance here, only in the check `lease`.
-            // The lease ends after one tick. After three, a follower may ask for pre-votes, or write a vote.
+            // Clocks advance only with up to two servers. With more, they would multiply the states, so that case is
+            // left to the check `lease`. The lease ends after one tick. A follower's promise ends after three ticks,
+            // and only then may it ask for pre-votes, or write a vote.
             if bounds.servers <= 2 {
                 let needs_election = bounds.features.pre_vote || bounds.disk == Disk::Buffered;
                 bounds.max_ticks = if needs_election { 3 } else { 1 };
@@ -225,9 +227,10 @@ pub const FEATURES: &[Feature] = &[
     Feature {
         name: "pipelining",
         add: |bounds| {
-            // A retry or a change is the second entry.
-            let others = bounds.max_resends + bounds.max_config_changes;
-            bounds.max_proposals = if others > 0 { 1 } else { 2 };
+            // Pipelining needs two entries. If the world has a client retry or a membership change, that provides the
+            // second entry, and one proposal is enough.
+            let other_entries = bounds.max_resends + bounds.max_config_changes;
+            bounds.max_proposals = if other_entries > 0 { 1 } else { 2 };
             bounds.max_window = 2;
         },
         is_at_work: |server| has_two_in_flight(server.raft()),
@@ -470,7 +473,8 @@ impl Meeting {
 
     /// Returns the situations that show the features at work.
     fn witnesses(&self) -> Vec<&'static Witness> {
-        // A feature has its own witness if every sole server has it, or if the world has more than a triple.
+        // Normally, one witness requires all features to be at work at once. A feature gets a witness of its own if
+        // every world of one server has it, or if the world has more than three features.
         let is_alone = |feature: &&Feature| match self.servers {
             1 => OF_SOLE_SERVER.contains(&feature.name),
             _ => self.features.len() > 3,
@@ -534,7 +538,8 @@ fn commands(server: &Server) -> Vec<Entry> {
 fn has_restarted(server: &Server) -> bool {
     let raft = server.raft();
     let has_followed = raft.log().last().term == raft.term() && raft.log().last().index.0 > 0;
-    // A leader that steps down knows no leader either, and neither does a pre-candidate that gives up.
+    // Knowing no leader indicates a restart only in a server that has always been a follower. A leader that steps down
+    // knows no leader either, and neither does a pre-candidate that gives up.
     let only_follows = server.ghosts.led_terms.is_empty() && !raft.config().features().pre_vote;
     let forgot_applied = server.applied.0 < server.ghosts.applied.len() as u64;
     forgot_applied || (has_followed && only_follows && raft.leader().is_none())
@@ -550,6 +555,7 @@ fn is_reading(server: &Server, mode: ReadMode) -> bool {
         && (reads.open.is_some() || !reads.waiting.is_empty() || !reads.logged.is_empty())
 }
 
+/// Returns whether a leader has sent a follower at least two entries that are not acknowledged yet.
 fn has_two_in_flight(raft: &Raft) -> bool {
     let is_two_ahead = |progress: &Progress| progress.next_index.0 > progress.match_index.0 + 2;
     raft.all_progress().any(|(_, progress)| {

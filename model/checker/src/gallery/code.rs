@@ -42,6 +42,8 @@ pub struct Code {
 /// Returns the code that upholds a rule: the first line of the core with `guard!(self, Name, …)` or
 /// `rule!(self, Name, …)`.
 pub fn code(rule: Rule) -> Option<Code> {
+    // The code names a rule by its variant: `persist-vote` is `PersistVote`. The character after the name must match
+    // too, because one name can be the beginning of another.
     let words = rule.name().split('-');
     let name: String = words
         .map(|word| word[..1].to_uppercase() + &word[1..])

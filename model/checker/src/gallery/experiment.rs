@@ -46,16 +46,17 @@ impl Experiment<'_> {
             header,
             ..
         } = self.entry;
-        let first = match first_violated(self.entry, &violation.execution) {
-            Some((name, step)) => format!("  (violated first: {name}, step {step})"),
+        let earlier_violation = match first_violated(self.entry, &violation.execution) {
+            Some((other, step)) => format!("  (violated first: {other}, step {step})"),
             None => String::new(),
         };
 
+        // Copy the header, except for the figures of the earlier searches, which the new figures replace.
         let mut facts = Vec::new();
         for (key, value) in &header.facts {
             let value = match key.as_str() {
                 "rule" => format!("{name}  {section}: {statement}"),
-                "violates" => format!("{property}{first}"),
+                "violates" => format!("{property}{earlier_violation}"),
                 "found" | "rule on" => continue,
                 _ => value.clone(),
             };
@@ -86,16 +87,16 @@ pub fn first_violated(
         remove_dead: false,
         ..counterexample.setup()
     });
-    let mut watched = Execution::at(&model, model.initial());
+    let mut replayed = Execution::at(&model, model.initial());
 
     for (index, step) in execution.steps.iter().enumerate() {
-        watched.push(&model, step.action.clone())?;
+        replayed.push(&model, step.action.clone())?;
         // Skip liveness properties: only counterexamples about liveness test them.
         let mut judged = model
             .setup()
             .judged()
             .filter(|property| !property.is_liveness());
-        let broken = judged.find(|property| watched.violation(property).is_some());
+        let broken = judged.find(|property| replayed.violation(property).is_some());
         if let Some(property) = broken {
             return (property.name != counterexample.property)
                 .then_some((property.name, index + 1));

@@ -102,14 +102,14 @@ fn row(entry: &Counterexample, header: &Trace) -> String {
             seconds,
             ..
         }) => (steps.to_string(), format!("{seconds:.2} s")),
-        _ => Default::default(),
+        _ => (String::new(), String::new()),
     };
     let states = found.map(size).unwrap_or_default();
-    let whole = Searched::parse(header, "rule on")
+    let states_with_rule = Searched::parse(header, "rule on")
         .map(size)
         .unwrap_or_default();
 
     format!(
-        "| [{name}]({name}.trace) | {violates} | {steps} | {states} | {time} | {whole} | {way} | {bug} | {seen} | {published} |\n"
+        "| [{name}]({name}.trace) | {violates} | {steps} | {states} | {time} | {states_with_rule} | {way} | {bug} | {seen} | {published} |\n"
     )
 }

@@ -64,6 +64,7 @@ impl Searched {
         let [end, states, seconds] = header.fact(key)?.split(" · ").collect::<Vec<_>>()[..] else {
             return None;
         };
+        // The first column has a number only after a violation: the number of its steps.
         let end = match numbers(end).next() {
             Some(steps) => End::Violated {
                 steps,

@@ -29,7 +29,7 @@ const SHORTENING_STATES_MAX: u64 = 5_000_000;
 /// reduction, only a violation is likely to end the search of a large world.
 const FALLBACK_STATES_MAX: u64 = 20_000_000;
 
-/// Searches the world of `setup`.
+/// Searches the world of `setup`. If a reduction turns out to be wrong for this core, searches again without it.
 pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
     let model = RaftModel::new(setup.clone());
     let explorer = planned(&model, plan).on_progress(watch);
@@ -51,7 +51,8 @@ pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchRe
         return search(setup, &plan, watch);
     }
 
-    // It can also break a premise of term order. And term order adds executions, so a violation may not be real.
+    // A bug can also break a premise of term order. Besides, term order adds executions that cannot really happen, so a
+    // violation may turn out not to be real. In both cases, search again without term order.
     if let Err(why @ (Error::NotOrdered(_) | Error::Unconfirmed(_))) = &result
         && plan.reductions.term_order
     {
@@ -61,21 +62,24 @@ pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchRe
         return search(setup, &plan, watch);
     }
 
-    // The core may also react to a message that was dropped as dead. Only a search that keeps it shows whether that does
-    // any harm. Other processes may not have seen the message, and would not search again.
+    // The core may also react to a message that was dropped as dead. Only a search that keeps such messages shows
+    // whether that does any harm. A search that several processes share is not repeated: the other processes may not
+    // have seen the message, and would not take part.
     let kept = model.must_keep();
     let violating = result
         .as_ref()
         .ok()
         .filter(|report| report.violations().next().is_some());
-    // After a search with reductions, `conclude` looks for a shorter violation anyway.
-    let is_shortened = violating.is_some_and(|report| report.reductions.any());
-    if kept != setup.kept && plan.cluster.is_none() && !is_shortened {
+    // If a search with reductions has found a violation, `conclude` searches again for a shorter one, so there is no
+    // need to search again here.
+    let will_be_shortened = violating.is_some_and(|report| report.reductions.any());
+    if kept != setup.kept && plan.cluster.is_none() && !will_be_shortened {
         warn!(
             ?kept,
             "the core reacts to dead messages: searching again with them"
         );
         let again = search(Setup { kept, ..setup }, &fallback(plan), watch)?;
+        // Prefer the new result, unless that would lose a violation that only the first search has found.
         if again.violation.is_some() || violating.is_none() {
             return Ok(again);
         }
@@ -104,20 +108,20 @@ fn conclude(
     let setup = model.setup().clone();
 
     // If several violations are equally short, the order of the properties decides.
-    let broken = report
+    let violations = report
         .violations()
         .filter_map(|found| Some((&found.path, violated(model, found)?)));
-    let first = broken.min_by_key(|(path, property)| (path.len(), property.index()));
+    let first = violations.min_by_key(|(path, property)| (path.len(), property.index()));
 
     // A panic, or a violation that no replay confirms, is a bug in the model or in the explorer.
     if let (None, Some(panic)) = (first, report.discovery(PANIC)) {
         let message = panic.message.as_deref().unwrap_or_default();
-        let last = panic
+        let last_step = panic
             .path
             .last()
             .map_or_else(|| "the initial state".to_string(), label);
         return Err(failed(format!(
-            "{message} (after {} steps, in `{last}`)",
+            "{message} (after {} steps, in `{last_step}`)",
             panic.path.len()
         )));
     }
@@ -129,9 +133,9 @@ fn conclude(
     if let Some((path, _)) = first
         && report.reductions.any()
     {
-        let full = search(setup.clone(), &shortening(plan, path.len()), watch)?;
-        if full.violation.is_some() {
-            return Ok(full);
+        let unreduced = search(setup.clone(), &shortening(plan, path.len()), watch)?;
+        if unreduced.violation.is_some() {
+            return Ok(unreduced);
         }
     }
 
@@ -140,7 +144,7 @@ fn conclude(
         Some((path, property)) => Some(Violation::confirm(
             model,
             property,
-            named(model, path),
+            with_servers_in_order(model, path),
             is_shortest,
         )?),
         None => None,
@@ -175,7 +179,8 @@ fn shortening(plan: &Plan, steps: usize) -> Plan {
     }
 }
 
-/// Returns the property that a discovery violates, or `None` for a panic. The model may have merged several into one.
+/// Returns the property that a discovery violates, or `None` for a panic. The model may present several properties to
+/// the explorer under one name. In that case, a replay shows which of them is violated.
 fn violated(model: &RaftModel, found: &Discovery<RaftModel>) -> Option<&'static Property> {
     if found.property == PANIC {
         return None;
@@ -189,7 +194,8 @@ fn violated(model: &RaftModel, found: &Discovery<RaftModel>) -> Option<&'static 
     })
 }
 
-/// Tells bugs from causes outside the search: a checkpoint that cannot be read or written, a lost process, a full disk.
+/// Converts an error of the explorer to a failure. The error counts as a bug, unless its cause is outside the search: a
+/// checkpoint that cannot be read or written, a lost process, or a full disk.
 fn failure(error: &Error, plan: &Plan) -> Failure {
     let is_resumed = |dir: &Path| {
         plan.resume
@@ -282,10 +288,11 @@ fn is_symmetric(model: &RaftModel) -> bool {
 
 /// Renames the servers so that the execution is easy to read: `n1` acts before `n2`. This is possible only if the
 /// servers are interchangeable.
-fn named(model: &RaftModel, path: &[Action]) -> Vec<Action> {
+fn with_servers_in_order(model: &RaftModel, path: &[Action]) -> Vec<Action> {
     if !is_symmetric(model) {
         return path.to_vec();
     }
+    // Try every renaming, and keep the path whose labels come first in alphabetical order.
     let symmetries = model.symmetries().into_iter();
     let paths = symmetries.map(|by| {
         path.iter()

@@ -88,18 +88,18 @@ fn drive(
     let start = Instant::now();
     let handles = checker.handles();
     let setup = checker.model().setup().clone();
-    let meters = checker.model().counters();
+    let counters = checker.model().counters();
 
     let mut limit = None;
     while !handles.iter().all(JoinHandle::is_finished) {
         // Poll more often at first, so that a short search does not have to wait.
         std::thread::sleep(POLL_INTERVAL.min(start.elapsed() / 4 + Duration::from_millis(1)));
-        let progress = progress(&checker, start, plan.engine);
+        let progress = measure_progress(&checker, start, plan.engine);
         watch(&progress);
-        if !meters.is_stopped() {
+        if !counters.is_stopped() {
             limit = reached(&progress, plan);
             if limit.is_some() {
-                meters.stop();
+                counters.stop();
             }
         }
     }
@@ -109,9 +109,9 @@ fn drive(
             .map_err(|panic| failed(panic_message(&*panic)))?;
     }
 
-    let progress = progress(&checker, start, plan.engine);
+    let progress = measure_progress(&checker, start, plan.engine);
     let coverage = Kind::ALL.map(|kind| {
-        let (enabled, taken) = meters.coverage(kind);
+        let (enabled, taken) = counters.coverage(kind);
         Coverage {
             kind: kind.name(),
             enabled,
@@ -123,10 +123,11 @@ fn drive(
         full_states: progress.states,
         symmetry: 1,
         depth: progress.depth,
-        // Random walks never cover all states.
+        // Random walks never cover all states, so they always count as stopped by a limit.
         limit: limit.or((plan.engine == Engine::StaterightSimulation).then_some(Limit::States)),
         coverage: coverage.to_vec(),
-        // The number of pairs, divided by the number of 64-bit fingerprints.
+        // A state is missed if its fingerprint equals that of another one. There are n(n - 1) / 2 pairs of states, and
+        // each pair collides with a probability of 2^-64.
         missed_states_expected: float(progress.states) * float(progress.states.saturating_sub(1))
             / 2f64.powi(65),
         peak_bytes: usize::try_from(memory::peak()).unwrap_or(usize::MAX),
@@ -134,7 +135,7 @@ fn drive(
         ..Report::default()
     };
 
-    let depth = |index| meters.seen_at(index).map(|depth| depth as usize);
+    let depth = |index| counters.seen_at(index).map(|depth| depth as usize);
     let witnesses = setup
         .witnesses
         .iter()
@@ -142,8 +143,8 @@ fn drive(
         .map(|(index, witness)| (witness.name, depth(index)))
         .collect();
 
-    // The violation is confirmed by a replay, and a stopped model takes no steps.
-    meters.resume();
+    // A stopped model takes no steps, so it must be resumed before a replay can confirm the violation.
+    counters.resume();
     Ok(SearchResult {
         setup,
         report,
@@ -152,8 +153,9 @@ fn drive(
     })
 }
 
-fn progress(checker: &impl Checker<RaftModel>, start: Instant, engine: Engine) -> Progress {
-    let meters = checker.model().counters();
+/// Returns the progress of a search that began at `start`.
+fn measure_progress(checker: &impl Checker<RaftModel>, start: Instant, engine: Engine) -> Progress {
+    let counters = checker.model().counters();
     let is_sampling = engine == Engine::StaterightSimulation;
     let generated = checker.state_count() as u64;
     // Random walks do not know which of their states are distinct.
@@ -162,14 +164,14 @@ fn progress(checker: &impl Checker<RaftModel>, start: Instant, engine: Engine) -
     } else {
         checker.unique_state_count() as u64
     };
-    let frontier = states.saturating_sub(meters.expanded());
+    let frontier = states.saturating_sub(counters.expanded());
 
-    // stateright counts the states of a path, which is one more than its steps. Our counters include steps that led to
-    // no new state, so they can be one too deep.
+    // stateright counts the states of a path, which is one more than its steps. The depth in our own counters is used
+    // only for random walks: it includes steps that led to no new state, so it can be one too high.
     let steps = u32::try_from(checker.max_depth())
         .unwrap_or(u32::MAX)
         .saturating_sub(1);
-    let depth = if is_sampling { meters.depth() } else { steps };
+    let depth = if is_sampling { counters.depth() } else { steps };
 
     let bytes = usize::try_from(memory::current()).unwrap_or(usize::MAX);
     Progress {
@@ -203,10 +205,10 @@ fn reached(progress: &Progress, plan: &Plan) -> Option<Limit> {
 
 /// Returns the violation with the fewest steps, if there is one.
 fn violation(checker: &impl Checker<RaftModel>, plan: &Plan) -> Option<Result<Violation, Failure>> {
-    let meters = checker.model().counters();
-    let met = Property::all()
-        .filter_map(|property| Some((meters.violated_at(property.index())?, property)));
-    let (_, property) = met.min_by_key(|(depth, property)| (*depth, property.index()))?;
+    let counters = checker.model().counters();
+    let violated = Property::all()
+        .filter_map(|property| Some((counters.violated_at(property.index())?, property)));
+    let (_, property) = violated.min_by_key(|(depth, property)| (*depth, property.index()))?;
     let actions = checker
         .discovery(property.name)
         .map(stateright::Path::into_actions)

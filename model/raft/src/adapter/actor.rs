@@ -39,7 +39,8 @@ impl ServerActor {
             return;
         }
 
-        // stateright removes a timer when it fires, so that one must be set again, and needs no cancelling.
+        // Update the timers. stateright has already removed the timer that fired. So that timer must be set again if it
+        // stays armed, and need not be cancelled if it does not.
         let armed_before = self.armed(state);
         let armed_after = if is_changed {
             self.armed(&after)
@@ -58,7 +59,7 @@ impl ServerActor {
             }
         }
 
-        // It also removes the choice of faults when it injects one.
+        // Likewise, stateright removes the whole choice of faults when it injects a fault, so it must be offered again.
         let faults = self.faults(&after);
         if faults != self.faults(state) || matches!(event, Event::Fault(_)) {
             out.choose_random(FAULT, faults);

@@ -23,7 +23,8 @@ impl ServerActor {
         let raft = server.raft();
         let mut armed = self.plain_ticks(server);
 
-        // With one follower, `Tick::Retry` is the same as the retry of that follower.
+        // An unreduced search also fires the retry timer of each follower on its own. With only two servers there is
+        // one follower, so `Tick::Retry` already does that.
         if bounds.unreduced && bounds.max_retries > 0 && bounds.servers > 2 {
             let followers = bounds.ids().filter(|id| raft.runs(Timer::Retry(*id)));
             armed.extend(followers.map(Tick::RetryOne));
@@ -47,8 +48,8 @@ impl ServerActor {
 
     /// Returns the armed ticks that have no argument.
     ///
-    /// Clients and operators may ask any server, and every election timer runs out. A correct core does nothing if it
-    /// is not the leader, or may not start an election.
+    /// Proposals are offered to every server, not only to the leader, and every running election timer may fire. It is
+    /// up to the core to ignore them if it is not the leader, or may not start an election.
     fn plain_ticks(&self, server: &Server) -> Vec<Tick> {
         let bounds = &self.bounds;
         let raft = server.raft();
@@ -59,11 +60,12 @@ impl ServerActor {
             }
         };
 
-        // The timers of the core. With leases, the clock fires the leader-contact timer.
-        let has_term = bounds.allows_election_after(raft.term());
+        // The timers of the core. With leases, the leader-contact timer needs no tick of its own, because `Tick::Clock`
+        // fires it when it is due.
+        let has_next_term = bounds.allows_election_after(raft.term());
         let has_leases = bounds.lease().is_some();
         let may_announce = bounds.max_announcements > 0;
-        arm(Tick::Election, raft.runs(Timer::Election) && has_term);
+        arm(Tick::Election, raft.runs(Timer::Election) && has_next_term);
         arm(
             Tick::Heartbeat,
             raft.is_leader() && bounds.max_heartbeats > 0,
@@ -129,11 +131,14 @@ impl ServerActor {
         indexes
     }
 
-    /// Returns the configuration changes that the core accepts now. With `bounds.unreduced`, also returns those that it
-    /// refuses.
+    /// Returns the configuration changes that an operator may request at this server now.
     ///
-    /// A removed server rejoins only in an unreduced world. The leader starts with fresh progress for it, so old
-    /// replies can take effect again, and none of them could be dropped (see `dead.rs`).
+    /// Normally these are the changes that the core would accept. Those that it would refuse are included too if the
+    /// search is unreduced, or if a test shows that a refused request has an effect on the core.
+    ///
+    /// Only an unreduced search adds a removed server again. The reason is that the leader would start with fresh
+    /// progress for that server, so its old replies could take effect again. The search could then no longer drop any
+    /// reply as dead (see `dead.rs`).
     fn changes(&self, server: &Server) -> Vec<Reconfiguration> {
         let bounds = &self.bounds;
         if bounds.max_config_changes == 0 {
@@ -164,7 +169,8 @@ impl ServerActor {
             }
         }
 
-        // `check_change` only predicts what the core does with a request.
+        // `check_change` only predicts that the core refuses a request, and the core may be wrong. So leave out the
+        // refused changes only if a copy of the core really does nothing with them.
         if bounds.unreduced || !shortcuts::refuses_all(server, &refused) {
             offered.extend(refused);
         }
@@ -189,11 +195,11 @@ impl ServerActor {
         // A crash can keep any prefix of the batch that the disk is writing.
         let mut faults = Vec::new();
         if self.bounds.max_crashes > 0 {
-            let of = server
+            let pending = server
                 .writing
                 .as_ref()
                 .map_or(0, |batch| batch.writes().len());
-            faults.extend((0..=of).map(|keep| Fault::Crash { keep, of }));
+            faults.extend((0..=pending).map(|keep| Fault::Crash { keep, of: pending }));
         }
 
         if self.bounds.max_faults > 0

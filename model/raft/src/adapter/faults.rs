@@ -111,7 +111,8 @@ impl Reaction<'_> {
                 started_timers.clone_from(&effects.restart);
             });
 
-        // The host loses all that it had in memory.
+        // The host loses all that it had in memory. The server also forgets the commit of each entry that it has never
+        // applied.
         let server = &mut self.server;
         server.writing = None;
         server.saving = None;

@@ -48,11 +48,13 @@ impl<'a> Reaction<'a> {
         }
     }
 
+    /// Passes `event` to the driver, and carries out the output unless the host waits for another input of a group.
     pub(super) fn handle(&mut self, event: &Event) {
         let is_in_group = self.server.group != Group::None;
         let driver_before = is_in_group.then(|| self.server.driver.clone());
 
-        // Only a busy driver collects the messages of several inputs, so only then can it lose one.
+        // Note the messages that the driver holds, so that `finish` can check that none gets lost. Only a busy driver
+        // collects the messages of several inputs, so the check is needless otherwise.
         let is_busy = is_in_group || self.server.writing.is_some();
         let may_lose = matches!(event, Event::Fault(_)) || self.actor.weakening.is_some();
         self.owed = (is_busy && !may_lose).then(|| outgoing::held_by(&self.server.driver));
@@ -63,7 +65,8 @@ impl<'a> Reaction<'a> {
             Event::Fault(fault) => self.fail(*fault),
         }
 
-        // An input without effect does not count towards a group: otherwise no message would ever be dead.
+        // Count the input towards the group only if it has changed the driver. If every delivery counted, it would
+        // always change the server's state, and no message would ever be dead.
         if driver_before.is_some_and(|before| before != self.server.driver) {
             self.server.group = match self.server.group {
                 Group::Empty => Group::Started,
@@ -167,8 +170,8 @@ impl<'a> Reaction<'a> {
         self.step(snapshot::take(self.server.raft(), through));
     }
 
-    /// Fires the retry timers of all followers. A retry changes hardly any state, so a single one is taken to equal all
-    /// of them with the other messages lost.
+    /// Fires the retry timers of all followers. A retry changes hardly any state, so this also stands for the retry of
+    /// a single follower: that is taken to be the same as retrying all of them and losing the other messages.
     fn retry(&mut self) {
         let timers = self
             .server
@@ -273,15 +276,16 @@ impl<'a> Reaction<'a> {
         let actor = self.actor;
         let now = self.now();
         let before = self.server.raft().clone();
-        let given = input.clone();
+        let input_copy = input.clone();
 
-        // The driver shows the core's effects only to this observer, before it joins or delays them.
+        // The driver may join or delay the core's effects. Only the closure below sees them as the core returned them,
+        // so it checks the step, and saves what is needed afterwards.
         let mut restarted_timers = Vec::new();
         let mut effects_for_bug = None;
         self.server
             .driver
             .step_observed(now, input, |raft, effects| {
-                let step = CoreStep::new(Some((&before, &given)), raft, effects);
+                let step = CoreStep::new(Some((&before, &input_copy)), raft, effects);
                 if self.violation.is_none() {
                     self.violation = property::broken_interface(actor.focus, &step);
                 }
@@ -347,7 +351,7 @@ impl Reaction<'_> {
     pub(super) fn carry_out(&mut self) {
         while self.inputs <= INPUTS_MAX {
             let inputs_before = self.inputs;
-            // A client whose read is refused asks another server, which the model allows at any time.
+            // Refused reads are ignored. Their clients would ask another server, which the model allows at any time.
             let Output {
                 messages,
                 batch,
@@ -369,7 +373,8 @@ impl Reaction<'_> {
                 self.store();
             }
 
-            // Only a new input, such as the confirmation of a write, can cause more output.
+            // Stop if this pass gave the core no new input, such as the confirmation of a write: only an input can
+            // cause more output.
             if self.inputs == inputs_before {
                 break;
             }
@@ -427,7 +432,8 @@ impl Reaction<'_> {
 
 /// Host bugs.
 impl Reaction<'_> {
-    /// Delivers acknowledgements that were never sent, if a host bug makes the leader believe in them.
+    /// Delivers acknowledgements that were never sent, if a host bug makes the leader believe in them. `before` is the
+    /// core before its latest step, and `heard` is the message that arrived in that step, if any, with its sender.
     fn inject_acknowledgements(
         &mut self,
         bug: HostBug,
@@ -439,7 +445,8 @@ impl Reaction<'_> {
             return;
         };
 
-        // A new leader believes that all followers have replied. Otherwise it is the sender of the message.
+        // A new leader believes that all followers have replied. A server that was already leader believes this only of
+        // the sender of the message.
         let is_from_all = !before.is_leader();
         let sender = heard.map(|(from, _)| *from);
         let peers: Vec<_> = self.server.raft().peers().collect();

@@ -20,7 +20,7 @@ pub(super) fn held_by(driver: &Driver) -> Messages {
     held
 }
 
-/// Asserts that each of the `owed` messages was `sent` or is still held, or that another one says as much.
+/// Asserts that each of the `owed` messages was `sent` or is still held, or that another message says as much.
 pub(super) fn assert_none_lost(owed: &Messages, sent: &Messages, driver: &Driver) {
     let held = held_by(driver);
     for (to, message) in owed {

@@ -35,7 +35,7 @@ impl ServerActor {
                 restarts_timer = !effects.restart.is_empty();
             });
 
-            // Within a group of inputs, the host takes no output.
+            // Within a group of inputs, the host takes no output, so the server cannot send anything.
             let is_silent = server.group != Group::None || at_most_tells_term(&mut driver, message);
             if restarts_timer || !is_silent || driver != server.driver {
                 return false;
@@ -44,8 +44,8 @@ impl ServerActor {
         true
     }
 
-    /// Returns whether `event` has the same result during the current write as after it, and nothing of that result
-    /// leaves the server any earlier.
+    /// Returns whether the model may delay `event` until the disk has finished its current write. It may if handling
+    /// the event during the write produces no output yet, and leads to the same state as handling it afterwards.
     pub(super) fn can_wait_for_disk(&self, server: &Server, event: &Event) -> bool {
         let sync = Event::Tick(Tick::Sync);
         let compare = || {
@@ -65,7 +65,8 @@ impl ServerActor {
             late.handle(&sync);
             late.handle(event);
 
-            // The driver may drop a reply that a later one makes useless. So may the network.
+            // The early order may send fewer messages, because the driver drops a reply that a later reply makes
+            // useless. The late order covers that case too, since the network may lose the same reply.
             let sends_no_more = early
                 .output
                 .sent

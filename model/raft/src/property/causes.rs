@@ -21,7 +21,7 @@ pub fn timers_restart_for_a_cause(step: &CoreStep) -> CheckResult {
         .any(|(_, sent)| sent.body == Body::VoteReply { granted: true });
     let campaigns = raft.term() > before.term() && raft.voted_for() == Some(raft.id());
 
-    // The election timer must restart.
+    // A server that grants a vote or replies to its leader must restart its election timer.
     let replies_to_leader = hears_leader && !step.sent.is_empty();
     if (grants_vote || replies_to_leader) && !step.effects.restart.contains(&Timer::Election) {
         return Err(format!(
@@ -30,7 +30,8 @@ pub fn timers_restart_for_a_cause(step: &CoreStep) -> CheckResult {
     }
 
     for &timer in &step.effects.restart {
-        // A timer that starts, stops or has just fired is not delayed.
+        // A restart needs a cause only if it delays a running timer. It does not if the timer starts or stops in this
+        // step, or has just fired.
         if !before.runs(timer) || !raft.runs(timer) || *input == Input::Timeout(timer) {
             continue;
         }
@@ -40,7 +41,8 @@ pub fn timers_restart_for_a_cause(step: &CoreStep) -> CheckResult {
             Timer::LeaderContact => hears_leader,
             Timer::Transfer => transfer_target(before) != transfer_target(raft),
             Timer::Heartbeat | Timer::Quorum | Timer::Commit => false,
-            // Flow control decides this. The liveness properties check that it retries in time.
+            // Flow control may restart a retry timer as it sees fit. The liveness properties check that the leader
+            // still retries in time.
             Timer::Retry(_) => true,
         };
         if !has_cause {
@@ -64,8 +66,8 @@ fn is_from_leader(input: &Input, raft: &Raft) -> bool {
     is_replication && message.term == raft.term() && raft.leader() == Some(from)
 }
 
-/// Checks that a server raises its term only to that of a message, or by one for an election that it may start. A
-/// voter that has lost its leader must start one, or a pre-vote, when its timer fires.
+/// Checks that a server raises its term only to the term of a message, or by one for an election that it may start.
+/// Also checks that a voter that has lost its leader starts an election or a pre-vote when its election timer fires.
 pub fn terms_rise_for_a_cause(step: &CoreStep) -> CheckResult {
     let (Some(before), Some(input)) = (step.before, step.input) else {
         return Ok(());
@@ -139,22 +141,23 @@ pub fn leaders_step_down_for_a_cause(step: &CoreStep) -> CheckResult {
     let raft = step.raft;
 
     // A leader fails check-quorum if it has not heard from a majority, or if its own disk is stalled.
-    let is_checked =
+    let is_quorum_check =
         *input == Input::Timeout(Timer::Quorum) && raft.config().features().check_quorum;
     let is_alive = |id| id == raft.id() || quorum.heard.contains(&id);
     let is_stalled = quorum.awaited.is_some_and(|index| index > *own_match);
-    let fails_check =
-        is_checked && (!before.membership().voters().majority_satisfies(is_alive) || is_stalled);
+    let fails_check = is_quorum_check
+        && (!before.membership().voters().majority_satisfies(is_alive) || is_stalled);
 
     let Role::Leader {
         quorum: new_quorum, ..
     } = raft.role()
     else {
-        let is_committed = raft
+        // The server has stepped down, so it needs one of the three causes.
+        let are_changes_committed = raft
             .log()
             .changes()
             .all(|(index, _)| index <= raft.commit());
-        let is_removed = is_committed && !raft.membership().voters().contains(raft.id());
+        let is_removed = are_changes_committed && !raft.membership().voters().contains(raft.id());
         if fails_check || is_removed || raft.term() > before.term() {
             return Ok(());
         }
@@ -170,7 +173,7 @@ pub fn leaders_step_down_for_a_cause(step: &CoreStep) -> CheckResult {
         _ => None,
     };
     for id in &new_quorum.heard {
-        let has_replied_before = !is_checked && quorum.heard.contains(id);
+        let has_replied_before = !is_quorum_check && quorum.heard.contains(id);
         if !has_replied_before && Some(*id) != replier {
             return Err(format!("{raft} counts {id} as alive after {input:?}"));
         }

@@ -13,18 +13,20 @@ pub fn windows_are_respected(step: &CoreStep) -> CheckResult {
     for (peer, progress) in raft.all_progress() {
         let unacknowledged = |last| size_between(raft, progress.match_index, last);
 
-        // Number of bytes that were on their way when the last message with data left.
+        // The leader's count must equal the size of the entries that it has sent and that are not acknowledged.
+        if let Flow::Replicate { in_flight } = progress.flow {
+            let size = unacknowledged(progress.next_index.prev());
+            if in_flight != size {
+                return Err(format!(
+                    "{raft} counts {in_flight} bytes on their way to {peer}, but there are {size}"
+                ));
+            }
+        }
+
+        // If this step sends data to the follower, the window must still have been open before the last such message.
         let bytes_before_last = match progress.flow {
             Flow::Probe => None,
-            Flow::Replicate { in_flight } => {
-                let size = unacknowledged(progress.next_index.prev());
-                if in_flight != size {
-                    return Err(format!(
-                        "{raft} counts {in_flight} bytes on their way to {peer}, but there are {size}"
-                    ));
-                }
-                last_prev_index(step, peer).map(unacknowledged)
-            }
+            Flow::Replicate { .. } => last_prev_index(step, peer).map(unacknowledged),
             Flow::Snapshot { held, .. } => {
                 let mut chunks = step.effects.chunks_to_send.iter();
                 let last = chunks.rfind(|chunk| chunk.to == peer && chunk.length > 0);
@@ -56,8 +58,10 @@ fn last_prev_index(step: &CoreStep, peer: NodeId) -> Option<Index> {
     None
 }
 
-/// Checks that a compaction costs no follower a snapshot if the leader may keep the entries that it lacks, and that the
-/// leader keeps no more than it may, and no longer than needed.
+/// Checks the entries that a leader keeps behind its snapshot for lagging followers.
+///
+/// If the entries that a follower lacks fit within the limit, a compaction must keep them, so that the follower needs
+/// no snapshot. The leader must not exceed that limit, and must free the entries once every follower has them.
 pub fn needed_entries_are_kept(step: &CoreStep) -> CheckResult {
     let Some(before) = step.before else {
         return Ok(());
@@ -90,7 +94,7 @@ pub fn needed_entries_are_kept(step: &CoreStep) -> CheckResult {
         ));
     }
 
-    // Within that limit, it must keep all that a follower lacks.
+    // If the entries that a follower lacks fit within that limit, the leader must not fall back to a snapshot.
     for (peer, progress) in raft.all_progress() {
         let matched = progress.match_index;
         let is_near = matched >= before.log().base().index

@@ -44,7 +44,7 @@ fn ignores_impossible(raft: &Raft) -> CheckResult {
             Err(panic) => format!("but panics: {}", panic_message(&*panic)),
         };
 
-        // The step has consumed the input. Building it again here is cheaper than a copy of each.
+        // The step has consumed the input. Building it again for the error is cheaper than cloning every input.
         let input = match inputs_to_ignore(raft).nth(position) {
             Some(Input::Receive { message, .. }) => message.to_string(),
             Some(other) => format!("{other:?}"),
@@ -78,8 +78,9 @@ fn late_removal(raft: &Raft) -> Option<Body> {
     })
 }
 
-/// Returns the results of work on snapshots that the server's present one has overtaken. The host's threads may take any
-/// time, but a search would need several snapshots to get there.
+/// Returns the inputs with which a host reports work on a snapshot that the server's present snapshot has made
+/// obsolete. A real host can be that late, because its threads may take any time. A search would need several snapshots
+/// to produce such an input.
 fn late(raft: &Raft) -> Vec<Input> {
     let Some(snapshot) = raft.snapshot() else {
         return Vec::new();
@@ -87,12 +88,12 @@ fn late(raft: &Raft) -> Vec<Input> {
     let last = snapshot.last;
 
     // Snapshots that the host has taken of entries that are compacted by now.
-    let taken = |through| Input::Compact {
+    let compaction = |through| Input::Compact {
         through: Index(through),
         length: snapshot.length,
         reference: Arc::clone(&snapshot.reference),
     };
-    let taken = (1..=last.index.0).map(taken);
+    let taken = (1..=last.index.0).map(compaction);
 
     // Reports about the chunks of the present snapshot, unless the server is receiving it again.
     let is_awaited = raft
@@ -117,6 +118,7 @@ fn impossible(raft: &Raft) -> Vec<Body> {
     let of_later_term = LogId::new(Term(term.0 + 1), next.index);
 
     let voters = Arc::new(Membership::of(Voters::new([NodeId(1)])));
+    // `length` is the size of the whole snapshot, and `bytes` is the size of this chunk.
     let chunk = |last, offset, length, bytes| {
         Body::InstallSnapshot(Chunk {
             last,
@@ -127,6 +129,8 @@ fn impossible(raft: &Raft) -> Vec<Body> {
         })
     };
 
+    let one_byte_snapshot = |last| chunk(last, 0, 1, 1);
+
     let mut bodies = vec![
         // An entry after a gap, and entries with impossible terms.
         append(last, Some(LogId::new(term, next.index.next()))),
@@ -134,13 +138,16 @@ fn impossible(raft: &Raft) -> Vec<Body> {
         append(last, Some(LogId::new(Term(0), next.index))),
         append(of_later_term, None),
         // Snapshots with an impossible last entry.
-        chunk(LogId::ZERO, 0, 1, 1),
-        chunk(of_later_term, 0, 1, 1),
-        chunk(LogId::new(term, Index(u64::MAX)), 0, 1, 1),
-        // Chunks beyond the end of their snapshot, an endless snapshot, and one without voters.
+        one_byte_snapshot(LogId::ZERO),
+        one_byte_snapshot(of_later_term),
+        one_byte_snapshot(LogId::new(term, Index(u64::MAX))),
+        // A chunk with two bytes of a one-byte snapshot.
         chunk(next, 0, 1, 2),
+        // An empty chunk that starts beyond the end of a one-byte snapshot.
         chunk(next, 2, 1, 0),
+        // The first byte of an endless snapshot.
         chunk(next, 0, u64::MAX, 1),
+        // A snapshot without voters.
         Body::InstallSnapshot(Chunk {
             last: next,
             membership: Membership::default().into(),
@@ -150,10 +157,10 @@ fn impossible(raft: &Raft) -> Vec<Body> {
         }),
     ];
 
-    // The last committed entry, but with the current term in place of an earlier one.
+    // Messages that would replace the last committed entry, if it is from an earlier term, with one of this term.
     let committed = LogId::new(term, raft.commit());
     if committed.index > Index(0) && !raft.log().contains(committed) {
-        bodies.push(chunk(committed, 0, 1, 1));
+        bodies.push(one_byte_snapshot(committed));
         if committed.index > raft.log().base().index {
             let before = committed.index.prev();
             let prev = LogId::new(raft.log().term_at(before).unwrap_or_default(), before);
@@ -163,7 +170,7 @@ fn impossible(raft: &Raft) -> Vec<Body> {
 
     // Valid messages, but from a second leader of the same term.
     if raft.is_leader() {
-        bodies.extend([append(last, Some(next)), chunk(next, 0, 1, 1)]);
+        bodies.extend([append(last, Some(next)), one_byte_snapshot(next)]);
     }
     bodies
 }

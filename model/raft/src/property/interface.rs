@@ -33,13 +33,16 @@ pub struct CoreStep<'a> {
 }
 
 impl<'a> CoreStep<'a> {
-    /// Describes a step. `from` is the core before it and the input, or `None` at the start of a process.
+    /// Describes a step that has led to the core `raft`, with these `effects`.
+    ///
+    /// `origin` is a pair: the core as it was before the step, and the input that it got. It is `None` at the start of
+    /// a process, which has neither.
     ///
     /// # Panics
     ///
     /// Panics if the effects release their messages without passing their writes to the disk.
     pub fn new(
-        from: Option<(&'a Raft, &'a Input)>,
+        origin: Option<(&'a Raft, &'a Input)>,
         raft: &'a Raft,
         effects: &'a Effects,
     ) -> CoreStep<'a> {
@@ -55,7 +58,7 @@ impl<'a> CoreStep<'a> {
             "messages leave, but the disk has not got the writes"
         );
 
-        let (before, input) = from.unzip();
+        let (before, input) = origin.unzip();
         CoreStep {
             before,
             input,
@@ -111,8 +114,8 @@ pub(crate) fn transfer_target(raft: &Raft) -> Option<NodeId> {
     }
 }
 
-/// Checks that every running timer was started: a host starts no timer by itself, and one that has fired stops. Also
-/// checks that a follower tracks contact with its leader only if pre-vote, disregard-votes or a lease needs that.
+/// Checks that every running timer was started: a host starts no timer by itself, and a timer stops when it fires.
+/// Also checks that a follower tracks contact with its leader only if pre-vote, disregard-votes or a lease needs that.
 pub fn timers_are_started(step: &CoreStep) -> CheckResult {
     let raft = step.raft;
     if let Role::Follower {
@@ -146,8 +149,10 @@ pub fn timers_are_started(step: &CoreStep) -> CheckResult {
 }
 
 /// Checks that a reply changes the leader's knowledge of a follower only if it is from the leader's own term and says
-/// something new, and that any other reply makes the leader send nothing again. An older reply may be about entries
-/// that the follower has replaced since. If duplicates caused new messages, a network that duplicates could be flooded.
+/// something new. A reply from an earlier term may be about entries that the follower has replaced since.
+///
+/// Also checks that a reply without news does not make the leader send entries or chunks again. Otherwise a network
+/// that duplicates replies could be flooded.
 pub fn acknowledgements_are_current(step: &CoreStep) -> CheckResult {
     records_acknowledgements(step)?;
 
@@ -184,7 +189,8 @@ pub fn acknowledgements_are_current(step: &CoreStep) -> CheckResult {
     };
     let sends =
         step.sent.iter().any(has_entries_for_sender) || !step.effects.chunks_to_send.is_empty();
-    // A reply may confirm a round of heartbeats. The next round then carries commitIndex.
+    // Leave `lacks_commit` out of the comparison. Even a reply without news may confirm a round of heartbeats, and the
+    // next round then tells the follower the commitIndex.
     let compared = Progress {
         lacks_commit: old.lacks_commit,
         ..new
@@ -236,8 +242,8 @@ fn is_news(reply: &Body, progress: Progress, leader: &Raft) -> bool {
     }
 }
 
-/// Checks that a leader loses no acknowledgement of its term, from a follower or from its own disk. Later ones would hide
-/// that, except in an idle cluster.
+/// Checks that a leader records every acknowledgement of its term, from a follower or from its own disk. A lost one
+/// would otherwise show only in an idle cluster, because the next acknowledgement makes up for it.
 fn records_acknowledgements(step: &CoreStep) -> CheckResult {
     let (Some(before), Some(input)) = (step.before, step.input) else {
         return Ok(());
@@ -252,16 +258,15 @@ fn records_acknowledgements(step: &CoreStep) -> CheckResult {
             .last_entry()
             .is_some_and(|last| last.term == raft.term() && last.index > *own_match),
         Input::Receive { from, message } => {
-            let Some(matched) = acknowledged_index(message) else {
-                return Ok(());
-            };
-            let is_possible = message.term == raft.term()
-                && matched <= before.log().last().index
-                && before.progress(*from).is_some();
-            is_possible
-                && raft
-                    .progress(*from)
-                    .is_some_and(|progress| progress.match_index < matched)
+            match (acknowledged_index(message), raft.progress(*from)) {
+                (Some(matched), Some(progress)) => {
+                    let is_valid = message.term == raft.term()
+                        && matched <= before.log().last().index
+                        && before.progress(*from).is_some();
+                    is_valid && progress.match_index < matched
+                }
+                _ => false,
+            }
         }
         _ => false,
     };
@@ -279,7 +284,8 @@ pub fn replies_are_true(step: &CoreStep) -> CheckResult {
     replies_to_requests(step)?;
     keeps_promises(step)?;
 
-    // Most steps deliver a message that changes nothing. The step that led to this state has already checked it.
+    // Most steps deliver a message that changes nothing. They can skip the impossible inputs, because the step that led
+    // to this state has already tried them.
     let is_ignored =
         matches!(step.input, Some(Input::Receive { .. })) && step.before == Some(step.raft);
     if is_ignored {
@@ -309,13 +315,23 @@ fn replies_to_requests(step: &CoreStep) -> CheckResult {
 
     // Decide whether the message needs a reply, and whether it may change the server.
     let has_leader = before.is_leader() || before.runs(Timer::LeaderContact);
-    let (must_reply, may_change) = match &message.body {
-        body if is_request(body) && message.term < before.term() => (true, false),
-        Body::PreVote { .. } => (!has_leader, false),
-        Body::RequestVote { transfer, .. } if !transfer && protects_leader => (false, false),
-        Body::RequestVote { .. } => (true, true),
-        _ => (false, true),
+    let is_outdated = is_request(&message.body) && message.term < before.term();
+    let is_pre_vote = matches!(message.body, Body::PreVote { .. });
+    let is_disregarded = protects_leader
+        && matches!(
+            message.body,
+            Body::RequestVote {
+                transfer: false,
+                ..
+            }
+        );
+    let must_reply = match message.body {
+        _ if is_outdated => true,
+        Body::PreVote { .. } => !has_leader,
+        Body::RequestVote { .. } => !is_disregarded,
+        _ => false,
     };
+    let may_change = !is_outdated && !is_pre_vote && !is_disregarded;
 
     let is_reply =
         |(to, sent): &(NodeId, Message)| to == from && !matches!(sent.body, Body::Removed { .. });
@@ -350,7 +366,8 @@ fn keeps_promises(step: &CoreStep) -> CheckResult {
         }
     }
 
-    // A longer promise from before a restart must run out.
+    // A promise that is longer than the configured one dates from before a restart. It must run out, so the server must
+    // not start its timer again for that long.
     let configured = raft.config().lease().map_or(Span(0), |lease| lease.promise);
     let was_waiting = before.runs(Timer::LeaderContact);
     if was_waiting && restarts_timer && raft.promise() > configured {
@@ -417,13 +434,15 @@ fn replies_truly(step: &CoreStep) -> CheckResult {
         .collect();
     let has = |id: &LogId| id.index < log.base().index || known.contains(id);
 
+    // Check each reply against the entries that the leader has named. `prev` matters only for AppendEntries.
     let offered = offered_entries(input);
     let prev = offered.last().copied().unwrap_or_default();
     for (to, reply) in &step.sent {
         let is_true = match reply.body {
             Body::AppendReply { answer, .. } => match answer {
                 AppendResult::Accepted { matched } => {
-                    // A follower may also acknowledge all that it knew to be committed, as etcd's does.
+                    // The follower must acknowledge one of the offered entries, and have all of them up to there. It
+                    // may also acknowledge a later index that it knew to be committed, as a follower of etcd does.
                     let is_committed = step.before.is_some_and(|before| matched <= before.commit());
                     let justifies =
                         |id: &LogId| id.index == matched || (is_committed && id.index < matched);
@@ -483,8 +502,8 @@ pub fn requests_are_answered(step: &CoreStep) -> CheckResult {
     compacts_only_committed(step.raft)
 }
 
-/// Checks that a follower loses no answer of its host to the chunks that it is receiving. The host answers only once, and
-/// the leader waits for that answer.
+/// Checks that a follower records each report of its host about storing the snapshot that it is receiving. The host
+/// reports only once, and the leader waits for the result.
 fn records_stored_chunks(step: &CoreStep) -> CheckResult {
     let Some(Input::Stored(stored)) = step.input else {
         return Ok(());
@@ -533,8 +552,10 @@ fn answers_truly(step: &CoreStep) -> CheckResult {
     let payload = |index| raft.log().get(index).map(|entry| &entry.payload);
 
     let is_true = match (input, answer) {
-        // The successor would never have the whole log (dissertation 3.10).
+        // A leader must not append entries during a leadership transfer, or its successor might never catch up
+        // (dissertation 3.10).
         (_, Some(Answer::Proposed(_))) if step.before.and_then(transfer_target).is_some() => false,
+        // These inputs are not requests, so they get no answer.
         (
             Input::Receive { .. } | Input::Timeout(_) | Input::Stored(_) | Input::Persisted(_),
             answer,
@@ -640,6 +661,7 @@ fn is_ready(leader: &Raft, change: &Change, to: &Membership) -> bool {
         .all(|id| previous.voters().contains(id) || has_all(id))
 }
 
+/// Returns whether the reason for which `raft` has refused a configuration change is true of its state.
 fn is_true_refusal(raft: &Raft, refusal: Refusal) -> bool {
     let voters = raft.membership().voters();
     let commit = raft.commit();

@@ -770,13 +770,17 @@ fn leader_is_stable(ends: &[Vec<Raft>], cut_off: Option<NodeId>) -> CheckResult 
         return Ok(());
     }
 
-    let now = match leader(after) {
-        Some(new) if new.id() == old.id() && new.term() == old.term() => return Ok(()),
+    let new = leader(after);
+    if new.is_some_and(|new| new.id() == old.id() && new.term() == old.term()) {
+        return Ok(());
+    }
+
+    let outcome = match new {
         Some(new) => format!("{} leads term {}", new.id(), new.term()),
         None => "no server leads".to_string(),
     };
     Err(format!(
-        "{} led term {}, but now {now}",
+        "{} led term {}, but now {outcome}",
         old.id(),
         old.term()
     ))
@@ -801,8 +805,11 @@ fn others_follow_one_leader(ends: &[Vec<Raft>], gone: &[NodeId]) -> CheckResult 
         .filter(|raft| !gone.contains(&raft.id()))
         .cloned()
         .collect();
-    let all: Vec<_> = servers.iter().collect();
-    if !all.iter().any(|raft| Electable::of(raft, &all).is_some()) {
+    let remaining: Vec<_> = servers.iter().collect();
+    let can_elect = remaining
+        .iter()
+        .any(|raft| Electable::of(raft, &remaining).is_some());
+    if !can_elect {
         return Ok(());
     }
 

@@ -13,9 +13,10 @@ use crate::server::Observed;
 /// A server can be elected if the voters whose logs are no more up-to-date than its own (§5.4.1) form a majority of
 /// its configuration. Two such servers must share a voter, which cannot vote for both in one term.
 pub fn electing_quorums_overlap(servers: &[Observed]) -> CheckResult {
-    let has_changed =
+    // If no server can have seen a change, all use the initial configuration, whose majorities always overlap.
+    let may_have_changed =
         |raft: &Raft| raft.log().changes().next().is_some() || raft.snapshot().is_some();
-    if !servers.iter().any(|server| has_changed(server.raft)) {
+    if !servers.iter().any(|server| may_have_changed(server.raft)) {
         return Ok(());
     }
 

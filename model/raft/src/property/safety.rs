@@ -122,6 +122,8 @@ fn has_committed(leader: Observed, server: Observed) -> CheckResult {
     Ok(())
 }
 
+/// Checks that no server has applied an entry out of order or in place of another, and that all servers have applied
+/// the same entry at each index.
 pub fn state_machine_safety(servers: &[Observed]) -> CheckResult {
     for server in servers {
         if let Some(entry) = &server.ghosts.misapplied {
@@ -134,9 +136,8 @@ pub fn state_machine_safety(servers: &[Observed]) -> CheckResult {
 
         for other in servers {
             let mut pairs = server.ghosts.applied.iter().zip(&other.ghosts.applied);
-            if let Some((entry, other_entry)) =
-                pairs.find(|(entry, other_entry)| entry != other_entry)
-            {
+            let difference = pairs.find(|(entry, other_entry)| entry != other_entry);
+            if let Some((entry, other_entry)) = difference {
                 return Err(format!(
                     "{} applied {entry} and {} applied {other_entry} at index {}",
                     server.id(),
@@ -149,6 +150,7 @@ pub fn state_machine_safety(servers: &[Observed]) -> CheckResult {
     Ok(())
 }
 
+/// Checks that every entry that some server considers committed is on the disks of a majority.
 pub fn committed_on_a_quorum(servers: &[Observed]) -> CheckResult {
     let has_durable = |id, entry: &Entry| {
         servers
@@ -158,8 +160,8 @@ pub fn committed_on_a_quorum(servers: &[Observed]) -> CheckResult {
 
     for server in servers {
         for (entry, _) in server.committed() {
-            // The majority is that of each configuration under which a leader committed the entry. The ghost variables
-            // record these, except for the initial one.
+            // The entry needs a majority in each configuration under which a leader committed it. The ghost variables
+            // do not record the initial configuration, so that is the one to use if they have no record of the entry.
             let mut recorded = servers
                 .iter()
                 .flat_map(|leader| leader.counted(entry.id.index))
@@ -195,6 +197,7 @@ pub fn initial_voters<'a>(servers: &[Observed<'a>]) -> &'a Voters {
         .expect("a world has servers")
 }
 
+/// Checks that a leader advances commitIndex only to an entry of its own term that a majority has acknowledged.
 pub fn commit_rule(before: Observed, after: Observed) -> CheckResult {
     let leader = after.raft;
     let from = before.raft.commit();
@@ -209,7 +212,8 @@ pub fn commit_rule(before: Observed, after: Observed) -> CheckResult {
         Role::Leader { peers, .. } => peers
             .get(&id)
             .is_some_and(|progress| progress.match_index >= to),
-        // The leader committed its own removal and dropped its matchIndex. Other properties check the disks.
+        // The leader has committed its own removal and stepped down, so it has no matchIndex left to check. Other
+        // properties check that the entry is on enough disks.
         _ => true,
     };
     let is_current_term = leader.log().term_at(to) == Some(leader.term());
@@ -227,6 +231,7 @@ pub fn commit_rule(before: Observed, after: Observed) -> CheckResult {
     ))
 }
 
+/// Checks that the disk of a follower in the leader's term has the leader's entries up to its matchIndex.
 pub fn match_is_correct(leader: Observed, follower: Observed) -> CheckResult {
     let Some(progress) = leader.raft.progress(follower.id()) else {
         return Ok(());

@@ -15,6 +15,7 @@ pub fn exactly_once(server: Observed) -> CheckResult {
     };
     let id = server.id();
 
+    // No command may appear twice among the executed ones. `first` and `again` are the log indexes of two executions.
     for (position, (command, again)) in machine.executed.iter().enumerate() {
         let earlier = &machine.executed[..position];
         if let Some((_, first)) = earlier.iter().find(|(known, _)| known == command) {
@@ -65,7 +66,8 @@ pub fn matches_its_log(server: Observed) -> CheckResult {
         ));
     }
 
-    // A restart from a snapshot answers only later commands.
+    // A state machine that was restored from a snapshot has answered only the commands after it, so its responses need
+    // only be the last of the expected ones.
     if !expected.answered.ends_with(&machine.answered) {
         return Err(format!(
             "{id} answered {:?} (index, response), and should have answered {:?}",
@@ -100,6 +102,7 @@ struct Expected {
 }
 
 impl Expected {
+    /// Computes the result of applying these entries, in order, to an empty state machine.
     fn of(applied: &[Entry]) -> Expected {
         let mut expected = Expected::default();
         // The session of each client, and the highest number among its commands so far.
@@ -116,7 +119,8 @@ impl Expected {
                         .entry(client)
                         .or_insert_with(|| (expected.open(id.index), number));
 
-                    // A client sends a command only when it has the responses to all earlier ones.
+                    // A client sends a command only when it has the responses to all earlier ones. So if a later
+                    // command of this client has been applied, the client already has the response to this one.
                     *latest = number.max(*latest);
                     let is_acknowledged = number < *latest;
                     expected.apply(*session, is_acknowledged, command, id.index);
@@ -141,6 +145,8 @@ impl Expected {
         SessionId(index)
     }
 
+    /// Applies the command at `index`, unless its session has expired. `is_acknowledged` means that the client already
+    /// has the response, so the command is neither executed nor answered.
     fn apply(
         &mut self,
         session: SessionId,

@@ -17,17 +17,24 @@ use crate::server::{CLUSTER, SimulatedServer, address_of};
 /// Payload of one IPv4 packet on Ethernet, in bytes.
 const PACKET_BYTES: usize = 1480;
 
+/// Direction of a link, for a datagram that its server sends.
+const OUTGOING: bool = true;
+
+/// Direction of a link, for a datagram that its server receives.
+const INCOMING: bool = false;
+
 /// Returns what the faults of a server's link do to a datagram of this many bytes. IP splits a long one into packets, and it
 /// is lost if any of them is.
 fn delivery(server: &SimulatedServer, to: NodeId, bytes: usize) -> Delivery {
-    let first = server.links.delivery(to, true, &server.fired);
+    let first = server.links.delivery(to, OUTGOING, &server.fired);
     if first == Delivery::Lost {
         return first;
     }
 
     // The first packet decides about delays and duplicates. The others can only be lost.
     for _ in 1..bytes.div_ceil(PACKET_BYTES) {
-        if server.links.delivery(to, true, &FaultCounters::default()) == Delivery::Lost {
+        let uncounted = FaultCounters::default();
+        if server.links.delivery(to, OUTGOING, &uncounted) == Delivery::Lost {
             server.fired.increment(Fault::LinkDrop);
             return Delivery::Lost;
         }
@@ -127,6 +134,7 @@ impl Simulation {
         self.greet_at(from, to, route.map(|address| address.peer));
     }
 
+    /// Sends a greeting to `to` at this address. It is lost if there is no address, or `to` no longer listens there.
     fn greet_at(&mut self, from: NodeId, to: NodeId, address: Option<HostPort>) {
         let header = Header {
             claims: self.claims(from, to),
@@ -141,7 +149,8 @@ impl Simulation {
 
         // A greeting takes the shortest latency, and does not wait for the wire.
         let announcement = server.announcement();
-        let delay = match server.links.delivery(to, true, &FaultCounters::default()) {
+        let uncounted = FaultCounters::default();
+        let delay = match server.links.delivery(to, OUTGOING, &uncounted) {
             Delivery::Lost => return,
             Delivery::Immediate => 0,
             Delivery::Delayed(delays) => delays.into_iter().map(micros).min().unwrap_or(0),
@@ -221,7 +230,7 @@ impl Simulation {
         } else {
             &uncounted
         };
-        match server.links.delivery(received.from, false, fired) {
+        match server.links.delivery(received.from, INCOMING, fired) {
             Delivery::Lost => {}
             Delivery::Immediate => self.deliver(to, received.clone()),
             Delivery::Delayed(delays) => {
@@ -253,7 +262,9 @@ impl Simulation {
         };
 
         if received.message.is_some() {
-            server.traffic.received(&received, 0, self.now.0);
+            // A decoded datagram has no length, so only the message is counted.
+            let bytes = 0;
+            server.traffic.received(&received, bytes, self.now.0);
         }
         let prompted = running.prompted_greeting(&received);
         match running.accept(received, &source, server.clock.now(self.now)) {

@@ -21,7 +21,8 @@ impl Simulation {
     /// Kills a server's process, as `kill -9` does. The machine keeps running, so the next start finds everything
     /// that was written, synced or not. Returns whether the server was running.
     pub fn kill(&mut self, id: NodeId) -> bool {
-        self.end(id, false)
+        let is_orderly = false;
+        self.end(id, is_orderly)
     }
 
     /// Cuts the power of a server's machine, whether the server is running or not. Unsynced writes may be lost.
@@ -37,9 +38,12 @@ impl Simulation {
 
     /// Stops a server in an orderly way. Returns whether the server was running.
     pub fn stop(&mut self, id: NodeId) -> bool {
-        self.end(id, true)
+        let is_orderly = true;
+        self.end(id, is_orderly)
     }
 
+    /// Ends a server's process, and tells its waiting clients that their connections broke. Returns whether the server
+    /// was running.
     fn end(&mut self, id: NodeId, is_orderly: bool) -> bool {
         let Some(server) = self.servers.get_mut(&id) else {
             return false;
@@ -168,7 +172,7 @@ impl Simulation {
         self.set_disk(id, DiskFault::default());
         if let Some(server) = self.servers.get_mut(&id) {
             server.links.heal();
-            // This cancels a failure of the next write.
+            // Cancel a pending `fail-write`, by moving the failure to an operation that never comes.
             server.disk.inject_fault(u64::MAX, disk::Fault::Error);
             server.run_clock_at(TRUE_RATE_PPM, self.now);
         }
@@ -211,7 +215,8 @@ impl Simulation {
 
     /// Replaces the disk of a stopped server with an empty one. Returns whether the server is stopped.
     pub fn wipe_disk(&mut self, id: NodeId) -> bool {
-        self.replace_disk(id, MemoryDisk::default(), false)
+        let log_is_damaged = false;
+        self.replace_disk(id, MemoryDisk::default(), log_is_damaged)
     }
 
     fn replace_disk(&mut self, id: NodeId, disk: MemoryDisk, log_is_damaged: bool) -> bool {

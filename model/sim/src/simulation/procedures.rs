@@ -150,7 +150,8 @@ impl Simulation {
             self.stop(id);
         }
 
-        // Real servers drop datagrams for an earlier incarnation, and no connection outlasts its server.
+        // Drop all datagrams, requests and replies that are still in flight. They would not arrive in reality either:
+        // real servers drop datagrams for an earlier incarnation, and no connection outlasts its server.
         let is_in_flight = |event: &Scheduled| match event {
             Scheduled::Datagram { .. }
             | Scheduled::DelayedDatagram { .. }
@@ -200,7 +201,8 @@ impl Simulation {
         server.cluster.number == self.operator.cluster.number
     }
 
-    /// Lets all running servers trust their members' disks if a host bug does that, and most voters have lost their disks.
+    /// Carries out the host bug that forgets peers, if the servers have it. Once most voters, but not all, have lost
+    /// their disks, every running server accepts its members with whatever data they have.
     pub(super) fn forget_peers_if_buggy(&mut self) {
         if !self.bugs.forgets_peers_after_lost_majority() {
             return;
@@ -227,7 +229,8 @@ impl Simulation {
         }
     }
 
-    /// Notes what a server has committed, and whether its log and its store have all that the cluster has.
+    /// Updates the last entry that the cluster has committed from this server's commitIndex. If the server's store or
+    /// log has that entry, notes that it is complete as of now, which the check of a backup needs.
     pub(super) fn note_progress(&mut self, id: NodeId) {
         let Operator {
             is_enabled,

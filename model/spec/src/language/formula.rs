@@ -161,6 +161,7 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
         None
     }
 
+    /// Parses an operand of a comparison: an expression in parentheses, a keyword with what follows it, or a name.
     fn value(&mut self) -> Result<Typed, Error> {
         let place = self.tokens.place();
         if self.tokens.take("(") {
@@ -169,16 +170,16 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
             return Ok(inner);
         }
 
-        let formula = match self.tokens.name()? {
-            "true" => Expr::Truth(true),
-            "false" => Expr::Truth(false),
-            "all" => self.quantified(Quantifier::All)?,
-            "some" => self.quantified(Quantifier::Some)?,
-            "majority" => self.majority()?,
-            "if" => return self.choice(place),
-            name => return self.named(name, place),
-        };
-        Ok(Typed::formula(formula, place))
+        let formula = |expr| Typed::formula(expr, place);
+        match self.tokens.name()? {
+            "true" => Ok(formula(Expr::Truth(true))),
+            "false" => Ok(formula(Expr::Truth(false))),
+            "all" => self.quantified(Quantifier::All).map(formula),
+            "some" => self.quantified(Quantifier::Some).map(formula),
+            "majority" => self.majority().map(formula),
+            "if" => self.choice(place),
+            name => self.named(name, place),
+        }
     }
 
     /// Parses what follows `if`.
@@ -238,7 +239,8 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
         self.call(name, place)
     }
 
-    /// Parses the arguments of a statement, if it has parameters.
+    /// Parses a use of the statement `name`, whose name has just been read. Checks the number and the types of the
+    /// arguments that follow.
     fn call(&mut self, name: &str, place: Place) -> Result<Typed, Error> {
         // A prime can be part of a declared name, as in `term'`. Otherwise it stands for the next state.
         let unprimed = name.strip_suffix('\'').unwrap_or(name);
@@ -288,6 +290,7 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
 
     /// Parses what follows `all` or `some`: `m in sent: …`, or `n, i {trigger}: …`, or `low < i <= high: …`.
     fn quantified(&mut self, quantifier: Quantifier) -> Result<Expr, Error> {
+        // The token after the first one tells the three forms apart. Each adds its variables to the scope.
         let outer = self.scope.len();
         let range = match self.tokens.peek(1) {
             Some("in") => self.set_range()?,
@@ -352,7 +355,7 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
         }
         self.tokens.expect("<=")?;
 
-        // The upper end must not depend on the variable.
+        // The upper end must not depend on the variable, so take the variable out of the scope while that is parsed.
         self.scope.pop();
         let high = self.value()?.require(&Type::Number)?;
         self.scope.push(variable);
@@ -361,7 +364,8 @@ impl<'p, 'text> FormulaParser<'p, 'text> {
 
     /// Parses what follows `majority`: `n of config as witness: …`.
     ///
-    /// The witness is one set for the whole step. So outer variables, on which it would depend, cannot be used here.
+    /// The witness names one set of servers for the whole step, so the majority must not depend on a variable from
+    /// outside. The formula is therefore parsed in an empty scope.
     fn majority(&mut self) -> Result<Expr, Error> {
         let outer = std::mem::take(&mut self.scope);
         let place = self.tokens.place();

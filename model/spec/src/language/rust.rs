@@ -112,6 +112,7 @@ impl<'a> Translator<'a> {
             }
         }
 
+        // A statement without a definition is a free function. A set is returned as an iterator over its members.
         for word in used.iter().filter(|statement| statement.value().is_none()) {
             let name = identifier(&word.name);
             if word.keyword == Keyword::Set {
@@ -154,6 +155,7 @@ impl<'a> Translator<'a> {
 
             // The notes look like this: §5.2; guards: `a`, `b`)*
             let section = notes.split([';', ')']).next().unwrap_or_default();
+            // After a split at the backquotes, every second piece is the name of a guard.
             let guards: Vec<&str> = notes.split('`').skip(1).step_by(2).collect();
             let is_proved = obligation.keyword == Keyword::Obligation;
             let name = &obligation.name;
@@ -215,8 +217,10 @@ impl<'a> Translator<'a> {
         }
     }
 
-    /// Translates an expression. Each operator gets parentheses, so that Rust's precedence does not matter.
+    /// Translates an expression of the statement `within`. Each operator gets parentheses, so that Rust's precedence
+    /// does not matter.
     fn expression(&self, expr: &Expr, within: &Statement) -> Result<String, Error> {
+        // Translate the operands first. They are in the order in which the page has them.
         let mut parts = Vec::new();
         for part in expr.parts() {
             parts.push(self.expression(part, within)?);

@@ -68,15 +68,15 @@ impl<'a> Query<'a> {
         self.text
     }
 
+    /// Returns an expression as a term, in which state variables without a prime are read at `moment`.
     fn translate(&mut self, expr: &Expr, moment: Moment) -> String {
-        // Most expressions are an operator that is applied to their parts. The others return early.
-        let operator = match expr {
-            Expr::Truth(truth) => return truth.to_string(),
-            Expr::Number(number) => return self.literal(*number, &Type::Number),
+        match expr {
+            Expr::Truth(truth) => truth.to_string(),
+            Expr::Number(number) => self.literal(*number, &Type::Number),
             Expr::Listed { ty, position } => {
-                return self.literal(*position as u64, &Type::Declared(ty.clone()));
+                self.literal(*position as u64, &Type::Declared(ty.clone()))
             }
-            Expr::Variable(variable) => return variable.name.clone(),
+            Expr::Variable(variable) => variable.name.clone(),
             Expr::Quantified {
                 quantifier,
                 variables,
@@ -84,37 +84,42 @@ impl<'a> Query<'a> {
                 body,
             } => {
                 let body = self.within_range(*quantifier, &variables[0], range, body, moment);
-                return self.quantified(*quantifier, variables, body);
+                self.quantified(*quantifier, variables, body)
             }
             Expr::Majority {
                 variable,
                 config,
                 witness,
                 body,
+            } => self.majority(variable, config, witness, body),
+            Expr::Call {
+                name, is_primed, ..
             } => {
-                return self.majority(variable, config, witness, body);
+                let read_at = if *is_primed {
+                    Moment::AfterStep
+                } else {
+                    moment
+                };
+                let symbol = self.symbol(name, read_at);
+                self.application(&symbol, expr, moment)
             }
-            Expr::Call {
-                name,
-                is_primed: true,
-                ..
-            } => self.symbol(name, Moment::AfterStep),
-            Expr::Call {
-                name,
-                is_primed: false,
-                ..
-            } => self.symbol(name, moment),
-            Expr::Not(_) => "not".into(),
-            Expr::And(_) => "and".into(),
-            Expr::Or(_) => "or".into(),
-            Expr::Implies(..) => "=>".into(),
-            Expr::Compare(comparison, ..) => self.comparison(*comparison).into(),
-            Expr::If { .. } => "ite".into(),
-        };
+            Expr::Not(_) => self.application("not", expr, moment),
+            Expr::And(_) => self.application("and", expr, moment),
+            Expr::Or(_) => self.application("or", expr, moment),
+            Expr::Implies(..) => self.application("=>", expr, moment),
+            Expr::Compare(comparison, ..) => {
+                let operator = self.comparison(*comparison);
+                self.application(operator, expr, moment)
+            }
+            Expr::If { .. } => self.application("ite", expr, moment),
+        }
+    }
 
+    /// Returns the term that applies `operator` to the parts of `expr`.
+    fn application(&mut self, operator: &str, expr: &Expr, moment: Moment) -> String {
         let operands = self.list(expr.parts(), moment);
         if operands.is_empty() {
-            operator
+            operator.to_string()
         } else {
             format!("({operator} {operands})")
         }
@@ -177,7 +182,8 @@ impl<'a> Query<'a> {
 
     /// Adds the hints for the solver to a quantifier's body. They do not change its meaning.
     fn with_triggers(&mut self, body: String, triggers: &[Vec<Expr>], moment: Moment) -> String {
-        // What holds after a step is only ever a goal, and a goal needs no triggers.
+        // A formula about the state after a step is only ever a goal, and a goal needs no triggers. Nor does a finite
+        // encoding, which has no quantifiers left.
         if triggers.is_empty()
             || moment == Moment::AfterStep
             || matches!(self.encoding, Encoding::Finite(_))
@@ -241,16 +247,17 @@ impl<'a> Query<'a> {
     fn symbol(&mut self, name: &str, moment: Moment) -> String {
         let statement = self.specification.get(name);
         let is_primed = moment == Moment::AfterStep && statement.time == Time::State;
-        let name = if is_primed {
+        let full_name = if is_primed {
             format!("{name}'")
         } else {
             name.to_string()
         };
-        let symbol = format!("|${name}|");
-        if !self.defined.insert(name) {
+        let symbol = format!("|${full_name}|");
+        if !self.defined.insert(full_name) {
             return symbol;
         }
 
+        // After a step, a state variable has the value of its `next` expression, which reads the state before the step.
         let definition = match &statement.body {
             Body::State { next, .. } if is_primed => Some(self.translate(next, Moment::BeforeStep)),
             _ => statement.value().map(|value| self.translate(value, moment)),

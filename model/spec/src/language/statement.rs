@@ -108,42 +108,45 @@ impl Specification {
         let place = tokens.place();
 
         let first_word = tokens.name()?;
-        let position = match first_word {
-            "type" => {
-                self.declare_types(&mut tokens)?;
-                return Ok(None);
-            }
-            "variable" => {
-                self.declare_variables(&mut tokens)?;
-                return Ok(None);
-            }
-            "define" => self.define_word(&mut tokens)?,
-            _ => {
-                let Some(keyword) = keyword_named(first_word) else {
-                    return Err(place.error(format!("no statement starts with `{first_word}`")));
-                };
-                if matches!(keyword, Keyword::Constant | Keyword::Word | Keyword::Set) {
-                    self.declare_free(keyword, &mut tokens, &comment)?;
-                    return Ok(None);
-                }
+        if first_word == "type" {
+            self.declare_types(&mut tokens)?;
+            return Ok(None);
+        }
+        if first_word == "variable" {
+            self.declare_variables(&mut tokens)?;
+            return Ok(None);
+        }
+        if first_word == "define" {
+            let position = self.define_word(&mut tokens)?;
+            return Ok(Some(Unparsed {
+                position,
+                body: tokens,
+            }));
+        }
 
-                let head = self.parse_head(&mut tokens)?;
-                let result = self.parse_result(&mut tokens)?;
-                let is_claim = !matches!(keyword, Keyword::Let | Keyword::State);
-                if is_claim && (!head.parameters.is_empty() || result != Type::Bool) {
-                    let message = format!("a `{first_word}` has neither parameters nor a type");
-                    return Err(place.error(message));
-                }
-
-                let text = if keyword.is_obligation() {
-                    &paragraph
-                } else {
-                    &comment
-                };
-                self.add(keyword, head, result, text)?
-            }
+        let Some(keyword) = keyword_named(first_word) else {
+            return Err(place.error(format!("no statement starts with `{first_word}`")));
         };
+        if matches!(keyword, Keyword::Constant | Keyword::Word | Keyword::Set) {
+            self.declare_free(keyword, &mut tokens, &comment)?;
+            return Ok(None);
+        }
 
+        // All other statements have a head and a body. Except for `let` and `state`, they claim that a formula holds.
+        let head = self.parse_head(&mut tokens)?;
+        let result = self.parse_result(&mut tokens)?;
+        let is_claim = !matches!(keyword, Keyword::Let | Keyword::State);
+        if is_claim && (!head.parameters.is_empty() || result != Type::Bool) {
+            let message = format!("a `{first_word}` has neither parameters nor a type");
+            return Err(place.error(message));
+        }
+
+        let text = if keyword.is_obligation() {
+            &paragraph
+        } else {
+            &comment
+        };
+        let position = self.add(keyword, head, result, text)?;
         Ok(Some(Unparsed {
             position,
             body: tokens,
@@ -241,7 +244,7 @@ impl Specification {
 
         word.parameters = parameters;
         word.place = place;
-        // Marks the word as defined, until the second pass has its real body.
+        // Give the word a placeholder body, so that a second `define` is refused. The second pass parses the real body.
         word.body = Body::Value(Expr::Truth(true));
         Ok(position)
     }

@@ -29,6 +29,7 @@ pub(super) struct Passage<'a> {
 /// Returns the statements in the code blocks of a page.
 pub(super) fn passages(page: Page<'_>) -> Result<Vec<Passage<'_>>, Error> {
     let mut passages: Vec<Passage> = Vec::new();
+    // The line on which the current code block starts, or `None` outside of a block.
     let mut open_block = None;
     let mut paragraph = Vec::new();
     let mut comment = Vec::new();

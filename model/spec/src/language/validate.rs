@@ -37,7 +37,8 @@ struct Times<'a> {
 }
 
 impl<'a> Times<'a> {
-    /// Returns what a statement depends on, if its kind allows that.
+    /// Returns whether a statement depends on constants only, on a state, or on a step. Fails if a statement of its
+    /// kind must not depend on that much.
     fn check(&mut self, statement: &'a Statement) -> Result<Time, Error> {
         let name = &statement.name;
         if let Body::State { first, next } = &statement.body {
@@ -90,6 +91,7 @@ impl<'a> Times<'a> {
         Ok(time)
     }
 
+    /// Returns the most that any part of an expression depends on. Errors are reported at the statement `within`.
     fn of_expr(&mut self, expr: &'a Expr, within: &Statement) -> Result<Time, Error> {
         let mut time = Time::Never;
         if let Some(name) = expr.reference() {
@@ -101,6 +103,7 @@ impl<'a> Times<'a> {
             }
             time = self.of_statement(used)?;
 
+            // A prime turns a formula about a state into one about a step.
             if let Expr::Call {
                 is_primed: true, ..
             } = expr
@@ -124,7 +127,8 @@ impl<'a> Times<'a> {
 /// Checks that a majority occurs only where an obligation *demands* one, and that each has its own witness.
 ///
 /// The proof replaces "there is a majority" by "the witness is a majority". That is right only for a premise, and not
-/// under a negation or in a condition.
+/// under a negation or in a condition. `is_demanded` says whether `expr` is in such a safe position of an obligation.
+/// `witnesses` collects the witnesses that are already taken.
 fn check_majorities<'a>(
     statement: &Statement,
     expr: &'a Expr,

@@ -125,13 +125,16 @@ pub fn walk(seed: u64, without: Option<Rule>) -> Result<u64, Box<BurstViolation>
 }
 
 impl Walk {
+    /// Picks a random burst that suits the server's role. A burst that is listed twice is twice as likely.
     fn next_burst(&mut self) -> Burst {
+        // Steps are too slow to check while this many reads wait, so let the followers' replies answer them first.
         if self.waiting_reads() > READS_CHECKED_MAX {
             return Burst::Replies;
         }
 
         let length = self.pick(&[1, 40, 300, INPUTS_MAX]);
-        // A configuration lists all servers, so it is far larger than a command.
+        // Bursts of configurations are kept shorter. A configuration lists all servers, so it is far larger than a
+        // command.
         let changes = length.min(300);
 
         if self.host.raft().is_leader() {
@@ -164,6 +167,7 @@ impl Walk {
         }
     }
 
+    /// Takes the steps of a burst, and checks a sample of them. Fails at the first violation or panic.
     fn play(&mut self, burst: Burst) -> Result<(), Box<BurstViolation>> {
         self.bursts.push(burst);
         let length = burst.length();
@@ -173,6 +177,8 @@ impl Walk {
                 break;
             };
 
+            // Always check the last step. Unless too many reads wait, also check the steps next to a power of two, and
+            // all steps of elections, replies and writes.
             let is_likely_limit = (number - 1..=number + 1).any(u64::is_power_of_two);
             let is_wanted = is_likely_limit
                 || matches!(burst, Burst::Election | Burst::Replies | Burst::Writes);
@@ -248,36 +254,49 @@ impl Walk {
     /// Returns the next event on the way to leadership.
     fn campaign(&mut self) -> Option<Event> {
         let raft = self.host.raft();
-        let term = raft.term();
-        let (votes, reply) = match raft.role() {
-            Role::Leader { .. } => return None,
-            _ if self.host.is_writing() => return Some(Event::Sync),
-            Role::Follower { in_contact, .. } => {
-                let timer = if *in_contact {
-                    Timer::LeaderContact
-                } else {
-                    Timer::Election
-                };
-                return Some(Event::Input(Input::Timeout(timer)));
-            }
-            Role::PreCandidate { votes } => (
-                votes,
-                Body::PreVoteReply {
-                    asked: Term(term.0 + 1),
-                    granted: true,
-                },
-            ),
-            Role::Candidate { votes } => (votes, Body::VoteReply { granted: true }),
+        if raft.is_leader() {
+            return None;
+        }
+        if self.host.is_writing() {
+            return Some(Event::Sync);
+        }
+
+        // A follower must first lose contact with its leader, and then time out.
+        let (Role::PreCandidate { votes } | Role::Candidate { votes }) = raft.role() else {
+            let is_in_contact = matches!(
+                raft.role(),
+                Role::Follower {
+                    in_contact: true,
+                    ..
+                }
+            );
+            let timer = if is_in_contact {
+                Timer::LeaderContact
+            } else {
+                Timer::Election
+            };
+            return Some(Event::Input(Input::Timeout(timer)));
         };
 
+        // A random peer that has not answered yet grants its pre-vote or its vote.
         let silent: Vec<NodeId> = raft.peers().filter(|peer| !votes.contains(peer)).collect();
         if silent.is_empty() {
             return None;
         }
+        let term = raft.term();
+        let reply = if matches!(raft.role(), Role::PreCandidate { .. }) {
+            Body::PreVoteReply {
+                asked: Term(term.0 + 1),
+                granted: true,
+            }
+        } else {
+            Body::VoteReply { granted: true }
+        };
         Some(receive(self.pick(&silent), term, reply))
     }
 
-    /// Returns the reply of a random follower that has not acknowledged the whole log, or the open round of heartbeats.
+    /// Returns a reply that acknowledges the whole log and the latest round of heartbeats. It comes from a random
+    /// follower that has not acknowledged both yet. Returns `None` if there is no such follower.
     fn reply(&mut self) -> Option<Event> {
         let raft = self.host.raft();
         let reads = raft.reads()?;

@@ -133,6 +133,7 @@ impl Host {
         Host::start(config, Durable::default(), Index(0))
     }
 
+    /// Starts a server from `disk`, and checks its first effects. Its state machine has the entries up to `applied`.
     fn start(config: &Arc<Config>, disk: Durable, applied: Index) -> Host {
         let options = Options {
             applied,
@@ -151,7 +152,7 @@ impl Host {
             broken: Vec::new(),
         };
 
-        // A start has one visible effect: it restores the snapshot from the disk.
+        // The only visible effect that a start may have is to restore the snapshot from the disk.
         let output = host.driver.output();
         let saved = host.disk.snapshot.as_deref().map(Visible::Restore);
         let only_restores = leaving(&output).all(|effect| Some(effect) == saved);
@@ -261,42 +262,47 @@ impl Host {
             ..self.clone()
         };
 
-        // Some events bypass the driver. Each of the others becomes an input for it.
-        let mut confirmed_records = 0;
-        let input = match event {
+        // Only `Sync` confirms that records have reached the disk.
+        let no_records = 0;
+        match event {
+            // These events bypass the driver.
             Event::Crash {
                 written,
                 keeps_applied,
-            } => {
-                return self.crash(&self.config, *written, *keeps_applied);
-            }
+            } => self.crash(&self.config, *written, *keeps_applied),
             Event::RestartWith(reads) => {
                 let features = Features {
                     reads: *reads,
                     ..self.config.features()
                 };
                 let config = (*self.config).clone().with(features);
-                return self.crash(&config.into(), 0, false);
+                let keeps_applied = false;
+                self.crash(&config.into(), no_records, keeps_applied)
             }
-            Event::Wait => return is_leader(self.raft()).then_some(Host { now: LATER, ..next }),
+            Event::Wait => is_leader(self.raft()).then_some(Host { now: LATER, ..next }),
             Event::SkipRounds => {
                 next.driver.raft_mut().skip_rounds(FAR);
-                return Some(next);
+                Some(next)
             }
-            Event::Input(input) => input,
+
+            // Each of the other events becomes an input for the driver.
+            Event::Input(input) => self.step(next, input, no_records),
             Event::Sync => {
-                confirmed_records = self.writing.as_ref()?.writes().len();
-                &next.finish_write()?
+                let confirmed_records = self.writing.as_ref()?.writes().len();
+                let confirmation = next.finish_write()?;
+                self.step(next, &confirmation, confirmed_records)
             }
-            Event::Store => &next.store_chunk()?,
+            Event::Store => {
+                let report = next.store_chunk()?;
+                self.step(next, &report, no_records)
+            }
             Event::FailToStore => {
                 // The chunks behind the one that fails are dropped, too.
                 let chunks = std::mem::take(&mut next.chunks);
-                &chunks.first()?.failed()
+                let report = chunks.first()?.failed();
+                self.step(next, &report, no_records)
             }
-        };
-
-        self.step(next, input, confirmed_records)
+        }
     }
 
     /// Takes an input or finishes a write, without the copies that the obligations need. Other events are ignored.
@@ -318,7 +324,11 @@ impl Host {
         self.carry_out(output);
     }
 
-    /// Passes an input to `next`, which is this server after what its disk has done, and checks the step.
+    /// Passes an input to the driver, and checks the step against the obligations and the premises. Returns the server
+    /// afterwards, or `None` if nothing has changed.
+    ///
+    /// `next` is the copy of this server that takes the step. If the input is a report of the disk, that copy's disk
+    /// has already done the work. `confirmed_records` is the number of records whose write the input confirms.
     fn step(&self, mut next: Host, input: &Input, confirmed_records: usize) -> Option<Host> {
         let mut effects = Effects::default();
         next.driver
@@ -332,7 +342,8 @@ impl Host {
             return None;
         }
 
-        // The driver can join messages with entries, so the obligations check these as they leave, too.
+        // Check the obligations. The driver can join several AppendEntries into one, so check those that it releases as
+        // well as those that the core has produced.
         let mut step = Transition::new(self.raft(), input, next.raft(), &effects);
         step.add_messages(output.messages.iter().filter(|sent| has_entries(sent)));
         let broken_obligations = broken(&step);
@@ -364,7 +375,7 @@ impl Host {
         };
         next.broken.extend(next.leases.record(&lease_step));
         next.check_promise();
-        // Only a leader reads its clock, so the time of the others does not matter.
+        // Only a leader reads its clock. Reset that of any other server, so that equal states do not differ by it.
         if !is_leader(next.raft()) {
             next.now = Time(0);
         }
@@ -420,7 +431,7 @@ impl Host {
         Some(confirmation)
     }
 
-    /// Stores the oldest chunk that waits, and returns the host's report, for which it uses the core's helpers.
+    /// Stores the oldest chunk that waits, and returns the input that reports this to the core.
     fn store_chunk(&mut self) -> Option<Input> {
         if self.chunks.is_empty() {
             return None;
@@ -433,6 +444,7 @@ impl Host {
             chunk.stored()
         };
 
+        // The core's own helpers have built the report, so check that it describes the snapshot as the chunk does.
         if let Input::Stored(Stored::Whole(reported)) = &report {
             let Chunk {
                 last,
@@ -473,7 +485,7 @@ impl Host {
                     self.applied = snapshot.last.index;
                 }
                 Apply::Read(read) => self.require(read.index <= self.applied, APPLY_IN_ORDER),
-                // This host has not asked the driver to decide about snapshots.
+                // This host has not asked the driver to decide about snapshots, so such a request is always an error.
                 Apply::TakeSnapshot(_) => self.require(false, APPLY_IN_ORDER),
             }
         }
@@ -506,6 +518,7 @@ impl Host {
 
     /// Returns whether each effect that leaves or waits after a step comes from the core, and has overtaken no write.
     fn effects_wait(&self, reaction: &Reaction, next: &Host) -> bool {
+        // List each effect of the core with the number of writes that it must wait for. A leader's need not wait.
         let all_writes = self.pending().count() + reaction.effects.writes().len();
         let new_effects_need = if reaction.leads { 0 } else { all_writes };
         let new_effects = visible(reaction.effects).map(|source| (source, new_effects_need));
@@ -528,7 +541,8 @@ impl Host {
                 .all(|(effect, waits_for)| has_source(&effect, waits_for))
     }
 
-    /// Returns the server after a restart with `config`, or `None` if its batch has fewer than `written` records.
+    /// Returns the server after a crash and a restart with `config`. The first `written` records of the unfinished
+    /// batch survive, and so does the state machine if `keeps_applied`. Returns `None` if the batch has fewer records.
     fn crash(&self, config: &Arc<Config>, written: usize, keeps_applied: bool) -> Option<Host> {
         let in_progress = self.writing.as_ref().map_or(&[][..], Batch::writes);
         let disk = with_writes(&self.disk, in_progress.get(..written)?);
@@ -542,7 +556,8 @@ impl Host {
         next.leases = self.leases.after_crash();
         next.check_promise();
 
-        // With pending writes, the last step that counts is an earlier one, and its state is on the disk.
+        // If writes were pending, the steps behind them are struck from the execution. The state before the crash is
+        // then that of an earlier step, which is what the restart has recovered from the disk.
         let before = if self.is_writing() {
             next.raft()
         } else {

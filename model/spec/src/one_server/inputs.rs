@@ -26,6 +26,7 @@ const RECORDS_MAX: usize = 4;
 /// Returns all events. A reply can come from any peer, and so can a request.
 pub(super) fn all(row: &Row) -> Vec<Event> {
     let mut events = vec![Event::Sync, Event::Store, Event::FailToStore];
+    // The state machine can survive a crash only in a row with `Queue`.
     for keeps_applied in [false, true] {
         if !keeps_applied || row.has(Queue) {
             events.extend((0..=RECORDS_MAX).map(|written| Event::Crash {
@@ -44,6 +45,7 @@ pub(super) fn all(row: &Row) -> Vec<Event> {
     }
     events.extend(local_inputs(row).into_iter().map(Event::Input));
 
+    // Every message of every term can come from every peer. The first server is the one under test.
     let configs = configurations(row);
     for term in row.numbers(row.terms).map(Term) {
         for body in bodies(row, term, &configs) {
@@ -150,7 +152,8 @@ fn all_configurations(row: &Row) -> Vec<Membership> {
 
 /// Returns the configurations that a leader can send. The first one is the initial configuration.
 ///
-/// In another there is one more voter. With `Changes`, there can also be a learner, or any one voter is removed or demoted.
+/// If a server can join, another configuration has that server as a voter. With `Changes`, it can also be a learner,
+/// and any one voter can be removed or demoted.
 fn configurations(row: &Row) -> Vec<Arc<Membership>> {
     let voters = || row.initial_voters();
     let initial = Membership::of(Voters::new(voters()));
@@ -175,10 +178,10 @@ fn bodies(row: &Row, term: Term, configs: &[Arc<Membership>]) -> Vec<Body> {
     // These are all entries that a message of this term can refer to.
     let mut ids = vec![LogId::ZERO];
     for index in (1..=row.entries).map(Index) {
-        let earlier_terms = row
+        let entry_terms = row
             .numbers(row.terms)
-            .filter(|earlier| (1..=term.0).contains(earlier));
-        ids.extend(earlier_terms.map(|term| LogId::new(Term(term), index)));
+            .filter(|entry_term| (1..=term.0).contains(entry_term));
+        ids.extend(entry_terms.map(|entry_term| LogId::new(Term(entry_term), index)));
     }
 
     let mut bodies = Vec::new();
@@ -188,7 +191,7 @@ fn bodies(row: &Row, term: Term, configs: &[Arc<Membership>]) -> Vec<Body> {
             bodies.extend([true, false].map(|granted| Body::PreVoteReply { asked, granted }));
         }
     }
-    // Term 0 has no candidate and no leader.
+    // Term 0 has no candidate and no leader, so it has no messages other than those of a pre-vote.
     if term == Term(0) {
         return bodies;
     }
@@ -216,11 +219,13 @@ fn bodies(row: &Row, term: Term, configs: &[Arc<Membership>]) -> Vec<Body> {
     bodies.extend(append_replies(row, &ids));
     bodies.extend(append_requests(row, &ids, configs));
     if row.has(Snapshots) {
+        // No snapshot ends at the first id, which stands for the empty log.
         bodies.extend(snapshot_messages(&ids[1..], configs));
     }
     bodies
 }
 
+/// Returns every reply to AppendEntries. The hint of a rejection is one of `ids`.
 fn append_replies(row: &Row, ids: &[LogId]) -> Vec<Body> {
     let mut answers = Vec::new();
     for index in (0..=row.entries).map(Index) {
@@ -270,7 +275,8 @@ fn append_requests(row: &Row, ids: &[LogId], configs: &[Arc<Membership>]) -> Vec
     requests
 }
 
-/// Returns the chunks of each snapshot that ends in one of `ids`, with and without their byte, and the replies to them.
+/// Returns the chunks of each snapshot that ends in one of `ids`, and the replies to them. Each chunk comes in two
+/// forms: with its one byte of data, and empty.
 fn snapshot_messages(ids: &[LogId], configs: &[Arc<Membership>]) -> Vec<Body> {
     let mut messages = Vec::new();
     for &last in ids {
@@ -300,7 +306,8 @@ fn snapshot_messages(ids: &[LogId], configs: &[Arc<Membership>]) -> Vec<Body> {
     messages
 }
 
-/// Returns all lists of entries that can follow `prev`, with at most one configuration. The last payload is not one.
+/// Returns all lists of entries that can follow `prev`, made from these `ids` and `payloads`. Each list has at most one
+/// configuration.
 fn continuations(prev: LogId, ids: &[LogId], payloads: &[Payload]) -> Vec<Vec<Entry>> {
     let can_follow = |id: &&LogId| id.index.0 == prev.index.0 + 1 && id.term >= prev.term;
 

@@ -81,7 +81,8 @@ impl LeaseHistory {
             broken.push(LEASE_IS_CURRENT);
         }
 
-        // A leader that asks for an election has given up its lease, so that election breaks no promise.
+        // A promise ends when the leader-contact timer fires. It also ends when the server starts an election because
+        // of TimeoutNow: a leader that asks for an election has given up its lease.
         let request = step.received().map(|(_, message)| &message.body);
         let starts_election = step.after.term() > step.before.term()
             && step.after.voted_for() == Some(step.after.id());
@@ -100,6 +101,7 @@ impl LeaseHistory {
             broken.push(PROMISE_IS_KEPT);
         }
 
+        // Record the promises and the TimeoutNow that leave the server. After TimeoutNow, a leader must hold no lease.
         for (_, sent) in &step.output.messages {
             match sent.body {
                 Body::AppendReply { promise, .. } => self.promised = self.promised.max(promise),
@@ -114,7 +116,7 @@ impl LeaseHistory {
             broken.push(TRANSFER_ENDS_LEASE);
         }
 
-        // A lease is counted from the start of its round.
+        // Remember when a new round of heartbeats starts, because the lease that it earns is counted from then.
         let round_before = open_round(step.before).map(|(number, _)| number);
         let round_after = open_round(step.after).map(|(number, _)| number);
         if round_after != round_before {
@@ -156,7 +158,8 @@ impl LeaseTransition<'_> {
         earlier
     }
 
-    /// Returns whether the leader records only promises that were made, and its lease rests on them.
+    /// Returns whether the leader records only promises that were made, and its lease rests on them. `round_start` is
+    /// the time at which the round of heartbeats started that was open before this step.
     fn lease_is_earned(&self, round_start: Time) -> bool {
         if let Some((number, round)) = open_round(self.after)
             && round
@@ -177,7 +180,8 @@ impl LeaseTransition<'_> {
             return true;
         }
 
-        // The drift limits the error of clocks only for as long as the leader's own setting.
+        // The lease is new, so a majority must have promised to wait until its end plus the drift. A promise counts
+        // only up to the leader's own setting, because the drift limits the error of clocks only for that long.
         let Some(Lease {
             promise: own_promise,
             drift,

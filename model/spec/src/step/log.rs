@@ -108,7 +108,8 @@ impl<'a> LogView<'a> {
         Slot::among(log.entries(), index)
     }
 
-    /// Returns the latest configuration after the snapshot and up to `index`, with the index of its entry.
+    /// Returns the latest configuration after the snapshot and up to `index`, with the index of its entry. `scan`, if
+    /// given, caches the result, so that the next call need only search the newer entries.
     pub fn latest_config(
         self,
         index: u64,
@@ -133,7 +134,8 @@ impl<'a> LogView<'a> {
             }
         }
 
-        // The next step may ask about an entry shortly before this one, so remember a place a little further back.
+        // Remember the result as that of a search from the entry before the last, because the next step may ask about
+        // a slightly lower index. That would be wrong if the last entry is itself the configuration.
         if let (Some(scan), [.., before_last, last]) = (scan, entries)
             && found != Some(last.id.index.0)
         {

@@ -121,8 +121,9 @@ impl<'a> Note<'a> {
 
     /// Describes the message that a host sends for a request of the core.
     ///
-    /// The host reads the bytes that the request names, and has the core wrap them in a message. This does the same with
-    /// made-up bytes. If that message differs from the request in any way, it is not a piece of any snapshot.
+    /// The host reads the bytes that the request names, and has the core wrap them in a message. This function does the
+    /// same with made-up bytes. If that message differs from the request in any way, the result has no `source`, so the
+    /// obligations do not take it for a piece of any snapshot.
     pub(super) fn of_chunk_to_send(from: NodeId, request: &'a ChunkToSend) -> Note<'a> {
         let data: Vec<u8> = (0..=u8::MAX)
             .cycle()

@@ -22,6 +22,10 @@ pub const SLOTS_MAX: usize = 6;
 pub const BESIDE: i32 = 14;
 /// Distance between two lines of text.
 pub const LEADING: i32 = 14;
+/// Minimum width of the picture.
+const WIDTH_MIN: i32 = 760;
+/// Font size of the title.
+const TITLE_FONT_SIZE: usize = 15;
 /// Width of the column with labels and reasons, in characters. Longer lines are wrapped.
 const LABEL_CHARS: usize = 54;
 /// Width of one character in the monospaced font at 11 pixels, in tenths of a pixel.
@@ -104,6 +108,7 @@ pub struct Note<'a> {
 }
 
 impl<'a> Layout<'a> {
+    /// Computes the positions for a picture of the whole stream.
     pub fn new(stream: &'a Stream) -> Layout<'a> {
         let frames = frames(stream);
         let changes: Vec<_> = frames.iter().map(Note::of_change).collect();
@@ -111,19 +116,23 @@ impl<'a> Layout<'a> {
         // From left to right: the labels, and then the lanes, with room for the widest note on either side of each.
         let widest_note = changes.iter().flatten().map(Note::width).max().unwrap_or(0);
         let note_room = widest_note.max(text_width("follower @0")) + 2 * BESIDE;
-        let count = stream.servers.len();
+        let lane_count = stream.servers.len();
         let labels_end = LABEL + px(LABEL_CHARS * CHAR_TENTHS / 10) + MARGIN;
-        let first_lane = labels_end + if count > 1 { note_room } else { 20 };
+        let first_lane = labels_end + if lane_count > 1 { note_room } else { 20 };
         // With two lanes, notes are on the outside, and the space between the lanes only needs room for arrow labels.
-        let pitch = if count == 2 { 180 } else { note_room.max(170) };
-        let lanes: Vec<_> = (0..count)
+        let pitch = if lane_count == 2 {
+            180
+        } else {
+            note_room.max(170)
+        };
+        let lanes: Vec<_> = (0..lane_count)
             .map(|lane| first_lane + px(lane) * pitch)
             .collect();
         let last_lane = lanes.last().copied().unwrap_or(first_lane);
-        let width = (last_lane + note_room + MARGIN).max(760);
+        let width = (last_lane + note_room + MARGIN).max(WIDTH_MIN);
 
         // From top to bottom: the title, the legend, the initial states, and then a row for each step.
-        let title = wrap(&stream.title, chars_in(width - 2 * MARGIN, 15));
+        let title = wrap(&stream.title, chars_in(width - 2 * MARGIN, TITLE_FONT_SIZE));
         let legend = MARGIN + 12 + px(title.len()) * 22;
         let top = legend + 48;
         let notes = Note::of_initial_states(stream, top + 12);
@@ -241,7 +250,8 @@ impl<'a> Note<'a> {
         initial(stream).into_iter().enumerate().map(note).collect()
     }
 
-    /// Returns the note about what a step changed at its server, without a position.
+    /// Returns the note about what a step changed at its server, or `None` if there is nothing to show. `add_row` gives
+    /// the note its position later.
     fn of_change(frame: &Frame<'a>) -> Option<Note<'a>> {
         let lane = frame.lane?;
         let name = frame.event.server.as_ref()?;

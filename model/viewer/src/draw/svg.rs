@@ -21,6 +21,17 @@ use crate::stream::{LogEntry, Message, Role, ServerState, Stream};
 /// Number of rows after which a message counts as late.
 const LATE_ROWS: usize = 20;
 
+/// Distance between two lines of the title.
+const TITLE_LEADING: i32 = 20;
+/// Distance between two lines in the box with the violation.
+const VIOLATION_LEADING: i32 = 18;
+/// Free space inside that box, above and below its lines together.
+const VIOLATION_PADDING: i32 = 14;
+/// Distance between the last row and that box.
+const VIOLATION_GAP: i32 = 14;
+/// Font size for which the lines in that box are wrapped. They are drawn one pixel smaller.
+const VIOLATION_WRAP_SIZE: usize = 13;
+
 /// Colors of the terms, light enough for dark text. Terms 1 and 9 have the same color.
 const TERMS: [&str; 8] = [
     "#fde2a7", "#b9e3c6", "#bcd7f5", "#f6c1c7", "#d9c9f0", "#c5ebe9", "#f3d0b0", "#d8dfa5",
@@ -64,10 +75,16 @@ struct Stroke {
 pub fn svg(stream: &Stream) -> String {
     let layout = &Layout::new(stream);
     let title_style = [BOLD, r#"font-size="15""#];
-    let mut body = lines(point(MARGIN, MARGIN + 12), 20, &title_style, &layout.title);
+    let mut body = lines(
+        point(MARGIN, MARGIN + 12),
+        TITLE_LEADING,
+        &title_style,
+        &layout.title,
+    );
     body += &legend(layout);
 
-    // The layers go from back to front. Stubs are behind arrows, whose labels are more important.
+    // The layers go from back to front. The stubs, which are the short lines of messages that never arrive, are behind
+    // the arrows of delivered messages, whose labels are more important.
     body.extend(layout.rows.iter().map(|row| gutter(layout, row)));
     body.extend((0..layout.lanes.len()).map(|lane| bar(layout, lane)));
     body.extend(layout.rows.iter().map(|row| stubs(layout, row)));
@@ -78,10 +95,10 @@ pub fn svg(stream: &Stream) -> String {
     let width = layout.width;
     let mut height = layout.bottom + 16;
     if let Some(ending) = &stream.ending {
-        let ending = wrap(ending, chars_in(width - 4 * MARGIN, 13));
-        let box_height = 18 * px(ending.len()) + 14;
-        body += &violation(layout, &ending, box_height);
-        height += box_height + 14;
+        let ending_lines = wrap(ending, chars_in(width - 4 * MARGIN, VIOLATION_WRAP_SIZE));
+        let box_height = VIOLATION_LEADING * px(ending_lines.len()) + VIOLATION_PADDING;
+        body += &violation(layout, &ending_lines, box_height);
+        height += VIOLATION_GAP + box_height;
     }
 
     let size = format!(r#"viewBox="0 0 {width} {height}" width="{width}" height="{height}""#);
@@ -91,13 +108,18 @@ pub fn svg(stream: &Stream) -> String {
 
 /// Draws the lines about the violation in a red box below the last row.
 fn violation(layout: &Layout, ending: &[String], height: i32) -> String {
-    let top = layout.bottom + 14;
+    let top = layout.bottom + VIOLATION_GAP;
     let paint = r##"class="violation" rx="4" fill="#fdecea" stroke="#b3261e""##;
     let mut drawn = rect(point(MARGIN, top), layout.width - 2 * MARGIN, height, paint);
 
     let style = [RED, BOLD, r#"font-size="12""#];
     drawn += &text(point(MARGIN + 12, top + 20), &style, "✗ ");
-    drawn += &lines(point(MARGIN + 30, top + 20), 18, &style, ending);
+    drawn += &lines(
+        point(MARGIN + 30, top + 20),
+        VIOLATION_LEADING,
+        &style,
+        ending,
+    );
     drawn
 }
 
@@ -249,7 +271,8 @@ fn arrow(layout: &Layout, index: usize) -> Option<String> {
     let mut tail = point(from + 5 * direction, sent_y);
     let head = point(to - 7 * direction, row.y);
 
-    // A late message would be too steep for its label. It is a faint line, and an arrow only at its end.
+    // The arrow of a late message would be too steep to carry its label. So most of its way is drawn as a faint line,
+    // which bends into a flat arrow shortly before the receiver.
     let mut drawn = String::new();
     let mut label = format!("@{} {}", message.term, message.label);
     if let Some(sent) = sent_index
@@ -346,8 +369,13 @@ fn slot(corner: Point, entry: &LogEntry, is_committed: bool) -> String {
     let mut drawn = rect(corner, SLOT_WIDTH, SLOT_HEIGHT, &paint);
 
     let mut label = format!("{} {}", entry.index, entry.value);
-    if label.chars().count() > 7 {
-        label = label.chars().take(6).chain(['…']).collect();
+    let chars_that_fit = 7;
+    if label.chars().count() > chars_that_fit {
+        label = label
+            .chars()
+            .take(chars_that_fit - 1)
+            .chain(['…'])
+            .collect();
     }
     let middle = point(corner.x + SLOT_WIDTH / 2, corner.y + 13);
     drawn += &text(middle, &[MIDDLE, r#"font-size="10""#], &label);

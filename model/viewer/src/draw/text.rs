@@ -55,7 +55,9 @@ pub fn text(stream: &Stream, width: usize) -> String {
 
     if let Some(ending) = &stream.ending {
         lines.push(String::new());
-        lines.extend(hanging("     ✗  ", &wrap(ending, width.saturating_sub(8))));
+        let head = "     ✗  ";
+        let ending_width = width.saturating_sub(head.chars().count());
+        lines.extend(hanging(head, &wrap(ending, ending_width)));
     }
     lines
         .iter()
@@ -77,14 +79,15 @@ impl Columns {
             }
         }
 
-        let others = STEP + servers.iter().map(|width| width + 2).sum::<usize>();
-        let available = total.saturating_sub(others).max(EVENT_MIN);
+        // Two spaces come before each server's column.
+        let other_columns = STEP + servers.iter().map(|width| width + 2).sum::<usize>();
+        let available = total.saturating_sub(other_columns).max(EVENT_MIN);
         let event = longest_event.min(available);
         Columns {
             total,
             event,
             servers,
-            servers_fit: others + event <= total,
+            servers_fit: other_columns + event <= total,
         }
     }
 
@@ -148,9 +151,10 @@ impl<'a> Row<'a> {
             }
         }
 
-        let reason_width = columns.total.saturating_sub(STEP + 10);
+        let reason_head = "         because ";
+        let reason_width = columns.total.saturating_sub(reason_head.len());
         for reason in self.because {
-            lines.extend(hanging("         because ", &wrap(reason, reason_width)));
+            lines.extend(hanging(reason_head, &wrap(reason, reason_width)));
         }
         lines
     }

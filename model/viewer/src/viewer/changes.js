@@ -47,19 +47,22 @@ function fieldChanges(before, after) {
   return changed.length ? [`now has ${changed.join(", ")}`] : [];
 }
 
+/** Returns a phrase for each change of the Raft server `name`, such as "votes for n1". */
 function raftChanges(name, before, after) {
-  // Every server restarts as a follower that does not know commitIndex. That is not worth saying.
+  // Every server restarts as a follower that does not know commitIndex, which is not worth saying.
+  // So after a restart, pretend that the role is unchanged, and do not mention a lower commitIndex.
   const isRestart = before.status === "down" && statusOf(after) === "running";
-  const expected = isRestart ? { ...before, role: after.role, commit: after.commit } : before;
+  const beforeInSameRole = { ...before, role: after.role };
+  const baseline = isRestart ? beforeInSameRole : before;
 
   const phrases = [
     ...processChanges(before, after),
-    ...roleChanges(expected, after),
-    ...voteChanges(name, expected, after),
+    ...roleChanges(baseline, after),
+    ...voteChanges(name, baseline, after),
     ...logChanges(before, after),
   ];
   if (after.commit > before.commit) phrases.push(`commits up to index ${after.commit}`);
-  if (after.commit < expected.commit) {
+  if (after.commit < before.commit && !isRestart) {
     phrases.push(`forgets that index ${before.commit} is committed`);
   }
 
@@ -111,6 +114,7 @@ function voteChanges(name, before, after) {
 }
 
 /**
+ * Returns a phrase for each change of a server's snapshot and log, and of a leader's matchIndex.
  * @param {ServerState} before
  * @param {ServerState} after
  */

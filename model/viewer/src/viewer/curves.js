@@ -54,21 +54,23 @@ export class Curves {
   }
 
   /**
+   * Returns one chart with these curves, and adds its playhead to `#playheads`.
    * @param {string} title
    * @param {Curve[]} curves
    */
   #chart(title, curves) {
     const axis = this.#axis;
-    const top = roundUp(highestValue(curves) || 1);
-    const yOf = (value) => MARGIN_TOP + (1 - value / top) * (HEIGHT - MARGIN_TOP - MARGIN_BOTTOM);
+    const scaleMax = roundUp(highestValue(curves) || 1);
+    const plotHeight = HEIGHT - MARGIN_TOP - MARGIN_BOTTOM;
+    const yOf = (value) => MARGIN_TOP + (1 - value / scaleMax) * plotHeight;
 
     const grid = ticks(evenTimes(axis), axis, MARGIN_TOP, HEIGHT - MARGIN_BOTTOM);
-    const scale = [0, top / 2, top].map((value) => {
+    const scale = [0, scaleMax / 2, scaleMax].map((value) => {
       const position = { x: axis.left - 12, y: yOf(value) + 4, "text-anchor": "end" };
       return svg("text", { class: "rv-tick", ...position }, shortNumber(value));
     });
 
-    // An inner picture cuts off the curves at the ends of the axis.
+    // The curves go into a nested SVG element, which cuts them off at the ends of the axis.
     const paths = curves.map((curve, index) =>
       svg("path", { class: curveClass(index), d: stepPath(curve.points, axis, yOf) }),
     );

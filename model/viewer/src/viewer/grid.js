@@ -50,7 +50,8 @@ export class Grid {
       return;
     }
 
-    // Heartbeats change nothing here, and must not take away a tooltip or the scroll position.
+    // Draw the table again only if its content changes. Otherwise each heartbeat would take away an
+    // open tooltip and the scroll position.
     const inputs = servers.map(({ name, state }) => {
       const deletion = this.#timeline.deletionAt(name, moment);
       return { state, deleted: deletion?.entries, isPending: deletion?.done > moment };
@@ -61,6 +62,7 @@ export class Grid {
     this.#drawLogs(servers);
   }
 
+  /** Rebuilds the table from the logs of these servers, and scrolls to the newest entry. */
   #drawLogs(servers) {
     const states = servers.map(({ state }) => state);
     const indexes = columnIndexes(states);
@@ -71,6 +73,7 @@ export class Grid {
       return { index, holders, hasMajority: holders.length >= quorum(this.#voters) };
     });
 
+    // Indexes with three digits need wider cells, and a small table is enlarged.
     const cellWidth = indexes.at(-1) > 99 ? 5.6 : 3.7;
     const zoom = indexes.length > 7 || servers.length > 5 ? 1 : 1.3;
     this.#table.style.cssText = [
@@ -118,9 +121,13 @@ export class Grid {
     );
   }
 
-  /** @param {ServerState} state */
+  /**
+   * Returns the row of a server: its heading, its snapshot, and a cell for each later column.
+   * @param {ServerState} state
+   */
   #row(name, state) {
-    // With two leaders, a server shows the markers of the one that it follows.
+    // The row marks a leader's matchIndex and nextIndex for this server. If there are two leaders,
+    // it uses the one that this server follows.
     const leaders = this.#timeline.leadersAt(this.#moment);
     const leader = leaders.find((server) => server.name === state.leader) ?? leaders[0];
 
@@ -135,7 +142,7 @@ export class Grid {
 
     for (let column = snapshotColumns; column < this.#columns.length; column++) {
       const { index, holders, hasMajority } = this.#columns[column];
-      // A gap stands for the last index that it hides.
+      // The column of a gap has no index of its own, so it shows the last index that it hides.
       const content = this.#cellContent(name, state, index ?? this.#columns[column + 1].index - 1);
       const isLit = hasMajority && holders.includes(name);
       const markers = progressMarkers(leader, name, index);

@@ -54,6 +54,7 @@ export class LaneDrawing {
       this.#laneY.set(name, LANES_TOP + lane * LANE_HEIGHT + LANE_HEIGHT / 2 + 2);
     }
 
+    // Events get dots only if there is enough room for all of them.
     const usedWidth = this.#x(this.#last) - this.#x(this.#first);
     let dots = 0;
     for (let moment = this.#first + 1; moment <= this.#last; moment++) {
@@ -61,7 +62,7 @@ export class LaneDrawing {
     }
     this.#isCrowded = dots * PIXELS_PER_DOT > usedWidth;
 
-    // The arrows come first, because all labels avoid them.
+    // The arrows are laid out before anything is drawn, because all labels must avoid them.
     const messages = this.#shownMessages();
     const haveRoom = messages.length * PIXELS_PER_ARROW < usedWidth;
     this.#arrows = haveRoom ? messages.flatMap((message) => this.#arrowsOf(message)) : [];
@@ -73,7 +74,8 @@ export class LaneDrawing {
     const requests = this.#requests(lanesBottom + 6);
     const height = lanesBottom + (requests.rows ? requests.rows * REQUEST_HEIGHT + 8 : 2);
 
-    // The layers go from back to front. An inner picture cuts them off at the ends of the axis.
+    // The layers go from back to front. They are put into a nested SVG element, which cuts them off
+    // at the ends of the axis.
     const faults = this.#faults(height);
     const roles = this.#roles();
     const layers = [
@@ -284,6 +286,7 @@ export class LaneDrawing {
     const gaps = isOnBar ? this.#gapsBetweenDots(period) : [period];
     const gap = gaps.find((candidate) => fits(texts[0], candidate)) ?? gaps[0];
 
+    // Take the first text for which the gap has a spot that no arrow crosses.
     const left = gap.left + 7;
     for (const text of texts) {
       const x = this.#clearX({ width: widthOf(text), left, right: gap.right - 2, baseline });
@@ -317,7 +320,10 @@ export class LaneDrawing {
     return !this.#isCrowded && this.#deservesDot(moment);
   }
 
-  /** Marks the events on their lanes. A run also names its writes, and a model its commits. */
+  /**
+   * Marks the events on their lanes, with a cross for a crash or a violation, and otherwise a dot.
+   * In a run, writes also get a label. In an execution of a model, commits do.
+   */
   #events() {
     const timeline = this.#timeline;
     const elements = [];
@@ -383,9 +389,13 @@ export class LaneDrawing {
 
   // Clients
 
-  /** Draws each request from its start to its answer, in the first row that is free. */
+  /**
+   * Draws each request from its start to its answer, in the first row below `top` that is free.
+   * Returns the elements, and the number of rows that they use.
+   */
   #requests(top) {
     const axis = this.#axis;
+    // For each row, the x from which it is free again.
     const rowEnds = [];
     const elements = [];
     for (const request of this.#timeline.requests.values()) {

@@ -103,6 +103,7 @@ export class Lanes {
     return { from, to: from + length };
   }
 
+  /** Draws the lanes between two places, and updates the zoom buttons and the range's label. */
   #drawRange(from, to) {
     const timeline = this.#timeline;
     const { unit } = timeline;
@@ -121,7 +122,7 @@ export class Lanes {
 
     const start = timeline.timeOf(from);
     const showsEverything = from <= 0 && to >= timeline.places[timeline.last];
-    // Measurements can go on after the last event.
+    // Measurements can go on after the last event, so the whole range ends only when they do.
     const end = showsEverything ? timeline.end : timeline.timeOf(to);
     if (showsEverything) {
       this.#rangeLabel.textContent = timeline.hasClock

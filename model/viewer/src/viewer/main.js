@@ -241,7 +241,10 @@ export class Viewer {
     this.lists.remove();
   }
 
-  /** @param {Stream} stream */
+  /**
+   * Puts the elements of all parts together, and stores the result in `#root`.
+   * @param {Stream} stream
+   */
   #assemble(stream) {
     const scene = html(
       "div",

@@ -194,6 +194,7 @@ export class Player {
     this.#frameRequest = requestAnimationFrame((now) => this.#playFrame(now));
   }
 
+  /** Advances playback by the time since the last frame, and draws the moment that it reaches. */
   #playFrame(now) {
     this.#requestFrame();
     const timeline = this.#timeline;

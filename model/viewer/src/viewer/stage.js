@@ -115,7 +115,7 @@ export class Stage {
     this.#traffic.draw({ moment, isPlaying, positions, obstacles: this.#obstacles });
   }
 
-  /** Moves messages and election timers towards the next moment, which `part` 1 reaches. */
+  /** Moves messages and election timers towards the next moment, as `part` goes from 0 to 1. */
   travel(part) {
     const next = this.#timeline.event(this.moment + 1);
     if (!next) return;
@@ -126,7 +126,10 @@ export class Stage {
     this.#traffic.travel(part);
   }
 
-  /** States the quorum. During a partition, outlines each group and says whether it has one. */
+  /**
+   * Writes the line about the size of the quorum. During a partition, also outlines each group of
+   * servers, and says whether it has a quorum.
+   */
   #drawQuorum(groups, states) {
     const voters = this.#timeline.votersAt(this.moment);
     this.#quorumLine.replaceChildren(html("b", {}, voters.length > 0 && quorumText(voters)));
@@ -192,6 +195,7 @@ export class Stage {
     return tag(text, spot);
   }
 
+  /** Updates the element of each server, and hides those of servers that have not started yet. */
   #drawServers(states, faults) {
     const event = this.#timeline.event(this.moment);
     this.#rings = [];

@@ -110,8 +110,9 @@ export class Timeline {
   }
 
   /**
-   * Completes the next state of a server. A long run has only the newest log entries, but a
-   * client's last write should stay in sight. Once committed, it is known to be still there.
+   * Returns the next state of a server, with a client's last write put back into its log if the
+   * stream has left it out. A long run has only the newest log entries, but that write should stay
+   * in sight. Only a committed write is put back, because only that is known to be still there.
    */
   #withLastWrite(name, state) {
     const isLeftOut = ({ index }) => index < state.log[0]?.index && index > (state.snapshot ?? 0);

@@ -56,7 +56,8 @@ export class ElectionTimers {
     const next = restarts.find((restart) => restart.at > now);
     if (next?.fired) return next.fired;
 
-    // A long run leaves out heartbeats, and has a note that says so. Its restarts are then unknown.
+    // A long run leaves out heartbeats, and has a note that says so. Without the heartbeats, it is
+    // unknown when the timer last restarted.
     const hasHeartbeats = timeline.hasClock && !timeline.stream.notes?.length;
     if (!hasHeartbeats) return null;
 

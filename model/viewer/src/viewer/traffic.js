@@ -55,7 +55,7 @@ export class Traffic {
     }
   }
 
-  /** Moves the messages towards the next moment, which `part` 1 reaches. */
+  /** Moves the messages towards the next moment. `part` goes from 0 (now) to 1 (that moment). */
   travel(part) {
     const next = this.#scene.moment + 1;
     this.#nextPills ??= this.#layOut(next);

@@ -44,8 +44,8 @@ const LOOKUPS: usize = 4;
 type Moment = u128;
 
 thread_local! {
-    /// Runs at the end of a phase, by earlier moments of it. One round of heartbeats or one election makes most states of
-    /// a search equal.
+    /// Cache from a moment of a phase to the run at the end of that phase. It pays off because most states of a search
+    /// become equal after one round of heartbeats or one election.
     static REMEMBERED: RefCell<HashMap<Moment, Rc<Run>>> = RefCell::default();
 }
 
@@ -118,7 +118,8 @@ struct Host {
 }
 
 impl Host {
-    /// Starts the timers of a server of the search, which has had no deadlines so far.
+    /// Creates the host for a server of the search, and starts its timers, which have had no deadlines so far. `first`
+    /// is the first phase of the schedule.
     fn start(server: &Server, now: Time, first: &Phase) -> Host {
         let raft = server.raft();
         let election = match first.hasty {
@@ -186,7 +187,8 @@ impl Run {
             return Ok(Vec::new());
         };
 
-        // A lease of the search ends at a reading of its server's clock, so time must not go back for any server.
+        // Start at the latest reading of any server's clock. A lease from the search ends at a reading of that clock,
+        // so time must not go back for any server.
         self.now = servers
             .iter()
             .map(|server| u64::from(server.clock.now))
@@ -232,14 +234,17 @@ impl Run {
         Ok(())
     }
 
-    /// Runs a phase to its end, or returns that end as soon as it is remembered. Adds the unknown moments to `moments`.
+    /// Runs a phase until it reaches a moment at which an earlier run has been, and returns that run as it was at the
+    /// end of the phase. Returns `None` if it had to run the whole phase itself.
+    ///
+    /// Adds the moments that it looked up in vain to `moments`.
     fn run_until_remembered(
         &mut self,
         phase: &Phase,
         moments: &mut Vec<Moment>,
     ) -> Result<Option<Rc<Run>>, String> {
         let mut end = End::of(phase.length, self.now);
-        let mut proposal = if phase.proposes {
+        let mut next_proposal = if phase.proposes {
             self.now + FIRST_PROPOSAL
         } else {
             u64::MAX
@@ -252,18 +257,18 @@ impl Run {
                 continue;
             }
 
-            // Nothing more happens at this moment.
+            // Nothing more happens at this moment, so look whether an earlier run knows how the phase ends from here.
             if self.timeline.is_none() && moments.len() < LOOKUPS && self.now < end.time {
-                let moment = self.moment(phase, end, proposal);
-                if let Some(end) = self.remembered_end(moment) {
-                    return Ok(Some(end));
+                let moment = self.moment(phase, end, next_proposal);
+                if let Some(finished_run) = self.remembered_end(moment) {
+                    return Ok(Some(finished_run));
                 }
                 moments.push(moment);
             }
 
             // Advance to the next timeout, slow message or proposal, or else to the end of the phase.
             let arrival = self.next_arrival();
-            let next = self.next_timeout().min(arrival).min(proposal);
+            let next = self.next_timeout().min(arrival).min(next_proposal);
             self.advance_to(next.min(end.time))?;
             if next > end.time {
                 let Some(later) = end.postponed(|| self.needs_election(phase)) else {
@@ -278,8 +283,8 @@ impl Run {
                     self.deliver(to, Input::Receive { from, message }, phase);
                 }
             }
-            if next == proposal {
-                proposal += PROPOSAL;
+            if next == next_proposal {
+                next_proposal += PROPOSAL;
                 self.propose_to_all(phase);
             }
         }
@@ -392,7 +397,8 @@ impl Run {
     /// Returns the end of the phase, if another run has been at this moment.
     fn remembered_end(&self, moment: Moment) -> Option<Rc<Run>> {
         let end = REMEMBERED.with_borrow(|remembered| remembered.get(&moment).cloned())?;
-        // The hash lacks some settings, such as a disabled rule, and an earlier search may have had others.
+        // The hash does not cover all settings, for example a disabled rule. The remembered run may come from an
+        // earlier search with other settings, so compare them.
         let has_same_settings = end
             .rafts()
             .map(Raft::config)
@@ -477,7 +483,8 @@ impl Run {
                 self.in_flight.push_back((id, to, message));
             }
 
-            // Work for the disk is done at once, and each result becomes an input. A stalled disk holds only the batch.
+            // Work for the disk is done at once, and each result becomes an input. A stalled disk holds up the batch of
+            // writes, but still stores chunks and snapshots.
             *writing = writing.take().or(batch);
             if let Some(batch) = writing.take_if(|_| !(phase.is_stalled)(id)) {
                 let Ok(confirmation) = batch.write(|_| Ok::<(), Infallible>(()));

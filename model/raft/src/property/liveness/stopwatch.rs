@@ -73,6 +73,7 @@ impl Stopwatch {
             }
         }
 
+        // A real host wakes up a little after the deadline, and the driver must still report a timer as due then.
         let is_forgotten = driver
             .next_due()
             .is_some_and(|due| driver.due(due.after(Span(MS))).is_none());

@@ -30,7 +30,8 @@ type Examine = fn(&Facts, &mut Evidence);
 
 /// The causes that metrics measure, with the data without which each cannot be ruled out.
 ///
-/// Their messages count only if the metrics explain nothing. A log guesses: etcd blames its disk for any pause.
+/// Log messages about these causes count only if the metrics explain nothing, because a server can only guess at them:
+/// etcd blames its disk for any pause.
 const MEASURED: &[(CauseName, Examine, Data)] = &[
     (
         CauseName::MembershipBypassed,
@@ -89,7 +90,8 @@ const MEASURED: &[(CauseName, Examine, Data)] = &[
     ),
 ];
 
-/// The causes whose messages say more if they are compared with others.
+/// The causes with a function that adjusts the evidence from their messages, by comparing it with the rest of the
+/// input.
 const COMPARED: &[(CauseName, Examine)] = &[
     (CauseName::MajorityLost, messages::majority_lost),
     (CauseName::ServerDown, messages::server_down),
@@ -145,7 +147,9 @@ pub fn assess(facts: &Facts, has_impact: bool) -> Vec<Assessment> {
     }
     plan_repairs(&mut assessments, facts);
 
-    // A fatal message has one line, and a slow disk has thousands. So among the stated causes, the table's order decides.
+    // Scores would rank stated causes unfairly: a fatal error is logged once, and a slow disk thousands of times. So
+    // the named causes that metrics do not measure all get the top rank, and the stable sort keeps them in the table's
+    // order.
     assessments.sort_by_key(|assessment| {
         let is_named = assessment.is_named();
         let rank = if is_named && !assessment.is_measured() {
@@ -169,12 +173,12 @@ fn add_messages(assessments: &mut [Assessment], facts: &Facts, has_impact: bool)
     for assessment in assessments {
         let name = assessment.cause.name;
         let is_needed = may_have_fault && (!assessment.is_measured() || metrics_fall_short);
-        // The duration of fsyncs says more about a disk than any guess.
+        // If the duration of fsyncs was measured, a log's guess that the disk is slow is ignored.
         let is_refuted = name == CauseName::SlowDisk && facts.lacks(Data::Fsyncs).is_none();
-        // Clocks that are apart fail no health check. But a slow link fools the servers that compare them.
-        let is_clock = name == CauseName::WrongClock && facts.has_line(name);
-
-        if is_needed && !is_refuted || is_clock && !metrics_explain {
+        // A wrong clock fails no health check, so its messages are read even if the cluster seems healthy. They are
+        // ignored if the metrics show a cause, because a slow link also makes servers report a clock difference.
+        let reports_wrong_clock = name == CauseName::WrongClock && facts.has_line(name);
+        if (is_needed && !is_refuted) || (reports_wrong_clock && !metrics_explain) {
             assessment.read_messages(facts);
         }
     }
@@ -217,7 +221,7 @@ fn faults_left_after(repaired: &Assessment, assessments: &[Assessment]) -> Vec<S
 
     for other in assessments {
         let is_root = other.is_named() && other.follows_from.is_empty();
-        // The repair of a server also starts it.
+        // Repairing a server also starts it, so it does not count as a remaining fault that the same server is down.
         let is_started =
             other.cause.name == CauseName::ServerDown && other.evidence.servers == *servers;
         if is_root && other.cause.name != cause.name && !is_started {
@@ -252,7 +256,8 @@ fn explain_lost_majority(assessments: &mut [Assessment], facts: &Facts) {
     }
 }
 
-/// Strengthens the best of the possible causes if the input is only a few lines: a person chose them as the problem.
+/// Strengthens the best of the possible causes if the input is only a few lines of a log, because the user then picked
+/// those lines as the ones that show the problem.
 fn trust_excerpt(assessments: &mut [Assessment], facts: &Facts) {
     if !facts.is_excerpt() {
         return;
@@ -274,7 +279,7 @@ fn trust_excerpt(assessments: &mut [Assessment], facts: &Facts) {
         return;
     };
 
-    // A line that fits several causes does not choose between them.
+    // The best cause is not strengthened if all its strong evidence also supports another cause.
     let is_shared = |sign: &Sign| all_texts.iter().filter(|text| **text == sign.text).count() > 1;
     let is_ambiguous = best
         .pro
@@ -330,7 +335,8 @@ impl Assessment {
         self.add(stated);
     }
 
-    /// Adds what servers state. It replaces the mere absence of other evidence.
+    /// Adds evidence that servers state themselves. If nothing spoke for the cause so far, the earlier evidence against
+    /// it is dropped.
     fn add(&mut self, stated: Evidence) {
         if stated.pro.is_empty() {
             return;
@@ -355,14 +361,16 @@ impl Assessment {
             return true;
         }
 
-        // A member runs on with different data, unless its log says otherwise.
+        // A member whose data differs normally keeps running. So different data explains a dead server only if the
+        // server's last fatal line reports it.
         if self.cause.name == CauseName::DataDiffers {
             return facts
                 .current(CauseName::DataDiffers)
                 .any(|line| messages::is_last_word(facts, line));
         }
 
-        // One member's fault does not stop another. Only the list of members shows that two names are not the same server.
+        // A fault at one member does not explain why a different member is down. But two names may stand for the same
+        // server, so they count as different only if both are in the list of members.
         let is_member = |name: &String| {
             facts
                 .input
@@ -376,7 +384,10 @@ impl Assessment {
             .servers
             .iter()
             .all(|server| !other.evidence.servers.contains(server));
-        !(are_apart && are_members(&self.evidence.servers) && are_members(&other.evidence.servers))
+        let are_different_members = are_apart
+            && are_members(&self.evidence.servers)
+            && are_members(&other.evidence.servers);
+        !are_different_members
     }
 
     pub(crate) fn is_named(&self) -> bool {

@@ -194,7 +194,7 @@ impl Cluster {
         digests.find(|digest| votes_for(digest) >= self.majority())
     }
 
-    /// Returns the members that the same entries have led to a later revision than the majority.
+    /// Returns the members that are at a later revision than the majority, although they have applied the same entries.
     pub fn ahead(&self) -> Vec<&Member> {
         let Some(common) = self.majority_digest() else {
             return Vec::new();

@@ -108,17 +108,17 @@ impl Health {
     }
 
     fn of(facts: &Facts, causes: &[Assessment], has_impact: bool) -> Health {
-        let is_stated = |least| {
+        let is_stated = |min_confidence| {
             causes
                 .iter()
-                .any(|cause| cause.is_stated && cause.confidence >= least)
+                .any(|cause| cause.is_stated && cause.confidence >= min_confidence)
         };
         let origin = facts.input.origin;
         let cluster = &facts.input.cluster;
 
         if origin < Origin::Unnamed {
             Health::Unsupported
-        } else if has_impact && causes[0].is_named() || is_stated(Confidence::Likely) {
+        } else if (has_impact && causes[0].is_named()) || is_stated(Confidence::Likely) {
             Health::Explained
         } else if !has_impact && facts.is_confirmed() && cluster.uncompared.is_none() {
             Health::Healthy
@@ -128,7 +128,7 @@ impl Health {
         {
             Health::Undecided
         } else if origin == Origin::Unnamed {
-            // An all-clear needs more than words that other programs log, too.
+            // The log has only words that other programs log too, which is not enough to report that there is no fault.
             Health::Unsupported
         } else {
             Health::NoFault
@@ -159,7 +159,8 @@ impl Diagnosis {
         let mut unconfirmed = checks.open;
         unconfirmed.extend(input.cluster.uncompared.clone());
 
-        // The repair of one system can destroy the data of another.
+        // Unless the system is known to be a supported one, drop all plans: the commands for one system can destroy the
+        // data of another.
         let is_supported = input.origin == Origin::Supported;
         if !is_supported {
             for cause in &mut causes {
@@ -330,7 +331,7 @@ impl Diagnosis {
         section(f, "not confirmed", &self.unconfirmed)?;
         section(f, "impact", &self.impact)?;
 
-        // Otherwise the conclusion has these.
+        // The conclusion lists these three itself, except when it names a cause.
         if self.health == Health::Explained {
             section(f, "warning", &self.warnings)?;
             section(f, "planned work", &self.planned)?;
@@ -391,7 +392,8 @@ impl Diagnosis {
         section(f, "collect next", most_helpful)
     }
 
-    /// Writes why the measured causes are not named. If a server states the cause, that would only distract.
+    /// Writes why the other causes that metrics measure are not named. Writes nothing if a server itself states the
+    /// main cause, because the list would then only distract.
     fn write_others(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let is_stated = self.named().next().is_some_and(|first| first.is_stated);
         if !self.has_fault() || is_stated {
@@ -417,7 +419,7 @@ impl Diagnosis {
     }
 }
 
-/// Returns each warning once, after the servers that it is about.
+/// Formats each distinct warning once, with the servers that it is about: `at n1, n2, WARNING`.
 fn warnings(facts: &Facts) -> Vec<String> {
     let warnings = facts.input.warnings.iter();
     let servers_by_text = grouped(warnings.map(|warning| (&warning.text, &warning.server)));
@@ -425,11 +427,11 @@ fn warnings(facts: &Facts) -> Vec<String> {
     let mut lines = Vec::new();
     for (text, mut servers) in servers_by_text {
         servers.sort();
-        let servers = listed(servers);
-        if servers.is_empty() {
+        let names = listed(servers);
+        if names.is_empty() {
             lines.push(text.clone());
         } else {
-            lines.push(format!("at {servers}, {text}"));
+            lines.push(format!("at {names}, {text}"));
         }
     }
     lines
@@ -452,7 +454,8 @@ struct PatternTotal<'a> {
     is_trouble: bool,
 }
 
-/// Returns the most frequent patterns of warnings and errors in all logs. Those that nothing excuses come first.
+/// Returns the most frequent patterns of warnings and errors in all logs, each as its number of lines and its first
+/// line. Patterns that no start, stop or election excuses come first.
 fn errors(facts: &Facts) -> Vec<(u64, String)> {
     let troubles = troubles(facts);
     let mut totals = BTreeMap::new();

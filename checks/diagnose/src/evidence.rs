@@ -77,14 +77,16 @@ impl Evidence {
         });
     }
 
-    /// Adds evidence against the cause, if there is no evidence so far.
+    /// Adds evidence against the cause, but only if nothing has been added for or against it so far. An examination
+    /// ends with this call to say why it found nothing.
     pub fn otherwise(&mut self, weight: i32, text: impl Into<String>) {
         if self.pro.is_empty() && self.contra.is_empty() {
             self.contra(weight, text);
         }
     }
 
-    /// Adds affected servers.
+    /// Records the servers at which the cause was found. Returns `self`, so that the evidence can be added in the same
+    /// statement.
     pub fn at(&mut self, servers: impl IntoIterator<Item = impl ToString>) -> &mut Evidence {
         for server in servers.into_iter().map(|server| server.to_string()) {
             if !self.servers.contains(&server) {

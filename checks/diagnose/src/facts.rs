@@ -172,12 +172,13 @@ impl Facts {
         if self.has_scrapes() {
             self.leaderless.retain(|gap| gap.until_us >= since_us);
         } else {
-            // The leader may just be a server whose log is missing.
+            // Logs alone cannot show that there was no leader: it may have been a server whose log is missing.
             self.leaderless.clear();
         }
     }
 
-    /// Returns the moment that is some time before the first scrape. Without scrapes, all of a log counts.
+    /// Returns the time from which lines of logs count: `before_us` before the first scrape. Returns 0, so that all
+    /// lines count, if there are no scrapes or if they are from a recording.
     fn since_us(&self, before_us: u64) -> u64 {
         if self.has_scrapes() && !self.input.is_recorded {
             self.span.from_us.saturating_sub(before_us)
@@ -206,7 +207,8 @@ impl Facts {
         }
     }
 
-    /// Returns the data without which metrics rule nothing out, if it is missing.
+    /// Returns the name of the basic data that is missing, if any. Without that data, metrics cannot rule out any
+    /// cause.
     fn unseen(&self) -> Option<&'static str> {
         if self.answers().next().is_none() {
             Some("metrics")
@@ -302,7 +304,8 @@ impl Facts {
             .filter(move |log| log.server == server)
     }
 
-    /// Returns the lines with the messages of a cause, if it has not ended. The last words of a server count at any age.
+    /// Returns the lines with the messages of a cause, except those that are over or too old. A line near the end of
+    /// its server's log counts at any age.
     pub fn current(&self, cause: CauseName) -> impl Iterator<Item = &LogLine> {
         let since_us = self.since_us(STATED_US);
         let is_at_end_of_log = |line: &LogLine| {
@@ -327,7 +330,8 @@ impl Facts {
             .filter(move |other| other.name != server.name)
     }
 
-    /// Returns what `read` selects of each server, together with that server.
+    /// Returns all items of one list that every server has, such as its silences, each together with its server. `read`
+    /// selects the list.
     pub fn each<'a, T: 'a>(
         &'a self,
         read: fn(&ServerFacts) -> &Vec<T>,
@@ -421,7 +425,8 @@ impl Facts {
         is_voter && !is_out_of_reach && self.is_ongoing(silence) && silence.us() > self.election_us
     }
 
-    /// Formats a moment as the time since the first scrape. One that only a log shows gets its date, in UTC.
+    /// Formats a moment as the time since the first scrape. A moment that only a log covers is formatted as a date in
+    /// UTC.
     pub fn time(&self, at_us: u64) -> String {
         let is_only_logged =
             !self.input.is_recorded && (!self.has_scrapes() || at_us < self.span.from_us);

@@ -52,7 +52,8 @@ impl Impact {
         impact.safety(facts);
         impact.checks(facts);
         impact.logs(facts);
-        // A recording has another clock than its logs, and shows what clients saw.
+        // Skip these for a recording: its times cannot be compared with those of its logs, and it already shows what
+        // the clients saw.
         if !facts.input.is_recorded {
             impact.restart_loops(facts);
             impact.troubles(facts);
@@ -68,6 +69,7 @@ impl Impact {
         }
     }
 
+    /// Adds the changes of leadership and the periods without a leader.
     fn leaders(&mut self, facts: &Facts) {
         for change in &facts.changes {
             let how = match change.reason {
@@ -97,7 +99,7 @@ impl Impact {
             return;
         }
         for &gap in &facts.leaderless {
-            // A past gap between two known leaders is part of the change of leadership.
+            // A past gap between two known leaders was already reported above, as part of the change of leadership.
             let is_part_of_change = !facts.is_ongoing(gap) && !facts.leaderships.is_empty();
             if !is_part_of_change && gap.us() > facts.election_us {
                 self.impact.push(format!("no leader {}", facts.period(gap)));
@@ -105,6 +107,7 @@ impl Impact {
         }
     }
 
+    /// Adds the failed, missing and slow operations of clients.
     fn clients(&mut self, facts: &Facts) {
         let load = &facts.input.load;
         let total = load.len();
@@ -141,13 +144,15 @@ impl Impact {
         }
     }
 
+    /// Adds the servers that were silent, unreachable, isolated or lagging.
     fn servers(&mut self, facts: &Facts) {
         let may_have_done_harm = |span: Span, least_us| {
             !facts.sees_clients() && !facts.is_ongoing(span) && span.us() >= least_us
         };
 
         for (server, silence) in facts.each(|server| &server.silences) {
-            // A restart shows its impact in other ways, if it has any.
+            // A silence that ends in a restart is not an impact in itself. If the restart did harm, other observations
+            // show it.
             let is_long_pause = silence.end != SilenceEnd::Restarted
                 && may_have_done_harm(silence.span, facts.election_us * 3 / 2);
             let is_impact = facts.is_down(server, silence.span) || is_long_pause;
@@ -176,6 +181,7 @@ impl Impact {
         }
     }
 
+    /// Adds the stalled and slow disks.
     fn disks(&mut self, facts: &Facts) {
         for (server, stall) in facts.each(|server| &server.disk.stalls) {
             let text = format!("{server}: no fsync returned {}", facts.period(*stall));
@@ -251,6 +257,7 @@ impl Impact {
             .extend(accusations.find_map(|line| refute_slow_disk(facts, line)));
     }
 
+    /// Adds the fatal errors after which a server did not work again, and the peers that a log keeps missing.
     fn unrecovered(&mut self, facts: &Facts) {
         let has_metrics = facts.lacks(Data::Metrics).is_none();
         for log in &facts.input.logs {
@@ -302,7 +309,7 @@ impl Impact {
             self.notes.push(describe(facts, trouble));
         }
 
-        // A fatal line at the end of a log has its own sentence.
+        // Leave out the fatal errors that `unrecovered` has already reported.
         present.retain(|trouble| {
             let sentence = format!("{} had a fatal error", trouble.server);
             trouble.errors.level != Level::Fatal

@@ -120,8 +120,8 @@ pub enum Terms {
 }
 
 impl Input {
-    /// Takes what monitoring has recorded. Of its events only changes of role are read, so those about injected faults
-    /// have no effect.
+    /// Creates the input from a recording. Of the recorded events, only changes of role are read, so events about
+    /// injected faults cannot influence the diagnosis.
     ///
     /// # Errors
     ///
@@ -218,7 +218,8 @@ impl Input {
             if exit != exit::UNREACHABLE || files.is_empty() {
                 return Err(Failure { exit, message });
             }
-            // The logs may say why no server answers.
+            // No server answers, but the files may say why. So go on, and note the failure as a check that is still
+            // open.
             input.checks.get_or_insert_default().open.push(message);
         }
 
@@ -227,13 +228,17 @@ impl Input {
         Ok(input)
     }
 
+    /// Adds files with logs or metrics. Empty and unreadable files are noted as missing data.
     fn add_files(&mut self, files: &[PathBuf]) -> Result<(), Failure> {
         let mut empty = Vec::new();
         let mut failures = Vec::new();
         for file in files {
             match self.add_file(file) {
-                Ok(true) => {}
-                Ok(false) => empty.push(file.display()),
+                Ok(has_content) => {
+                    if !has_content {
+                        empty.push(file.display());
+                    }
+                }
                 Err(failure) => failures.push(failure),
             }
         }

@@ -187,7 +187,8 @@ impl Plan {
             plan.withhold_commands(&[StepKind::Backup, StepKind::Repair]);
         }
 
-        // With its old data in place, a server that was removed would not come back.
+        // If the path of the data is not known, print no command of the repair at all. Otherwise the server would be
+        // removed with its old data still in place, and could not come back.
         if plan.lacks_path {
             plan.withhold_commands(&[StepKind::Repair]);
         }
@@ -249,8 +250,9 @@ impl Plan {
         situation: &Situation<'_>,
         target: &Member,
     ) {
-        // A step about a setting that this system lacks is left out. The server's name goes in only after that check,
-        // because it may contain a brace itself.
+        // A placeholder that is left after filling in the system's words names a setting that this system lacks, so the
+        // step is left out. The server's name may contain a brace itself, so `\0` stands in for it until after that
+        // check.
         let text = template.say.replace("{server}", "\0");
         let text = fill_in(&text, &api(situation.system).words);
         if text.contains('{') {
@@ -272,7 +274,7 @@ impl Plan {
             }
         }
 
-        // A last resort is about the whole cluster, however many servers are affected.
+        // A last resort is about the whole cluster, so it is added only once, however many servers are affected.
         if kind != StepKind::LastResort || !self.next.contains(&step) {
             self.next.push(step);
         }
@@ -339,7 +341,7 @@ impl Situation<'_> {
         match condition {
             Condition::Leads => !cluster.is_listed || self.affected.iter().any(Member::leads),
             Condition::Listed => !cluster.is_listed || target.id.is_some(),
-            // A server that tells nothing is probably set up like the others.
+            // If the server's command line is not known, assume that it is set up like the others.
             Condition::WalDir => {
                 let has_wal_dir = |member: &Member| member.setup.wal_dir.is_some();
                 let tells_nothing = target.setup.arguments.is_empty();
@@ -371,7 +373,9 @@ impl Situation<'_> {
             .get("program")
             .map_or("any", String::as_str);
 
-        // Only a supervisor that is known may act on raftlab's own servers, which have no standard unit.
+        // Look for the command in the supervisor's group, then in the system's, and then in the general one. raftlab's
+        // own servers have no standard unit, so for them the supervisor's group is used only if the supervisor is
+        // known.
         let is_supervised = system != "any" || target.setup.supervisor != Supervisor::Unknown;
         let groups = is_supervised
             .then_some(supervisor)

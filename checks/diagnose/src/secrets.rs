@@ -75,7 +75,8 @@ pub fn hide(text: &str, known: &[String]) -> String {
     SECRET.replace_all(&text, masked).into_owned()
 }
 
-/// Leaves out the middle of a text that has more than `bytes`. No part of a word is left: it could be one of a secret.
+/// Leaves out the middle of a text that is longer than `bytes`. It cuts only at spaces, because a part of a word could
+/// be a part of a secret that `hide` no longer recognizes.
 pub fn shorten(text: &str, bytes: usize) -> String {
     if text.len() <= bytes {
         return text.to_string();

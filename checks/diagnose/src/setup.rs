@@ -143,7 +143,8 @@ impl Setup {
 
         self.supervisor = Supervisor::of_text(text).max(self.supervisor.clone());
         for found in SETTING.captures_iter(text) {
-            // In JSON's fields, the next word is another field, unless the value has a space and was cut at it.
+            // The expression ends a JSON value at its first space. If the next word is not another `name=value`, the
+            // value was cut short, and counts as unknown.
             let next_word = text[found.get_match().end()..].split(' ').nth(1);
             let is_whole = next_word.is_none_or(|word| word.contains('='));
             let (_, [name, value]) = found.extract();
@@ -157,7 +158,8 @@ impl Setup {
         }
     }
 
-    /// Sets the absolute path of the data directory. Beside a relative one, it shows the working directory, too.
+    /// Sets the absolute path of the data directory. If a relative path was known, the two together reveal the working
+    /// directory, which is then used to make the other paths absolute.
     pub fn set_data_dir(&mut self, absolute: &str) {
         if let Some(relative) = &self.data_dir
             && !relative.starts_with('/')

@@ -121,14 +121,16 @@ impl Diagnosis {
         let table = member_table(&self.members, MEMBERS_MAX).join("\n");
         let members = budget.take(&table).unwrap_or_default();
 
-        // Each warning has rows of its own: shortened together, one would get the date of another.
+        // Each warning is shortened separately. If they were joined first, cutting out the middle could leave one
+        // warning with the date of another.
         let warnings = if self.has_fault() {
             budget.take_list("warning", &self.warnings, 1, 2)
         } else {
             budget.take_list("warning", &self.warnings, WARNINGS_MAX, 3)
         };
 
-        // A limit changes what the verdict means, so it gets its rows first unless there is a cause to act on.
+        // The checks that could not be made limit what the verdict means, so they get their rows first, unless there is
+        // a cause to act on.
         let mut action = Action::default();
         let mut title = String::new();
         let mut limits = String::new();
@@ -200,7 +202,7 @@ impl Diagnosis {
         let mut signs: Vec<_> = cause.evidence.pro.iter().collect();
         signs.sort_by_key(|sign| -sign.weight);
 
-        // The verdict has only the causes that are named.
+        // The verdict does not mention a cause that is only possible, so its name is put before its evidence.
         let name = if cause.is_named() {
             String::new()
         } else {
@@ -233,7 +235,7 @@ fn first_action(plan: &Plan, budget: &mut Budget) -> Action {
         text += &budget.take_shortened(&format!("  {safety}"), 3);
     }
 
-    // No step is skipped: a later one may rely on it.
+    // Stop at the first step that does not fit, instead of skipping it, because a later step may rely on it.
     let mut shown = Vec::new();
     let steps = plan
         .next

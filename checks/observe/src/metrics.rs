@@ -139,8 +139,8 @@ impl<'a> Page<'a> {
             .map(|(_, value)| value)
     }
 
-    /// Returns the upper bound of the bucket with this quantile of a histogram, which is given by its `_bucket` metric.
-    /// `None` if it is empty, or the bucket has no upper bound.
+    /// Returns the upper bound of the histogram bucket in which the quantile `share` lies. `buckets` is the name of the
+    /// histogram's `_bucket` metric. `None` if the histogram is empty, or if that bucket has no upper bound.
     pub fn quantile(&self, buckets: &str, share: f64) -> Option<f64> {
         let total = self
             .values(buckets)
@@ -217,7 +217,7 @@ pub fn together(pages: &BTreeMap<String, String>) -> String {
     for (server, page) in pages {
         let mut current = 0;
         for line in page.lines().filter(|line| !["# EOF", ""].contains(line)) {
-            // A comment such as `# TYPE name gauge` starts a family, and the values after it belong to that.
+            // A comment such as `# TYPE name gauge` starts a family. Any other line is a value of the current family.
             let comment = line.strip_prefix("# ");
             let Some(name) = comment.and_then(|comment| comment.split(' ').nth(1)) else {
                 if let Some(family) = families.get_mut(current) {

@@ -178,6 +178,8 @@ impl Timeline {
 
     /// Returns the interval in which each incarnation ran. Incarnations that never answered are left out.
     pub fn incarnations(&self) -> Vec<Span> {
+        // Join adjacent intervals unless a start lies between them, and note for each result whether the server was
+        // heard.
         let mut incarnations: Vec<(Span, bool)> = Vec::new();
         for RoleInterval { span, state } in self
             .intervals
@@ -223,7 +225,7 @@ impl Builder {
                 self.change(at_us, State::Unheard);
             }
             Observation::Lost(at_us) => self.change(at_us, State::Unheard),
-            // Events from before a kill may arrive after it.
+            // Events from before a kill may arrive after it, so ignore them while the server is down.
             Observation::Role(..) if self.state == State::Down => {}
             Observation::Role(at_us, role, term) => {
                 self.event_at_us = Some(at_us);
@@ -259,7 +261,8 @@ impl Builder {
         }
     }
 
-    /// Adds the interval that ends now. An empty one counts only for a leader: it was elected, and then lost from view.
+    /// Adds the interval of the current state, up to `until_us`. An empty interval is kept only for a leader, to record
+    /// that it was elected even if it was lost from view at once.
     fn close(&mut self, until_us: u64) {
         let is_leader = matches!(
             self.state,

@@ -154,7 +154,8 @@ impl Sample {
         let metrics = Sample::of_page(at_us, &status.server, Page::new(page)).unwrap_or_default();
         let voters = status.members.voters().map(String::from).collect();
 
-        // The metrics know more about peers. But the status has names where etcd's metrics have only IDs.
+        // Prefer the peers from the metrics, which have more detail. The exception is etcd, the only system whose
+        // metrics have a member ID: they identify peers only by ID, while the status has their names.
         let of_status = |peer: PeerStatus| PeerSample {
             server: peer.server,
             heard_ms: peer.heard_ms_ago,
@@ -311,7 +312,8 @@ fn role(page: &Page<'_>) -> Option<Role> {
 /// Reads the metrics about fsyncs.
 fn disk(page: &Page<'_>) -> Sample {
     let wal = |part: &str| page.value(&format!("wal_fsync_duration_seconds_{part}"), &[]);
-    // hashicorp/raft measures in milliseconds. Its older versions measure separately for each role.
+    // etcd and raftlab measure their fsyncs in seconds. hashicorp/raft measures how long it takes to store entries, in
+    // milliseconds, and its older versions have a separate timer for each role.
     let store = |part: &str| {
         let timer = |name: &str| page.value(&format!("{name}_{part}"), &[]);
         let by_role = ["leader_dispatchLog", "rpc_appendEntries_storeLogs"]

@@ -83,7 +83,9 @@ fn clients_waited(facts: &Facts, evidence: &mut Evidence) {
         let mut periods = leader.disk.slow.clone();
         periods.retain(|slow| slow.span.meets(leadership.span, 0));
 
-        // A disk can be slow even if an fsync takes less than a heartbeat interval: every write waits for it.
+        // A disk can be slow even if an fsync takes less than a heartbeat interval, because every write waits for it.
+        // So the whole leadership counts as a slow period if the leader's median fsync is much slower than those of the
+        // others, and takes at least half a heartbeat interval.
         let median_us = leader.disk.p50_us;
         let is_slowest = facts
             .others(leader)
@@ -96,7 +98,7 @@ fn clients_waited(facts: &Facts, evidence: &mut Evidence) {
         }
 
         for slow in periods {
-            let seconds = waited(facts, &[slow.span]);
+            let seconds = seconds_waited(facts, &[slow.span]);
             if seconds > 1 {
                 let took = duration(slow.fsync_us);
                 let period = facts.period(slow.span);
@@ -110,7 +112,7 @@ fn clients_waited(facts: &Facts, evidence: &mut Evidence) {
 }
 
 /// Counts the seconds in these periods without a successful operation, or with a median latency above the heartbeat interval.
-fn waited(facts: &Facts, spans: &[Span]) -> usize {
+fn seconds_waited(facts: &Facts, spans: &[Span]) -> usize {
     let is_within = |second: &&Second| {
         spans
             .iter()
@@ -164,7 +166,7 @@ pub fn shared(facts: &Facts, evidence: &mut Evidence) {
         .each(|server| &server.disk.slow)
         .map(|(_, slow)| slow.span)
         .collect();
-    let seconds = waited(facts, &spans);
+    let seconds = seconds_waited(facts, &spans);
     if seconds > 0 {
         evidence.pro(
             STRONG,
@@ -177,7 +179,7 @@ pub fn shared(facts: &Facts, evidence: &mut Evidence) {
     failed_elections(facts, evidence);
 }
 
-/// Adds the signs that elections timed out. Each vote needs an fsync.
+/// Adds the signs that elections timed out. Slow disks can cause that, because each vote needs an fsync.
 fn failed_elections(facts: &Facts, evidence: &mut Evidence) {
     if let Some(gap) = facts.leaderless.iter().max_by_key(|gap| gap.us())
         && gap.us() > 3 * facts.election_us
@@ -215,7 +217,7 @@ pub fn of_leader(facts: &Facts, evidence: &mut Evidence) {
         return evidence.contra(DECISIVE, why_not);
     };
 
-    // Two slow disks in a row may be a coincidence.
+    // Two slow disks in a row may be a coincidence, so the evidence is decisive only from the third loss on.
     evidence.pro(decisive_if(losses.len() > 2), why);
     for loss in &losses {
         evidence
@@ -223,6 +225,7 @@ pub fn of_leader(facts: &Facts, evidence: &mut Evidence) {
             .pro(WEAK, lost_during(facts, loss));
     }
 
+    // Count the successors that were elected while the old leader's disk was still slow.
     let elections = losses
         .iter()
         .filter(|loss| loss.change.gap.until_us <= loss.slow.span.until_us)
@@ -335,13 +338,14 @@ fn slow_servers(facts: &Facts) -> Vec<&ServerFacts> {
         .collect()
 }
 
-/// Names the servers with slow disks, if they are a majority and at least two.
+/// Returns a phrase that names the servers with slow disks, if they are a majority and at least two.
 pub fn slow_majority(facts: &Facts) -> Option<String> {
     let slow = slow_servers(facts);
     (slow.len() >= facts.majority().max(2))
         .then(|| format!("the disks of {} were slow", listed(slow)))
 }
 
+/// Describes how slow a leader's fsync was when it lost leadership.
 fn lost_during(facts: &Facts, loss: &SlowLoss<'_>) -> String {
     let leader = loss.leader;
     let time = facts.time(loss.change.gap.from_us);
@@ -352,7 +356,7 @@ fn lost_during(facts: &Facts, loss: &SlowLoss<'_>) -> String {
     )
 }
 
-/// Says that no disk was slow, and admits the single fsyncs that were.
+/// Returns a phrase saying that no disk was slow. If single fsyncs were slow, it mentions the longest.
 fn no_slow_fsync(facts: &Facts) -> String {
     let worst_us = facts
         .servers

@@ -61,9 +61,11 @@ fn voters(sample: &Sample) -> BTreeSet<&String> {
     sample.voters.iter().flatten().collect()
 }
 
-/// Adds evidence that a server left the cluster with its data, and went on alone, if the voters are not known.
+/// Adds evidence that a server left the cluster with its data and now leads alone. This is the fallback for systems
+/// that do not report their voters.
 fn leads_alone(facts: &Facts, evidence: &mut Evidence) {
-    // Servers that were removed in the regular way are silent, too.
+    // Servers that were removed in the regular way also stop answering, so after a removal their silence proves
+    // nothing.
     if facts.has_line(LogEvent::MemberLeft) {
         return evidence.contra(STRONG, "members were removed in the regular way");
     }
@@ -76,7 +78,8 @@ fn leads_alone(facts: &Facts, evidence: &mut Evidence) {
             continue;
         }
 
-        // A leader needs a majority, unless it does not count the others anymore.
+        // A leader cannot stay in office without a majority. So if it still leads after a majority has been silent for
+        // three election timeouts, it no longer counts those servers as members.
         let end_us = leadership.span.until_us;
         let is_lasting = |silence: &Silence| {
             facts.is_ongoing(silence.span) && silence.span.from_us + 3 * facts.election_us <= end_us
@@ -91,9 +94,10 @@ fn leads_alone(facts: &Facts, evidence: &mut Evidence) {
             continue;
         }
 
-        let gone = listed(gone);
-        let text =
-            format!("{leader} leads without {gone}, a majority: it does not count them as members");
+        let names = listed(gone);
+        let text = format!(
+            "{leader} leads without {names}, a majority: it does not count them as members"
+        );
         evidence.at([leader]).pro(DECISIVE, text);
 
         let commit_at = |at_us| leader.at(at_us)?.commit;
@@ -104,7 +108,8 @@ fn leads_alone(facts: &Facts, evidence: &mut Evidence) {
     evidence.otherwise(STRONG, "no server leads without a majority");
 }
 
-/// Finds out which server belongs to another cluster: all of them complain about each other.
+/// Finds out which server belongs to another cluster. The servers on both sides complain about each other, so the
+/// complaints alone do not show it, but the cluster IDs in them do.
 pub fn other_cluster(facts: &Facts, evidence: &mut Evidence) {
     evidence.servers.clear();
     let labels = ["local-member-cluster-id=", "local=", "want "];
@@ -112,7 +117,7 @@ pub fn other_cluster(facts: &Facts, evidence: &mut Evidence) {
         .current(CauseName::OtherCluster)
         .filter_map(|line| Some((line.value(&labels)?, &line.server)));
 
-    // The most common ID counts as the right one.
+    // The most common ID counts as the right one, and the servers with the rarest ID are blamed.
     let mut clusters = grouped(cluster_ids);
     clusters.sort_by_key(|(_, servers)| servers.len());
     if let [(cluster, servers), .., (usual, _)] = clusters.as_slice() {

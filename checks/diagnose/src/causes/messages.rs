@@ -14,13 +14,14 @@ use crate::input::logs::wording::go_duration_us;
 use crate::names::{CauseName, LogEvent};
 use crate::table::{Cause, REPEATS, Weight};
 
-/// Time for which a cause must have lasted, in microseconds, to be mentioned after its end. Every start has shorter ones.
+/// Time for which a cause must have lasted, in microseconds, to be mentioned after its end. Shorter episodes occur at
+/// every start of a server.
 const EPISODE_US: u64 = 20_000_000;
 
 /// Shortest fsync that etcd logs as slow, in microseconds.
 const LOGGED_FSYNC_US: u64 = 1_000_000;
 
-/// Returns the evidence of the lines with the messages of a cause that has not ended.
+/// Returns the evidence that the logs have for a cause. Lines about an episode that has ended do not count.
 pub fn weigh(cause: &Cause, facts: &Facts) -> Evidence {
     let is_planned =
         |line: &LogLine| line.is(CauseName::MemberRemoved) && planned::is_removal(facts, line);
@@ -71,7 +72,8 @@ fn of_lines(mut lines: Vec<&LogLine>) -> Evidence {
 
     let mut evidence = Evidence::default();
     for group in &groups {
-        // Weaker messages are often about other servers, or name the same one differently.
+        // Only the strongest messages decide which servers are affected. Weaker ones are often about other servers, or
+        // have another name for the same server.
         if weight(group) == weight(groups[0]) {
             evidence.at(group.iter().filter_map(|line| line.at()));
         }
@@ -94,24 +96,27 @@ pub fn earlier(causes: &[Assessment], facts: &Facts) -> Vec<String> {
     let affected: Vec<&String> = named.flat_map(|cause| &cause.evidence.servers).collect();
     let unstated = causes.iter().filter(|cause| !cause.is_stated);
     unstated
-        .filter_map(|unstated| ended(unstated.cause, facts, &affected))
+        .filter_map(|unstated| describe_ended(unstated.cause, facts, &affected))
         .collect()
 }
 
-/// Describes a cause if it has ended. It has not ended at the servers that are `affected` by a named cause now.
-fn ended(cause: &Cause, facts: &Facts, affected: &[&String]) -> Option<String> {
+/// Describes a past episode of a cause, if the logs show one with decisive evidence. `affected` lists the servers that
+/// a named cause affects now, at which the episode may still be going on.
+fn describe_ended(cause: &Cause, facts: &Facts, affected: &[&String]) -> Option<String> {
     let mut lines = unplanned_lines(cause, facts);
 
-    // Unless the running servers pass their checks, a message that nothing has ended is about the present.
+    // Unless the cluster is confirmed to be healthy, leave out the servers at which the cause is still current.
     if !facts.is_confirmed() {
         let present: Vec<_> = facts.current(cause.name).map(LogLine::at).collect();
         lines.retain(|line| !present.contains(&line.at()));
     }
+    // `cause.over` lists the events that end a cause. Only a cause that has such events gets this filter, and the
+    // minimum duration below.
     if !cause.over.is_empty() {
         lines.retain(|line| line.at().is_none_or(|server| !affected.contains(&server)));
     }
 
-    let last = facts.time(lines.last()?.at_us());
+    let last_time = facts.time(lines.last()?.at_us());
     lines.sort_by_key(|line| &line.server);
     if !cause.over.is_empty() && !has_long_episode(&lines) {
         return None;
@@ -123,12 +128,15 @@ fn ended(cause: &Cause, facts: &Facts, affected: &[&String]) -> Option<String> {
         cause.name.as_str()
     };
     let evidence = of_lines(lines);
-    (evidence.score() >= DECISIVE).then(|| format!("{name}{}, last at {last}", evidence.place()))
+    (evidence.score() >= DECISIVE)
+        .then(|| format!("{name}{}, last at {last_time}", evidence.place()))
 }
 
 /// Returns all lines with the messages of a cause, except those that planned work on the same server explains.
 fn unplanned_lines<'a>(cause: &Cause, facts: &'a Facts) -> Vec<&'a LogLine> {
-    // A server that is stopped or removed on purpose is missed, and is sealed when it starts.
+    // Choose the kinds of planned work that can explain the messages. A defragmentation looks like a slow disk. A
+    // server that is stopped or removed on purpose is reported as missing by its peers, and Vault is sealed when it
+    // starts again.
     let excuses: &[LogEvent] = if cause.name == CauseName::SlowDisk {
         &[LogEvent::Defragmentation]
     } else if cause.over.is_empty() {
@@ -165,15 +173,15 @@ fn unplanned_lines<'a>(cause: &Cause, facts: &'a Facts) -> Vec<&'a LogLine> {
 /// Two short episodes, such as two starts, are not a long one.
 fn has_long_episode(lines: &[&LogLine]) -> bool {
     let mut episodes = lines.chunk_by(|line, next| {
-        // The first line stands for those that were not kept.
+        // A count above 1 means that the lines after this one were not kept, so the gap to the next line is not real.
         let is_near = line.count > 1 || next.at_us() < line.at_us() + EPISODE_US;
         line.server == next.server && is_near
     });
     episodes.any(|episode| episode[episode.len() - 1].at_us() >= episode[0].at_us() + EPISODE_US)
 }
 
-/// Returns the reason for lines about a missing leader, if the other logs show it. An isolated follower logs the same as
-/// the survivor of a lost majority.
+/// Returns whether complaints about a missing leader were caused by an isolated server or by a lost majority. The
+/// complaints are the same in both cases, so the logs of the other servers decide. `None` if they do not show it.
 fn why_leaderless(facts: &Facts, lines: &[&LogLine]) -> Option<CauseName> {
     // Every start has a few such lines, so only a server that went on complaining counts.
     let latest = lines
@@ -213,7 +221,8 @@ fn lost_peers(facts: &Facts) -> Vec<&String> {
         .current(CauseName::ServerDown)
         .filter_map(|line| line.peer.as_ref());
 
-    // So that no peer counts twice, take either the names and addresses or the bare IDs, whichever are more.
+    // A peer would count twice if both its ID and its address were returned. So split the peers into those with a name
+    // or address and those with only an ID, and return the larger group.
     let is_named = |peer: &str| peer.contains(':') || facts.server(peer).is_some();
     let groups = grouped(peers.map(|peer| (is_named(peer), peer)));
     let largest = groups
@@ -223,11 +232,11 @@ fn lost_peers(facts: &Facts) -> Vec<&String> {
 }
 
 fn is_leaderless(facts: &Facts) -> bool {
-    facts.current(CauseName::MajorityLost).next().is_some() && leader(facts).is_none()
+    facts.current(CauseName::MajorityLost).next().is_some() && sign_of_leader(facts).is_none()
 }
 
-/// Returns evidence that there is a leader, although some server has none.
-fn leader(facts: &Facts) -> Option<String> {
+/// Returns a phrase with the evidence that the cluster has a leader, or `None` if there is no such evidence.
+fn sign_of_leader(facts: &Facts) -> Option<String> {
     let leader = if facts.has_scrapes() {
         facts
             .leader_at(facts.span.until_us)
@@ -239,7 +248,7 @@ fn leader(facts: &Facts) -> Option<String> {
         return Some(format!("{leader} leads"));
     }
 
-    // A server that refuses its vote because it has a leader is a witness, too.
+    // A server that refuses its vote because it has a leader also shows that there is one.
     let refusal = facts.current(CauseName::ServerCutOff).next()?;
     Some(refusal.quote.to_string())
 }
@@ -263,7 +272,7 @@ fn logged_leader(facts: &Facts) -> Option<&String> {
 /// Rules out a lost majority if a server leads. Otherwise adds the peers that are missing.
 pub fn majority_lost(facts: &Facts, evidence: &mut Evidence) {
     let lost = lost_peers(facts);
-    if let Some(why) = leader(facts) {
+    if let Some(why) = sign_of_leader(facts) {
         evidence.contra(evidence.score(), format!("there is a leader: {why}"));
     } else if !lost.is_empty() && !evidence.pro.is_empty() {
         evidence.servers.clear();
@@ -284,7 +293,7 @@ pub fn server_down(facts: &Facts, evidence: &mut Evidence) {
 /// Rules out a cluster that was never founded if a server leads. Adds a server that waits for the founders, has no
 /// leader, and shows no sign that it ever had voters.
 pub fn not_bootstrapped(facts: &Facts, evidence: &mut Evidence) {
-    if let Some(why) = leader(facts) {
+    if let Some(why) = sign_of_leader(facts) {
         return evidence.contra(evidence.score(), format!("there is a leader: {why}"));
     }
 
@@ -330,7 +339,7 @@ pub fn address_unusable(facts: &Facts, evidence: &mut Evidence) {
             continue;
         };
 
-        // The changes of role of hashicorp/raft have the server's own address.
+        // Find the server's own address. hashicorp/raft logs it with every change of role.
         let mut addresses = facts
             .logs_of(&line.server)
             .filter_map(|log| log.role_changes.back()?.server.parse::<SocketAddrV4>().ok());
@@ -348,7 +357,7 @@ pub fn address_unusable(facts: &Facts, evidence: &mut Evidence) {
 
 /// Adds the servers that start elections while another one leads.
 pub fn server_cut_off(facts: &Facts, evidence: &mut Evidence) {
-    let Some(why) = leader(facts) else {
+    let Some(why) = sign_of_leader(facts) else {
         return;
     };
 
@@ -399,7 +408,8 @@ pub fn address_changed(facts: &Facts, evidence: &mut Evidence) {
         .find(|peer| peer.contains('.') && !is_loopback(peer));
 
     for log in &facts.input.logs {
-        // Vault calls itself by its ID, or by the address on which it listens.
+        // The log may name its own server by an ID, as Vault does, or by the wildcard address on which it listens.
+        // Neither can be compared with the addresses of the voters, so such a log is skipped.
         let Some(address) = log.role_changes.back().map(|change| &change.server) else {
             continue;
         };
@@ -407,13 +417,13 @@ pub fn address_changed(facts: &Facts, evidence: &mut Evidence) {
             continue;
         }
 
-        // A line that was shortened may have lost the address.
-        let stored = facts
+        let last_configuration = facts
             .lines(LogEvent::Configuration)
             .filter(|line| line.server == log.server)
             .last();
+        // A line that was shortened with `…` proves nothing, because the address may have been cut out.
         let lacks_address = |text: &str| !text.contains(address) && !text.contains('…');
-        let why = match (stored, remote_peer) {
+        let why = match (last_configuration, remote_peer) {
             (Some(line), _) if lacks_address(&line.quote.text) => line.quote.to_string(),
             (_, Some(peer)) if is_loopback(address) => format!("it waits for {peer}"),
             _ => continue,
@@ -427,11 +437,13 @@ pub fn address_changed(facts: &Facts, evidence: &mut Evidence) {
 /// Returns the voters that a pasted list of servers lacks, if there are any, and the number of all voters.
 fn unlisted_voters(facts: &Facts) -> Option<(Vec<&str>, usize)> {
     let host = |address: &str| address.rsplit_once(':').map(|(host, _)| host.to_string());
+    // In the pasted list, a server's address is in the second column.
     let rows = facts.lines(LogEvent::ServerListed);
     let hosts: Vec<String> = rows
         .filter_map(|row| host(row.quote.text.split_whitespace().nth(1)?))
         .collect();
 
+    // In the logged configuration, a voter looks like `{Suffrage:Voter ID:… Address:…}`.
     let configuration = &facts.lines(LogEvent::Configuration).last()?.quote.text;
     let members = configuration
         .split('{')
@@ -447,7 +459,7 @@ fn unlisted_voters(facts: &Facts) -> Option<(Vec<&str>, usize)> {
 
 /// Compares the voters that cannot be reached with the servers that gossip knows.
 pub fn stale_voters(facts: &Facts, evidence: &mut Evidence) {
-    // The running cluster has said which members it misses.
+    // If the running cluster has listed its members, that list is better evidence than the logs, so discard theirs.
     if facts.input.has_member_list() {
         *evidence = Evidence::default();
         return;
@@ -486,7 +498,8 @@ pub fn stale_voters(facts: &Facts, evidence: &mut Evidence) {
     }
 }
 
-/// Lets the members' hashes overrule the logs, and finds a member that has ended or was stopped because its data differs.
+/// Adjusts the evidence from logs that the members' data differs. Discards it if all hashes agree. Otherwise looks for
+/// a member that has ended, or was stopped, because its data differs.
 pub fn data_differs(facts: &Facts, evidence: &mut Evidence) {
     let cluster = &facts.input.cluster;
     if cluster.agrees() {
@@ -494,7 +507,7 @@ pub fn data_differs(facts: &Facts, evidence: &mut Evidence) {
         return;
     }
 
-    // Such a member cannot be asked for its hash. It is the odd one only if all the others agree.
+    // A member that does not run cannot be asked for its hash. It can be blamed only if all the others have good data.
     let suspects: Vec<_> = cluster
         .listed()
         .filter(|member| member.has_good_data != Some(true))

@@ -45,12 +45,12 @@ pub fn leader_cut_off(facts: &Facts, evidence: &mut Evidence) {
             .answers_in(isolation.span)
             .filter_map(Sample::quorum_age_us)
             .max();
-        let doubt = doubt(facts, leader, change.window, quorum_age_us);
+        let doubt = why_not_cut_off(facts, leader, change.window, quorum_age_us);
         let weight = if doubt.is_some() { WEAK } else { DECISIVE };
 
         evidence
             .at([leader])
-            .pro(weight, isolated(facts, leader, isolation));
+            .pro(weight, describe_isolation(facts, leader, isolation));
         evidence.pro(STRONG, elected(facts, change));
         if let Some(age) = quorum_age_us.map(duration) {
             let text = format!("{leader} had no contact with a majority for up to {age}");
@@ -73,7 +73,7 @@ pub fn leader_cut_off(facts: &Facts, evidence: &mut Evidence) {
 
 /// Returns evidence that a leader was not cut off, if there is any: it never lost its majority for long, its disk blocked
 /// it, it was paused, or its link only loses datagrams.
-fn doubt(
+fn why_not_cut_off(
     facts: &Facts,
     leader: &ServerFacts,
     window: Span,
@@ -135,7 +135,7 @@ pub fn server_cut_off(facts: &Facts, evidence: &mut Evidence) {
 
         evidence
             .at([server])
-            .pro(DECISIVE, isolated(facts, server, isolation));
+            .pro(DECISIVE, describe_isolation(facts, server, isolation));
     }
     evidence.otherwise(STRONG, "no server is isolated at the end");
 }
@@ -162,7 +162,7 @@ fn waits_for_disk(server: &ServerFacts, isolation: &Isolation) -> bool {
         || server.disk.stalled_in(isolation.span)
 }
 
-fn isolated(facts: &Facts, server: &ServerFacts, isolation: &Isolation) -> String {
+fn describe_isolation(facts: &Facts, server: &ServerFacts, isolation: &Isolation) -> String {
     let how = match (isolation.is_heard, isolation.hears) {
         _ if !facts.sees_peers => "it had no leader, although its process ran",
         (false, false) => "no messages in either direction",
@@ -228,7 +228,7 @@ fn absent_voters(facts: &Facts, evidence: &mut Evidence) {
 
 /// Adds a long period of failed elections in which no vote arrived: the servers cannot reach each other.
 fn elections_without_votes(facts: &Facts, evidence: &mut Evidence) {
-    let Some(gap) = stuck(facts).filter(|gap| !votes_arrived(facts, *gap)) else {
+    let Some(gap) = longest_failed_election(facts).filter(|gap| !votes_arrived(facts, *gap)) else {
         return;
     };
 
@@ -266,7 +266,8 @@ fn is_majority(facts: &Facts, servers: usize) -> bool {
     servers > 1 && servers * 2 > members
 }
 
-/// Returns whether a voter was down or isolated. If it was not scraped, the others' connections to it tell.
+/// Returns whether a voter was down or isolated at a moment. A voter that was not scraped counts as away if no other
+/// server reports a connection to it.
 fn is_away(facts: &Facts, voter: &str, at_us: u64) -> bool {
     let is_connected = |other: &ServerFacts| other.at(at_us)?.peer(voter)?.is_connected;
     let Some(server) = facts.server(voter) else {
@@ -284,9 +285,9 @@ fn is_away(facts: &Facts, voter: &str, at_us: u64) -> bool {
 /// Examines whether links lose or delay datagrams, although no server is isolated.
 pub fn bad_links(facts: &Facts, evidence: &mut Evidence) {
     if facts.sees_peers {
-        measured(facts, evidence);
+        add_measured_links(facts, evidence);
     } else {
-        inferred(facts, evidence);
+        add_inferred_links(facts, evidence);
     }
     if !evidence.pro.is_empty() && facts.losses().next().is_some() {
         evidence.pro(STRONG, "there were unplanned changes of leadership");
@@ -294,7 +295,7 @@ pub fn bad_links(facts: &Facts, evidence: &mut Evidence) {
 }
 
 /// Adds the evidence from lost datagrams and round-trip times.
-fn measured(facts: &Facts, evidence: &mut Evidence) {
+fn add_measured_links(facts: &Facts, evidence: &mut Evidence) {
     let links = links(facts);
     let lossiest = links
         .iter()
@@ -351,8 +352,8 @@ fn has_late_end(facts: &Facts, link: &Link<'_>) -> bool {
 }
 
 /// Adds the evidence from elections and waiting writes, if links are not measured.
-fn inferred(facts: &Facts, evidence: &mut Evidence) {
-    if let Some(gap) = stuck(facts)
+fn add_inferred_links(facts: &Facts, evidence: &mut Evidence) {
+    if let Some(gap) = longest_failed_election(facts)
         && votes_arrived(facts, gap)
     {
         let period = facts.period(gap);
@@ -386,30 +387,29 @@ fn inferred(facts: &Facts, evidence: &mut Evidence) {
     }
 
     if let Some(why) = flapping(facts) {
-        evidence.at(unexplained(facts)).pro(DECISIVE, why);
+        evidence
+            .at(leaders_lost_without_reason(facts))
+            .pro(DECISIVE, why);
     }
     evidence.otherwise(STRONG, "leadership was not lost again and again");
 }
 
-/// Describes how often leadership was lost, or one server lost sight of its leader, without a slow disk or a pause as
-/// reason. `None` if that was rare, or if the state of the links is known and need not be inferred.
+/// Describes how often leadership was lost, or one server lost sight of its leader, although no slow disk or pause
+/// explains it. `None` if that was rare, or if the state of the links is known and need not be inferred.
 pub fn flapping(facts: &Facts) -> Option<String> {
     if facts.sees_peers {
         return None;
     }
 
-    // Scrapes miss short leaderships, but the servers' own counters do not.
-    let mut times = unexplained(facts).count() as u64;
-    if facts
+    // Scrapes miss short leaderships, so also consult the servers' own counters of leader changes. A counter does not
+    // show why the leader changed, so it is used only if no disk was slow and its server always answered.
+    let mut times = leaders_lost_without_reason(facts).count() as u64;
+    let were_disks_fast = facts
         .servers
         .iter()
-        .all(|server| server.disk.slow.is_empty())
-    {
-        for server in facts
-            .servers
-            .iter()
-            .filter(|server| server.silences.is_empty())
-        {
+        .all(|server| server.disk.slow.is_empty());
+    for server in &facts.servers {
+        if were_disks_fast && server.silences.is_empty() {
             times = times.max(server.growth(|sample| sample.leader_changes));
         }
     }
@@ -420,7 +420,7 @@ pub fn flapping(facts: &Facts) -> Option<String> {
 }
 
 /// Returns the leaders whose loss neither their disk nor their process explains.
-fn unexplained(facts: &Facts) -> impl Iterator<Item = &ServerFacts> {
+fn leaders_lost_without_reason(facts: &Facts) -> impl Iterator<Item = &ServerFacts> {
     facts.losses().filter_map(|(leader, change)| {
         (leader.disk.slow_in(change.window).is_none() && leader.silence_in(change.window).is_none())
             .then_some(leader)
@@ -429,7 +429,7 @@ fn unexplained(facts: &Facts) -> impl Iterator<Item = &ServerFacts> {
 
 /// Returns the longest period in which elections kept failing for no visible reason. `None` if the state of the links is
 /// known and need not be inferred.
-fn stuck(facts: &Facts) -> Option<Span> {
+fn longest_failed_election(facts: &Facts) -> Option<Span> {
     if facts.sees_peers {
         return None;
     }
@@ -450,7 +450,7 @@ fn is_unexplained(facts: &Facts, gap: Span) -> bool {
         .servers
         .iter()
         .any(|server| server.disk.slow_in(gap).is_some());
-    // A paused leader makes the others wait for its answers, too.
+    // A paused server can explain the period too, because the others wait for its answers.
     let has_pause = facts.servers.iter().any(|server| server.hangs_in(gap));
 
     // The return of an isolated server explains several elections.
@@ -462,7 +462,8 @@ fn is_unexplained(facts: &Facts, gap: Span) -> bool {
         .flat_map(|server| &server.isolations)
         .any(|isolation| isolation.span.us() >= 3 * facts.election_us);
 
-    // Without terms, require a sample of an election: the scrapes may just have missed the leader.
+    // If the real terms are not known, the scrapes may just have missed the leader. The period then counts only if a
+    // sample shows an election in it.
     let is_election =
         |sample: &Sample| gap.covers(sample.at_us) && sample.role.is_some_and(campaigns);
     let is_certain = facts.input.terms != Terms::Counted || facts.answers().any(is_election);
@@ -473,7 +474,7 @@ fn is_unexplained(facts: &Facts, gap: Span) -> bool {
 /// Returns whether the logs show that votes got through in a period, among enough servers to elect a leader.
 fn votes_arrived(facts: &Facts, gap: Span) -> bool {
     // Skip the first election timeout: messages sent before the period may still arrive then.
-    let late = gap.from_us + facts.election_us..gap.until_us;
+    let late = (gap.from_us + facts.election_us)..gap.until_us;
     let is_from_peer =
         |line: &LogLine| late.contains(&line.at_us()) && line.at() != Some(&line.server);
     let could_elect = is_majority(facts, answered(facts, gap).len());

@@ -11,7 +11,7 @@ use crate::names::LogEvent;
 
 const ALL_ANSWERED: &str = "no leader was replaced while it did not answer its scrapes";
 
-/// Examines whether a leader crashed: it stopped answering, and then a new process answered, or none.
+/// Examines whether a leader crashed: it stopped answering, and then either was restarted or never answered again.
 pub fn leader_died(facts: &Facts, evidence: &mut Evidence) {
     for (leader, change) in facts.losses() {
         let Some(silence) = leader.silence_in(change.window) else {
@@ -95,7 +95,8 @@ fn paused_between_scrapes(facts: &Facts, leader: &ServerFacts, change: &Change) 
             .then(|| format!("{place}: a heartbeat of {leader} was {delay} late"))
     });
 
-    // Only scrapes that are far apart count: others would show a pause themselves.
+    // Without such a line, use the counter of late heartbeats, but only between scrapes that are far apart. Scrapes
+    // that are close together would have shown the pause as a silence.
     let counted = leader
         .pairs()
         .filter(|pair| pair.span().us() > 3 * facts.election_us && pair.span().meets(window, 0))
@@ -113,7 +114,7 @@ pub fn server_paused(facts: &Facts, evidence: &mut Evidence) {
     for (server, silence) in facts.each(|server| &server.silences) {
         let span = silence.span;
         let is_pause = silence.end.is_pause() && span.us() >= facts.election_us * 3 / 2;
-        // If no server answered, the scraper or its machine was paused.
+        // If all servers were silent at once, it was the scraper or its machine that was paused, and not this server.
         let is_alone = facts.servers.len() == 1
             || facts
                 .others(server)

@@ -31,6 +31,7 @@ pub fn short_timeout(facts: &Facts, evidence: &mut Evidence) {
 
     let links = network::links(facts);
     let trip_us = links.iter().map(|link| link.median_us).max().unwrap_or(0);
+    // The timeout counts as too short for the network if a round trip takes more than a quarter of it.
     if trip_us * 4 > facts.election_us {
         let text = format!("the median round trip takes {}", duration(trip_us));
         evidence.pro(STRONG, text);
@@ -93,12 +94,14 @@ pub fn overload(facts: &Facts, evidence: &mut Evidence) {
         signs_of_load(server, backlog.is_some(), evidence);
     }
 
-    let most = facts
+    let most_pending = facts
         .answers()
         .filter_map(|sample| sample.pending)
         .max()
         .unwrap_or(0);
-    let text = format!("nothing was rejected or dropped, and at most {most} requests were pending");
+    let text = format!(
+        "nothing was rejected or dropped, and at most {most_pending} requests were pending"
+    );
     evidence.otherwise(STRONG, text);
 }
 
@@ -145,7 +148,7 @@ fn signs_of_load(server: &ServerFacts, has_backlog: bool, evidence: &mut Evidenc
     }
 }
 
-/// Returns the weight of a backlog. It decides nothing if it fits both overload and slow links.
+/// Returns the weight of a backlog as evidence. It is not decisive if it fits both overload and slow links.
 pub fn backlog_weight(backlog: &Backlog) -> i32 {
     decisive_if(backlog.is_overload.is_some())
 }

@@ -16,7 +16,8 @@ pub fn rejoin(facts: &Facts, evidence: &mut Evidence) {
     }
 
     if let Some(line) = facts.lines(LogEvent::HigherTerm).next() {
-        // A leader that was paused gets such answers, too.
+        // A leader that was paused also gets answers with a higher term. So the line is decisive only if there is no
+        // sign of a pause, and no metrics that could decide instead.
         if facts.has_scrapes() || facts.has_line(LogEvent::LateHeartbeat) {
             evidence.pro(STRONG, line.quote.to_string());
         } else {
@@ -25,10 +26,10 @@ pub fn rejoin(facts: &Facts, evidence: &mut Evidence) {
     }
 
     if facts.deposed.is_empty() && !facts.sees_peers {
-        returned(facts, evidence);
+        add_rejoins_without_terms(facts, evidence);
     }
     for deposed in &facts.deposed {
-        examine(facts, deposed, evidence);
+        examine_deposed(facts, deposed, evidence);
     }
     evidence.otherwise(
         DECISIVE,
@@ -37,7 +38,7 @@ pub fn rejoin(facts: &Facts, evidence: &mut Evidence) {
 }
 
 /// Adds evidence that needs no terms: a healthy leader lost leadership just when an isolated server was back.
-fn returned(facts: &Facts, evidence: &mut Evidence) {
+fn add_rejoins_without_terms(facts: &Facts, evidence: &mut Evidence) {
     for (leader, change) in facts.losses() {
         let is_healthy =
             leader.disk.slow_in(change.window).is_none() && leader.silence_in(change.gap).is_none();
@@ -68,7 +69,7 @@ fn returned(facts: &Facts, evidence: &mut Evidence) {
 }
 
 /// Adds the evidence about one leader that a higher term has deposed.
-fn examine(facts: &Facts, deposed: &Deposed, evidence: &mut Evidence) {
+fn examine_deposed(facts: &Facts, deposed: &Deposed, evidence: &mut Evidence) {
     let Deposed { span, term, .. } = *deposed;
     let Some(leader) = facts.server(&deposed.leader.server) else {
         return;
@@ -103,12 +104,9 @@ fn examine(facts: &Facts, deposed: &Deposed, evidence: &mut Evidence) {
         evidence.contra(STRONG, format!("{rival} was neither isolated nor down"));
     }
 
-    // Without pre-vote, each election that it loses while it is away raises its term.
-    match rival
-        .answers()
-        .next_back()
-        .and_then(|sample| sample.pre_vote)
-    {
+    // Without pre-vote, the rival raises its term with each election that it starts while it is away.
+    let last_answer = rival.answers().next_back();
+    match last_answer.and_then(|sample| sample.pre_vote) {
         Some(false) => evidence.pro(STRONG, format!("pre-vote is disabled on {rival}")),
         Some(true) => evidence.contra(STRONG, format!("pre-vote is enabled on {rival}")),
         None => {}
@@ -119,7 +117,8 @@ fn examine(facts: &Facts, deposed: &Deposed, evidence: &mut Evidence) {
         evidence.pro(WEAK, text);
     }
 
-    // A leader with a slow disk provokes the election itself.
+    // If the leader's disk was slow just before, the leader provoked the election itself, and the rival is not to
+    // blame.
     let since_us = span.from_us.saturating_sub(2 * facts.election_us);
     if let Some(slow) = leader.disk.slow_in(Span::new(since_us, span.until_us)) {
         let took = duration(slow.fsync_us);

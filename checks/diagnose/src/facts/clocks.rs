@@ -35,11 +35,13 @@ pub fn errors(server: &ServerFacts) -> Vec<ClockError> {
             continue;
         };
 
-        // The uptime is exact. The time between two scrapes also depends on how long the answers took.
+        // Take the real time from the uptime if there is one, because that is exact. The time between two scrapes also
+        // depends on how long the answers took.
         let span = pair.span();
         let uptime_ms = pair.growth(|sample| sample.uptime_ms);
         let real_ms = float(uptime_ms.unwrap_or(span.us() / 1000));
         let gained_ms = float(after_ms) - float(before_ms) - real_ms;
+        // Tolerate an error of 2 %, and at least 5 ms.
         let tolerance_ms = (real_ms / 50.0).max(5.0);
         if gained_ms.abs() < tolerance_ms {
             continue;

@@ -78,7 +78,7 @@ impl Disk {
             spikes,
             slow,
             stalls,
-            is_measured: server.pairs().any(|pair| returned(pair).is_some()),
+            is_measured: server.pairs().any(|pair| completed_fsyncs(pair).is_some()),
         }
     }
 
@@ -123,8 +123,9 @@ impl Disk {
     }
 }
 
-/// Returns the largest group of servers whose disks were slow at the same time, each with its period. `periods` selects
-/// those that count. Empty unless the group is a majority, and has at least two servers.
+/// Returns the largest group of servers whose disks were slow at the same time, each with its slow period. `periods`
+/// selects which of a server's periods are considered. The result is empty unless the group is a majority and has at
+/// least two servers.
 pub fn slow_together(
     facts: &Facts,
     periods: fn(&ServerFacts) -> &Vec<SlowPeriod>,
@@ -139,7 +140,7 @@ pub fn slow_together(
         group
     };
 
-    // The largest group exists at the start of one of its periods.
+    // A group can only grow when a period starts, so it is enough to look at those moments.
     let largest = facts
         .each(periods)
         .map(|(_, slow)| slow_at(slow.span.from_us))
@@ -149,15 +150,18 @@ pub fn slow_together(
         .unwrap_or_default()
 }
 
-/// Finds the spikes from the number and total duration of fsyncs between two scrapes.
+/// Finds the periods in which an fsync took a heartbeat interval or longer, from the number and total duration of the
+/// fsyncs between two scrapes.
 fn spikes(facts: &Facts, server: &ServerFacts) -> Vec<SlowPeriod> {
     let mut spikes: Vec<SlowPeriod> = Vec::new();
     let mut fast_in_a_row = 0;
     for pair in server.pairs() {
-        let Fsyncs { count, total_us } = returned(pair).unwrap_or_default();
+        let Fsyncs { count, total_us } = completed_fsyncs(pair).unwrap_or_default();
         let slow_count = pair.growth(|sample| sample.slow_fsyncs);
 
-        // etcd's times include waiting for a CPU, so a busy server has a few slow fsyncs among many fast ones.
+        // etcd's times include waiting for a CPU, so a busy server has a few slow fsyncs among many fast ones. If only
+        // a few were slow and the mean is below half a heartbeat interval, an fsync must take a whole election timeout
+        // to count.
         let is_noisy = slow_count.is_some_and(|slow| slow < OUTLIERS)
             && total_us * 2 < count * facts.heartbeat_us;
         let limit_us = if is_noisy {
@@ -165,15 +169,18 @@ fn spikes(facts: &Facts, server: &ServerFacts) -> Vec<SlowPeriod> {
         } else {
             facts.heartbeat_us
         };
-        let Some(fsync_us) = longest(pair, facts.heartbeat_us).filter(|us| *us >= limit_us) else {
+        let Some(fsync_us) =
+            longest_fsync_us(pair, facts.heartbeat_us).filter(|us| *us >= limit_us)
+        else {
             fast_in_a_row += count;
             continue;
         };
         let is_still_slow = fast_in_a_row < RECOVERED && slow_count.is_some();
         fast_in_a_row = 0;
 
-        // A pause stretches the fsync that it interrupts. A slow disk shows in other fsyncs, too. Without a count of
-        // slow fsyncs, assume the pause.
+        // A pause of the process stretches the one fsync that it interrupts, while a slow disk delays others too. So if
+        // the server has just come back from a silence, ignore the spike unless several fsyncs are known to have been
+        // slow.
         let has_woken = server
             .silences
             .iter()
@@ -182,7 +189,8 @@ fn spikes(facts: &Facts, server: &ServerFacts) -> Vec<SlowPeriod> {
             continue;
         }
 
-        // An fsync that returned now started earlier.
+        // The fsync may have started before the first of the two scrapes, so the period is extended back by its
+        // duration.
         let span = Span::new(pair.before.at_us.saturating_sub(fsync_us), pair.after.at_us);
         if let Some(last) = spikes.last_mut()
             && (is_still_slow || span.from_us <= last.span.until_us.saturating_add(fsync_us))
@@ -197,7 +205,7 @@ fn spikes(facts: &Facts, server: &ServerFacts) -> Vec<SlowPeriod> {
 }
 
 /// Returns the fsyncs that returned between two scrapes, if both have the counters.
-fn returned(pair: Pair<'_>) -> Option<Fsyncs> {
+fn completed_fsyncs(pair: Pair<'_>) -> Option<Fsyncs> {
     Some(Fsyncs {
         count: pair.growth(|sample| sample.fsyncs)?,
         total_us: pair.growth(|sample| sample.fsync_sum_us)?,
@@ -205,9 +213,10 @@ fn returned(pair: Pair<'_>) -> Option<Fsyncs> {
 }
 
 /// Estimates the latency of the slowest fsync between two scrapes, in microseconds. `None` if none returned.
-fn longest(pair: Pair<'_>, heartbeat_us: u64) -> Option<u64> {
-    let Some(Fsyncs { count, total_us }) = returned(pair) else {
-        // The p99 is the upper bound of a histogram bucket. The fsync may have taken only half as long.
+fn longest_fsync_us(pair: Pair<'_>, heartbeat_us: u64) -> Option<u64> {
+    let Some(Fsyncs { count, total_us }) = completed_fsyncs(pair) else {
+        // Without the counters, fall back on the 99th percentile. It is the upper bound of a histogram bucket, and the
+        // fsync may have taken only half as long, so it counts only if that half is still slow.
         return pair
             .after
             .fsync_p99_us
@@ -215,7 +224,8 @@ fn longest(pair: Pair<'_>, heartbeat_us: u64) -> Option<u64> {
     };
     let mut longest_us = total_us.checked_div(count)?;
 
-    // The mean hides one slow fsync among many fast ones. The 99th percentile shows it, unless there were too many.
+    // The mean hides one slow fsync among many fast ones. A rise of the 99th percentile reveals it, unless there were
+    // too many fast ones.
     if let Some(p99_us) = pair.after.fsync_p99_us
         && Some(p99_us) > pair.before.fsync_p99_us
         && p99_us <= total_us
@@ -223,9 +233,10 @@ fn longest(pair: Pair<'_>, heartbeat_us: u64) -> Option<u64> {
         longest_us = longest_us.max(p99_us);
     }
 
-    // A log runs one fsync at a time. So if the total exceeds the time between the scrapes, the first fsync was already
-    // running for the rest. A paused process proves nothing about its disk: its scrapes are as far apart as its fsync
-    // seems to have taken. The uptime is exact; the time between two scrapes also depends on how long the answers took.
+    // A server runs one fsync at a time. So if their total exceeds the time between the scrapes, the first fsync must
+    // have been running for the excess before the first scrape. A paused process has no such excess, because its
+    // scrapes are as far apart as its fsync seems to have taken. The uptime gives the elapsed time exactly, while the
+    // time between two scrapes also depends on how long the answers took.
     let uptime_ms = pair.growth(|sample| sample.uptime_ms).unwrap_or(0);
     let elapsed_us = pair.span().us().max(uptime_ms.saturating_mul(1000));
     longest_us = longest_us.max(total_us.saturating_sub(elapsed_us));
@@ -239,16 +250,17 @@ fn longest(pair: Pair<'_>, heartbeat_us: u64) -> Option<u64> {
     Some(longest_us)
 }
 
-/// Returns the period of consecutive scrapes without an fsync, if it was a stall.
+/// Returns the period that `idle` covers, if the disk was stalled in it. `idle` has consecutive pairs of scrapes
+/// between which no fsync returned.
 fn stall(facts: &Facts, server: &ServerFacts, idle: &[Pair<'_>]) -> Option<Span> {
     let span = Span::new(idle.first()?.before.at_us, idle.last()?.after.at_us);
-    let waits = |pair: &Pair<'_>| {
+    let waits_for_disk = |pair: &Pair<'_>| {
         // Require pending writes in the second half of the period: earlier ones may have been synced already.
-        pair.after.at_us >= span.middle() && has_work(facts, *pair)
-            || pair.after.at_us >= span.from_us + facts.election_us && is_stuck(facts, pair.after)
+        (pair.after.at_us >= span.middle() && has_work(facts, *pair))
+            || (pair.after.at_us >= span.from_us + facts.election_us && is_stuck(facts, pair.after))
     };
     let is_long = span.us() >= facts.election_us * STALL_ELECTIONS;
-    (is_long && idle.iter().any(waits) && has_hung(server, span)).then_some(span)
+    (is_long && idle.iter().any(waits_for_disk) && has_hung(server, span)).then_some(span)
 }
 
 /// Returns whether a single fsync took the whole period.
@@ -257,13 +269,14 @@ fn stall(facts: &Facts, server: &ServerFacts, idle: &[Pair<'_>]) -> Option<Span>
 /// about as long, the disk is slow and not stalled.
 fn has_hung(server: &ServerFacts, span: Span) -> bool {
     let total_us = |pair| {
-        let fsyncs = returned(pair)?;
+        let fsyncs = completed_fsyncs(pair)?;
         (fsyncs.count > 0).then_some(fsyncs.total_us)
     };
 
     let next_pair = server
         .pairs()
         .find(|pair| pair.before.at_us >= span.until_us);
+    // Four fifths of the period count as all of it.
     let took_whole_period = next_pair
         .and_then(total_us)
         .is_none_or(|took_us| took_us >= span.us() / 5 * 4);
@@ -277,7 +290,8 @@ fn has_hung(server: &ServerFacts, span: Span) -> bool {
 /// Returns whether the server had something to write: it appended entries, it leads and has pending proposals, or a
 /// connected leader waits for it to catch up.
 fn has_work(facts: &Facts, Pair { before, after }: Pair<'_>) -> bool {
-    // HashiCorp's servers refresh their gauges seconds after a write.
+    // HashiCorp's servers refresh their gauges only seconds after a write, so a higher last index proves nothing there.
+    // They are the systems whose metrics do not report a role.
     let has_appended = after.last > before.last && facts.system.profile().reports_role;
     let has_proposals = after.is_leader() && after.pending > Some(0);
     if has_appended || has_proposals {
@@ -285,13 +299,13 @@ fn has_work(facts: &Facts, Pair { before, after }: Pair<'_>) -> bool {
     }
 
     let leader = facts.leader_at(after.at_us);
-    let Some(leader) = leader.and_then(|leader| leader.at(after.at_us)) else {
+    let Some(leader_sample) = leader.and_then(|leader| leader.at(after.at_us)) else {
         return false;
     };
-    let lags = leader
+    let lags = leader_sample
         .peer(&after.server)
         .is_some_and(|peer| peer.lag > Some(0));
-    lags && hears(facts, leader, &after.server) && hears(facts, after, &leader.server)
+    lags && hears(facts, leader_sample, &after.server) && hears(facts, after, &leader_sample.server)
 }
 
 /// Returns whether a leader hears a majority, but does not commit its entries.

@@ -46,7 +46,8 @@ pub struct Deposed {
     pub term: u64,
 }
 
-/// Returns all leaderships, ordered by start. One ends when its server stops answering, unless it still leads later.
+/// Returns all leaderships, ordered by start. A leadership ends when its server stops answering, unless the server
+/// still leads in the same term when it answers again.
 pub fn leaderships(facts: &Facts) -> Vec<Leadership> {
     let timelines: Vec<Timeline> = facts
         .servers
@@ -82,7 +83,8 @@ fn timeline(server: &ServerFacts, end_us: u64) -> Timeline {
 
 /// Returns the periods without a leader. If no leader was scraped, the other servers show whether there was one.
 pub fn leaderless(facts: &Facts) -> Vec<Span> {
-    // Logs alone may start after the last election.
+    // Use the gaps between the known leaderships. With only logs, there are none if no leader is known: the logs may
+    // simply start after the last election.
     if !facts.leaderships.is_empty() || !facts.has_scrapes() {
         return roles::leaderless(&facts.leaderships, facts.span.until_us);
     }
@@ -92,7 +94,8 @@ pub fn leaderless(facts: &Facts) -> Vec<Span> {
         .answers()
         .any(|sample| sample.role == Some(Role::Candidate));
     let has_no_leader = has_elections && !facts.system.profile().reports_role;
-    // Every server starts as a follower, before it has seen a leader.
+    // Otherwise a follower shows that there is a leader. The exception is a new server, which starts as a follower
+    // before it has seen any leader.
     let is_new = |sample: &Sample| sample.leader.is_none() && sample.leader_changes == Some(0);
     let follows =
         |sample: &Sample| sample.role == Some(Role::Follower) && !is_new(sample) && !has_no_leader;
@@ -104,6 +107,7 @@ pub fn leaderless(facts: &Facts) -> Vec<Span> {
             .any(follows)
     };
 
+    // Go through the scrapes in order of time, and collect the periods in which no server followed a leader.
     let mut times: Vec<u64> = facts.answers().map(|sample| sample.at_us).collect();
     times.sort_unstable();
     let starts_with_leader = times.first().is_some_and(|at_us| has_leader_at(*at_us));
@@ -127,7 +131,7 @@ pub fn leaderless(facts: &Facts) -> Vec<Span> {
 pub fn changes(facts: &Facts) -> Vec<Change> {
     let mut by_term = facts.leaderships.clone();
     by_term.sort_by_key(|leadership| leadership.term);
-    // Some logs have only whole seconds.
+    // If the terms come from logs, times may have only whole seconds. So let the window extend past the election.
     let slack_us = if facts.input.terms == Terms::Reported {
         0
     } else {
@@ -174,7 +178,7 @@ pub fn deposed(facts: &Facts, leadership: &Leadership) -> Option<Deposed> {
         return None;
     }
 
-    // The server that had a higher term first has passed it on to the others.
+    // Blame the rival that had a higher term first, because the others got that term from it.
     facts
         .others(leader)
         .filter_map(|rival| deposed_by(rival, leadership))

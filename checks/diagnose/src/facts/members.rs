@@ -14,12 +14,12 @@ pub fn conflicts(facts: &Facts) -> Vec<[&Sample; 2]> {
 
 fn first_conflict([server, other]: [&ServerFacts; 2]) -> Option<[&Sample; 2]> {
     for sample in server.answers().filter(|sample| is_settled(sample)) {
-        if let Some(other) = other.at(sample.at_us)
-            && is_settled(other)
-            && sample.config_index == other.config_index
-            && sample.voters != other.voters
+        if let Some(other_sample) = other.at(sample.at_us)
+            && is_settled(other_sample)
+            && sample.config_index == other_sample.config_index
+            && sample.voters != other_sample.voters
         {
-            return Some([sample, other]);
+            return Some([sample, other_sample]);
         }
     }
     None

@@ -117,7 +117,8 @@ fn without_contact(facts: &Facts, server: &ServerFacts, sample: &Sample) -> Opti
     }
 }
 
-/// Returns whether the last message came recently enough to count as contact.
+/// Returns whether the last message came recently enough to count as contact: within three quarters of an election
+/// timeout.
 fn is_fresh(facts: &Facts, heard_ms: Option<u64>) -> bool {
     heard_ms.is_some_and(|ms| ms <= facts.election_us / 1000 * 3 / 4)
 }
@@ -137,7 +138,8 @@ fn apart_from_leader(facts: &Facts, leader: &ServerFacts, sample: &Sample) -> Op
         return None;
     }
 
-    // No time of last contact does not mean isolation: a new leader has not heard from every server yet.
+    // Take the direction that has been silent for longer. A direction without any contact so far is ignored, because a
+    // new leader has not heard from every server yet.
     let to_leader_ms = leader_sample.heard_ms(&sample.server);
     let from_leader_ms = sample.heard_ms(&leader.name);
     let age_ms = to_leader_ms.max(from_leader_ms)?;
@@ -177,8 +179,8 @@ fn apart_from_voters(facts: &Facts, server: &ServerFacts, sample: &Sample) -> Op
     })
 }
 
-/// Detects an isolation without such times: the server has no leader, although another server leads, or although it has
-/// no connection to any other.
+/// Detects an isolation in a system that does not report when it last heard its peers. A server counts as isolated if
+/// it campaigns while another server leads, or while it has no connection to any peer and another server runs.
 fn without_leader(facts: &Facts, server: &ServerFacts, sample: &Sample) -> Option<Isolation> {
     if !sample.role.is_some_and(campaigns) {
         return None;
@@ -205,11 +207,12 @@ fn without_leader(facts: &Facts, server: &ServerFacts, sample: &Sample) -> Optio
         return None;
     }
 
-    // The isolation began after the last sample that shows something else. While it was paused, it was not isolated.
+    // The isolation began after the last sample in which the server was not campaigning, was paused, or had a silent
+    // leader.
     let shows_no_isolation = |earlier: &Sample| {
         earlier.hangs == Some(true)
             || is_leader_silent(earlier.at_us)
-            || earlier.reachable && !earlier.role.is_some_and(campaigns)
+            || (earlier.reachable && !earlier.role.is_some_and(campaigns))
     };
     let start = server
         .samples
@@ -224,8 +227,8 @@ pub fn campaigns(role: Role) -> bool {
     matches!(role, Role::Candidate | Role::PreCandidate)
 }
 
-/// Finds the silences in which a server started one election after the other, according to its log: it was isolated from
-/// the scraper, too.
+/// Returns the silences that were really isolations. If a server's log shows one election after another during a
+/// silence, the server was running, and was cut off from the scraper as well as from its peers.
 pub fn unheard(facts: &Facts, server: &ServerFacts) -> Vec<Isolation> {
     if facts.sees_peers {
         return Vec::new();
@@ -239,6 +242,7 @@ pub fn unheard(facts: &Facts, server: &ServerFacts) -> Vec<Isolation> {
             .iter()
             .filter(|change| span.covers(change.at_us) && campaigns(change.role))
             .count();
+        // Require two elections, and one more for every four election timeouts that the silence lasted.
         if elections as u64 > 1 + span.us() / (4 * facts.election_us) {
             isolations.push(Isolation {
                 span,
@@ -253,7 +257,7 @@ pub fn unheard(facts: &Facts, server: &ServerFacts) -> Vec<Isolation> {
 
 /// Returns the peers that were not scraped, and to which the leader has no connection at the end.
 pub fn lost_peers(facts: &Facts) -> Vec<LostPeer<'_>> {
-    // The list of members of a running cluster says more.
+    // If the running cluster has listed its members, the checks of that list already report the missing ones.
     if facts.input.has_member_list() {
         return Vec::new();
     }
@@ -271,7 +275,7 @@ pub fn lost_peers(facts: &Facts) -> Vec<LostPeer<'_>> {
             continue;
         }
 
-        // A leader that no longer tries to reach a peer has removed it.
+        // If the leader made no attempt to reach the peer between its last two scrapes, it has removed that peer.
         let new_attempts =
             last_pair.and_then(|pair| pair.growth(|sample| sample.peer(&peer.server)?.attempts));
         if new_attempts != Some(0) {
@@ -316,7 +320,7 @@ pub fn links(facts: &Facts) -> Vec<Link<'_>> {
 fn worst_loss(facts: &Facts, server: &ServerFacts, from: &str) -> Loss {
     // While one of the two servers was away, all datagrams were lost. Such windows say nothing about the link.
     let ends = facts.server(from).into_iter().chain([server]);
-    let absences: Vec<Span> = ends.flat_map(absences).collect();
+    let away_periods: Vec<Span> = ends.flat_map(absences).collect();
 
     let mut worst = Loss::default();
     let mut window_start = None;
@@ -342,7 +346,7 @@ fn worst_loss(facts: &Facts, server: &ServerFacts, from: &str) -> Loss {
             absence.meets(span, WINDOW_US)
                 || (span.from_us..=span.until_us + WINDOW_US).contains(&absence.until_us)
         };
-        if missing < MISSING_MIN || absences.iter().any(is_near) {
+        if missing < MISSING_MIN || away_periods.iter().any(is_near) {
             continue;
         }
 
@@ -360,7 +364,8 @@ fn worst_loss(facts: &Facts, server: &ServerFacts, from: &str) -> Loss {
 /// Returns the periods in which a server was silent or isolated, except those that a lossy link explains.
 fn absences(server: &ServerFacts) -> Vec<Span> {
     let mut spans: Vec<Span> = server.silences.iter().map(|silence| silence.span).collect();
-    // A server with a slow disk loses contact again and again, however good its links are.
+    // Frequent isolations indicate a lossy link only if the disk is fast. A server with a slow disk loses contact again
+    // and again, however good its links are.
     let has_lossy_link = server.isolations.len() >= FLICKERS && server.disk.slow.is_empty();
     if !has_lossy_link {
         spans.extend(server.isolations.iter().map(|isolation| isolation.span));

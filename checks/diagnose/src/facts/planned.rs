@@ -43,7 +43,8 @@ pub fn reason(facts: &Facts, change: &Change) -> Option<Reason> {
         return Some(Reason::Transferred);
     }
 
-    // The log of a leader that was stopped shows its next role only when it starts again.
+    // Look for a removal or a shutdown during the whole leadership. Its recorded end may be too late, because a leader
+    // that was stopped logs its next role only when it starts again.
     let tenure = Span::new(change.from.span.from_us, change.window.until_us);
     let happened_to_old = |event: LogEvent| {
         facts
@@ -69,8 +70,8 @@ pub fn reason(facts: &Facts, change: &Change) -> Option<Reason> {
 
 /// Returns whether another server's log shows that a leader, whose own log is missing, was stopped in the regular way.
 ///
-/// Its connections then close just after the election. Those of a crashed leader close before it, and those of a paused
-/// or isolated one time out seconds later.
+/// The connections of a stopped leader close just after its successor's election. Those of a crashed leader close
+/// before the election, and those of a paused or isolated leader time out seconds later.
 fn left_after_handover(facts: &Facts, change: &Change) -> bool {
     if !is_hearsay(facts, change) {
         return false;
@@ -102,21 +103,24 @@ fn is_hearsay(facts: &Facts, change: &Change) -> bool {
     !facts.has_scrapes() && facts.logs_of(&change.from.server).next().is_none()
 }
 
-/// Returns whether a server has only found a new leader after its own restart. Then nothing shows how the old one ended.
+/// Returns whether a change of leadership is known only because a server found a new leader just after its own restart.
+/// In that case, nothing shows how the old leadership ended.
 pub fn is_unwitnessed(facts: &Facts, change: &Change) -> bool {
     let elected_us = change.gap.until_us;
-    let before = elected_us
+    let since_us = elected_us
         .saturating_sub(3 * facts.election_us)
-        .max(change.from.span.from_us)..=elected_us;
+        .max(change.from.span.from_us);
+    let before_election = since_us..=elected_us;
     is_hearsay(facts, change)
         && facts
             .lines(LogEvent::Started)
-            .any(|line| before.contains(&line.at_us()))
+            .any(|line| before_election.contains(&line.at_us()))
 }
 
 /// Returns whether leadership moved once without any sign of a fault, in a system whose metrics do not count transfers.
 ///
-/// An election needs an election timeout without heartbeats. Scrapes that are close enough show whatever held them back.
+/// An unplanned election starts only after an election timeout without heartbeats. If the scrapes were close enough
+/// together, they would have shown whatever held the heartbeats back. So if they show nothing, it was a transfer.
 fn is_smooth(facts: &Facts, old: &ServerFacts, change: &Change) -> bool {
     let is_quiet = |server: &ServerFacts| {
         let troubles = server.silences.len() + server.isolations.len() + server.disk.spikes.len();
@@ -136,9 +140,13 @@ fn is_smooth(facts: &Facts, old: &ServerFacts, change: &Change) -> bool {
         .answers()
         .next_back()
         .is_some_and(|last| last.role == Some(Role::Follower));
-    let is_counted = facts.answers().any(|sample| sample.handovers.is_some());
-    let is_only = facts.changes.len() == 1 && change.to.term == change.from.term + 1;
-    !is_counted && is_only && is_watched && follows && facts.servers.iter().all(is_quiet)
+    let counts_transfers = facts.answers().any(|sample| sample.handovers.is_some());
+    let is_only_change = facts.changes.len() == 1 && change.to.term == change.from.term + 1;
+    !counts_transfers
+        && is_only_change
+        && is_watched
+        && follows
+        && facts.servers.iter().all(is_quiet)
 }
 
 /// Returns whether several servers restarted, once each, and none is known to have crashed.
@@ -158,7 +166,8 @@ fn is_rolling(facts: &Facts) -> bool {
             .any(|line| line.server == server.name);
         let has_crashed = has_log && !has_stopped;
 
-        // Servers that fail together are down at the same time.
+        // A rolling restart takes down one server at a time, while servers that fail together are down at the same
+        // time.
         let servers_down = silences
             .iter()
             .filter(|(_, other)| other.span.covers(silence.span.middle()))
@@ -167,8 +176,9 @@ fn is_rolling(facts: &Facts) -> bool {
     })
 }
 
-/// Returns whether the removal that a line reports was planned: a log shows who was removed, or several servers were, and
-/// the server was not started again. A single removal counts as unplanned if the user named that server's address.
+/// Returns whether the removal that a line complains about was planned. It counts as planned if a log shows the regular
+/// removal of that server, or if several servers were removed. It does not if the server was started again afterwards,
+/// or if it is the only one and the user named an address that belongs to no member.
 pub fn is_removal(facts: &Facts, line: &LogLine) -> bool {
     let lines = &facts.input.lines;
     let about_server = || lines.iter().filter(|other| other.at() == line.at());
@@ -190,7 +200,7 @@ pub fn is_removal(facts: &Facts, line: &LogLine) -> bool {
         .checks
         .as_ref()
         .is_some_and(|checks| checks.strangers.len() == 1);
-    removal.is_some() && !is_missed_by_user || is_one_of_several
+    (removal.is_some() && !is_missed_by_user) || is_one_of_several
 }
 
 /// Describes the planned work, one kind in each line.

@@ -93,8 +93,8 @@ struct Shortfall {
 
 /// Returns the entries that a follower misses, if there are any.
 ///
-/// Servers are scraped at different times, so indexes alone do not show a lag. But what the leader committed before the
-/// follower was scraped should be there.
+/// Servers are scraped at different times, so comparing their latest indexes does not show a lag. Instead, this looks
+/// for entries that the leader had already committed when the follower was scraped.
 fn behind(facts: &Facts, sample: &Sample) -> Option<Shortfall> {
     let leader = facts.leader_at(sample.at_us)?;
     if leader.name == sample.server || sample.role != Some(Role::Follower) {
@@ -120,7 +120,7 @@ struct Writes {
     wait_us: u64,
 }
 
-/// Returns the backlog of writes while nothing else made them wait.
+/// Returns the backlog, if writes waited too long at times when no isolation, lag, silence or slow disk explains it.
 pub fn backlog(facts: &Facts) -> Option<Backlog> {
     let (mut busy, usual): (Vec<Writes>, Vec<Writes>) = facts
         .servers
@@ -141,7 +141,8 @@ pub fn backlog(facts: &Facts) -> Option<Backlog> {
         return None;
     }
 
-    // Under overload the throughput is at least the usual one. Slow links lower it.
+    // Tell overload from slow links. Slow applies indicate overload. Otherwise the throughput decides: under overload
+    // it is at least the usual one, while slow links lower it.
     let is_overload = if slow_applies(facts, span) >= SLOW_APPLIES {
         Some(true)
     } else if usual.is_empty() {
@@ -212,7 +213,8 @@ fn is_calm(facts: &Facts, span: Span) -> bool {
 
 /// Counts the requests that were slow in a period, on servers that were not idle.
 fn slow_applies(facts: &Facts, span: Span) -> u64 {
-    // etcd also counts reads that wait for the network as slow, but those need no CPU.
+    // etcd also counts reads that wait for the network as slow. Those need no CPU, so skip the intervals in which the
+    // server was idle.
     let is_working = |pair: &Pair<'_>| {
         let idle_seconds = IDLE * float(pair.span().us()) / 1e6;
         pair.cpu_seconds().is_none_or(|used| used >= idle_seconds)

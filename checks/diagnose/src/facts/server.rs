@@ -168,8 +168,9 @@ impl ServerFacts {
         self.isolations = isolations;
     }
 
-    /// Finds the silences. `all_samples` has those of all servers, ordered by time. A gap between two counts only if
-    /// the samples are complete: saved files may just be missing.
+    /// Finds the periods in which this server did not answer. `all_samples` has the samples of all servers, ordered by
+    /// time. A long gap between two samples counts only if `are_complete` is true, because with saved files some may
+    /// simply be missing.
     fn find_silences(&self, all_samples: &[Sample], are_complete: bool) -> Vec<Silence> {
         let intervals = self
             .samples
@@ -246,7 +247,8 @@ impl ServerFacts {
             return SilenceEnd::Continued;
         }
 
-        // Without an uptime, a port that stayed open shows that the process did.
+        // Without an uptime, the port decides. If it accepted connections at every failed scrape, the process still
+        // existed. The minimum of the booleans is true only if all of them are.
         let stayed_open = self
             .samples
             .iter()
@@ -305,7 +307,7 @@ pub fn stalled(facts: &Facts, server: &ServerFacts) -> Vec<Silence> {
         .answers()
         .map(|sample| ignores_leader(sample).then_some(sample));
 
-    // A core that waits for its disk looks frozen too, but its fsync counters show the reason.
+    // A core that waits for its disk looks frozen too, so leave out the periods in which the disk was slow or stalled.
     let disk = Disk::of(facts, server);
     runs(suspects)
         .iter()
@@ -335,7 +337,7 @@ fn frozen_period(facts: &Facts, server: &ServerFacts, run: &[&Sample]) -> Option
     let first = run.first()?;
     let last_us = run.last()?.at_us;
 
-    // It froze before there was a new leader to ignore: go back as far as its state is the same.
+    // The core froze before there was a new leader to ignore, so go back to the first sample that has the same state.
     let state = |sample: &Sample| {
         (
             sample.role,

@@ -85,7 +85,8 @@ pub fn troubles(facts: &Facts) -> Vec<Trouble<'_>> {
     troubles
 }
 
-/// Returns whether the lines have a known message, and better evidence or a later line has settled its cause.
+/// Returns whether lines with a known message should not be reported as trouble, because their cause is already
+/// settled: by metrics, by passed health checks, or by a later line that ends it.
 fn is_left_to_table(facts: &Facts, log: &Log, errors: &Errors) -> bool {
     let Some(cause) = errors.cause.filter(|_| errors.slowest_us.is_none()) else {
         return false;
@@ -103,7 +104,7 @@ fn is_left_to_table(facts: &Facts, log: &Log, errors: &Errors) -> bool {
 fn last_unexcused(facts: &Facts, log: &Log, errors: &Errors, unrest: &[Span]) -> Option<Moment> {
     let mut lines: Vec<Moment> = errors.moments.iter().copied().collect();
 
-    // Only a defragmentation excuses a slow request: requests wait for it.
+    // A slow request is excused only by a defragmentation, because requests wait for that to finish.
     if errors.slowest_us.is_some() {
         for other in &facts.input.lines {
             if other.is(LogEvent::Defragmentation) && other.server == log.server {
@@ -113,7 +114,7 @@ fn last_unexcused(facts: &Facts, log: &Log, errors: &Errors, unrest: &[Span]) ->
         return lines.pop();
     }
 
-    // A server that is stopped complains on its way out. A crash is no part of that.
+    // A server that is being stopped logs errors on its way out. These are excused, but a fatal error is not.
     if errors.level != Level::Fatal {
         lines.retain(|line| !follows(log, Transition::Stop, *line));
     }
@@ -124,7 +125,8 @@ fn last_unexcused(facts: &Facts, log: &Log, errors: &Errors, unrest: &[Span]) ->
         return lines.pop();
     }
 
-    // Each start warns about the same settings, perhaps once for each listener.
+    // A warning counts only if it is repeated. But each start warns about the same settings, perhaps once for each
+    // listener, so up to `REPEATS` lines for each start are excused.
     let at_start = lines
         .iter()
         .filter(|line| follows(log, Transition::Start, **line))
@@ -138,7 +140,7 @@ fn last_unexcused(facts: &Facts, log: &Log, errors: &Errors, unrest: &[Span]) ->
     }
 }
 
-/// Returns whether a line belongs to the latest start or stop of its server, and that is of this kind.
+/// Returns whether a line was logged as part of a start or a stop of its server. `kind` selects which of the two.
 fn follows(log: &Log, kind: Transition, line: Moment) -> bool {
     // Some warnings about settings come just before the line that announces the start.
     let is_announced = |start: Moment| start > line && start.at_us <= line.at_us + 1_000_000;
@@ -174,7 +176,8 @@ fn unrest(facts: &Facts) -> Vec<Span> {
                     away_since_us.get_or_insert(at_us);
                     spans.push(Span::new(at_us, at_us + AFTER_US));
                 }
-                // However long a server took from its stop or its first start, it has found the others now.
+                // The server has found the others. It was expected to be missed for the whole time since its stop or
+                // its first start, however long that was.
                 Transition::Contact => {
                     if let Some(since_us) = away_since_us.take() {
                         spans.push(Span::new(since_us, at_us));
@@ -198,13 +201,13 @@ pub fn restart_loops(facts: &Facts) -> Vec<RestartLoop<'_>> {
     loops
 }
 
+/// Returns the latest series of at least `LOOP_RUNS` starts, or stops, that follow each other closely in a log.
 fn latest_loop<'a>(facts: &Facts, log: &'a Log, kind: Transition) -> Option<RestartLoop<'a>> {
     let times: Vec<u64> = log.moments_of(kind).map(|moment| moment.at_us).collect();
     let series = times.chunk_by(|before, next| next.abs_diff(*before) <= LOOP_GAP_US);
-    let times = series.rev().find(|times| times.len() >= LOOP_RUNS)?;
-
-    let span = Span::around(times.iter().copied())?;
-    let longest_us = times
+    let loop_times = series.rev().find(|times| times.len() >= LOOP_RUNS)?;
+    let span = Span::around(loop_times.iter().copied())?;
+    let longest_us = loop_times
         .windows(2)
         .map(|pair| pair[1].abs_diff(pair[0]))
         .max()?;
@@ -216,7 +219,7 @@ fn latest_loop<'a>(facts: &Facts, log: &'a Log, kind: Transition) -> Option<Rest
     let is_ongoing = end_us <= span.until_us + PRESENT_US.max(2 * longest_us);
     Some(RestartLoop {
         server: &log.server,
-        runs: times.len(),
+        runs: loop_times.len(),
         span,
         is_ongoing,
     })

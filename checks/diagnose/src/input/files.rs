@@ -106,7 +106,8 @@ impl Input {
     /// Adds each server on a saved page.
     fn add_pages(&mut self, at_us: u64, file_name: &str, text: &str) -> Result<(), String> {
         let page = Page::new(text);
-        // A pasted part of a page has no comments, and need not end with a line.
+        // Reject a saved page that is truncated. Only a page that starts with a comment is checked, because a part that
+        // the user pasted has no comments and may end anywhere.
         let is_cut =
             |system: System| text.starts_with('#') && !text.ends_with(system.profile().page_end);
         if System::recognize(page.clone()).is_some_and(|(system, _)| is_cut(system)) {
@@ -126,7 +127,8 @@ impl Input {
 
     /// Adds the metrics of one server at one moment. Returns false if they are not those of a Raft server.
     fn add_page(&mut self, at_us: u64, server: &str, page: Page<'_>) -> bool {
-        // Only this line says that a server did not answer. An empty file may have many other reasons.
+        // Only `up 0` shows that a server did not answer. An empty file does not, because it can have many other
+        // reasons.
         if page.value("up", &[]) == Some(0.0) {
             self.samples.push(Sample::silent(at_us, server.to_string()));
             return true;
@@ -197,7 +199,8 @@ fn open(reader: Box<dyn Read>) -> io::Result<(Vec<u8>, impl BufRead)> {
         return Err(io::Error::other(advice.as_str()));
     }
 
-    // A log that was truncated while its server wrote to it starts with zeros.
+    // Reject a file in which more than a tenth of the characters are not text. Leading zeros do not count, because a
+    // log starts with them if it was truncated while its server wrote to it.
     let text = String::from_utf8_lossy(&head);
     let text = text.trim_start_matches('\0');
     let is_odd = |letter: &char| {
@@ -262,6 +265,6 @@ fn time_in_name_us(time: &str) -> Option<u64> {
         return None;
     }
 
-    // In microseconds, a date of our time has 16 digits, whatever unit it was written in.
+    // A current date has 16 digits in microseconds. So padding or cutting it to 16 digits converts it from any unit.
     format!("{digits:0<16}").get(..16)?.parse().ok()
 }

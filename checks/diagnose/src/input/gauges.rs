@@ -65,7 +65,7 @@ fn describe(gauge: &Gauge, reading: Reading) -> String {
     if is_share {
         value *= 100.0;
     }
-    // Servers with nearly the same value share one warning.
+    // Round a warning's value down, so that servers with nearly the same value get the same text and share one warning.
     if gauge.weight == Weight::Warning {
         value = value.floor();
     }
@@ -98,7 +98,8 @@ fn measure(page: &Page<'_>, gauge: &Gauge) -> Option<Reading> {
     })
 }
 
-/// Finds the highest bound of a histogram, from `least_us` up, that enough measurements exceed.
+/// Finds the highest bucket bound of a histogram that at least the share `gauge.at_least` of the measurements exceed.
+/// Bounds below `least_us` are not considered.
 fn slow_share(page: &Page<'_>, gauge: &Gauge, least_us: u64) -> Option<Reading> {
     let ending = format!("{}_bucket", gauge.metric);
     let name = page.names().find(|name| name.ends_with(&ending))?;

@@ -17,7 +17,7 @@ impl Input {
         let answers = || self.samples.iter().filter(|sample| sample.reachable);
         let has_terms = answers().next().is_some() && answers().all(|sample| sample.term.is_some());
 
-        // Metrics identify the system more reliably than logs do.
+        // Identify the system. Metrics take precedence, because they show it more reliably than logs do.
         self.find_origin();
         let scraped_system = self.samples.iter().find_map(|sample| sample.system);
         self.system = scraped_system.or(self.system);
@@ -29,7 +29,8 @@ impl Input {
         self.merge_logs();
         self.take_gauges();
         if self.origin < Origin::Unnamed {
-            // In the log of another system, the same words can mean something else.
+            // Discard what was read from the log of an unsupported system, because the same words can mean something
+            // else there.
             self.lines.clear();
             self.role_changes.clear();
             self.missing.clear();
@@ -129,7 +130,7 @@ impl Input {
                 .into_iter()
                 .partition(|finding| finding.weight == 0);
 
-            // There is no need to warn of a fault that has already happened.
+            // A finding without weight is a warning. It is dropped if the fault that it warns of has already happened.
             for warning in warnings {
                 let mut known = faults.iter().chain(&self.findings);
                 if !known.any(|fault| fault.cause == warning.cause) {
@@ -140,7 +141,8 @@ impl Input {
                 }
             }
 
-            // The difference between two pages says more than a total since the server's start.
+            // A total since the server's start is used only if there is a single page. With two pages, their difference
+            // says more.
             let pages = self
                 .samples
                 .iter()
@@ -162,14 +164,19 @@ fn derive_roles(samples: &mut [Sample]) {
     let mut previous = BTreeMap::new();
     for sample in samples.iter_mut().filter(|sample| sample.reachable) {
         let counters = (sample.received, sample.votes_asked, sample.appends);
-        let ((contacts, elections, appends), before) = previous
+        let (counters_before, role_before) = previous
             .remove(&sample.server)
             .unwrap_or((counters, Role::Follower));
-        let role = match before {
-            _ if sample.received > contacts => Role::Leader,
-            _ if sample.votes_asked > elections => Role::Candidate,
-            _ if sample.appends != appends => Role::Follower,
-            unchanged => unchanged,
+        let (contacts_before, elections_before, appends_before) = counters_before;
+
+        let role = if sample.received > contacts_before {
+            Role::Leader
+        } else if sample.votes_asked > elections_before {
+            Role::Candidate
+        } else if sample.appends == appends_before {
+            role_before
+        } else {
+            Role::Follower
         };
         previous.insert(sample.server.clone(), (counters, role));
         sample.role.get_or_insert(role);
@@ -206,7 +213,8 @@ fn logged_term(sample: &Sample, changes: &[RoleChange]) -> u64 {
         return change.term;
     }
 
-    // If the log starts after the sample, use the next change's term, minus one unless that is a pre-vote.
+    // The logs start after the sample, so work back from the next change of role. Assume that it raised the term by
+    // one, unless it is a pre-vote, which keeps the term.
     match changes.iter().find(|change| change.at_us > sample.at_us) {
         Some(next) if next.role == Role::PreCandidate => next.term,
         Some(next) => next.term.saturating_sub(1),

@@ -57,7 +57,8 @@ impl Input {
             }
         }
 
-        // With Raft servers beside Prometheus, the token is theirs.
+        // If the user named Raft servers as well as Prometheus, the token is meant for the Raft servers, so it is not
+        // sent to Prometheus.
         let mut credentials = options.credentials.clone();
         if !servers.is_empty() {
             credentials.token = None;
@@ -73,6 +74,7 @@ impl Input {
             .iter()
             .filter_map(|server| server.system.clone().ok()?);
         let Some(system) = systems.next() else {
+            // No server has shown which system it runs.
             return self.add_refusal(servers, None, Problem::Expired);
         };
         if systems.any(|other| other != system) {
@@ -156,7 +158,8 @@ impl Input {
         }
     }
 
-    /// Adds servers whose members are not known. Fails with the servers' own errors if they have told nothing else.
+    /// Adds servers for which there is no list of members, for the reason `why`. If none of them has shown a role, a
+    /// failed health check or an expired certificate, fails with their errors.
     fn add_refusal(
         &mut self,
         servers: Vec<Endpoint>,
@@ -177,7 +180,8 @@ impl Input {
             return Ok(());
         }
 
-        // If logs are diagnosed instead, they must not hide that a server is silent or fails.
+        // The caller may go on to diagnose logs instead. Record the servers that are silent or failing, so that
+        // harmless logs cannot hide them.
         let is_broken = |server: &&Endpoint| {
             let is_down = matches!(
                 server.seen.silence,
@@ -215,7 +219,8 @@ impl Input {
     }
 }
 
-/// Adds the members that the user did not name.
+/// Adds an endpoint to `servers` for each member that the user did not name. A server that the user did name gets the
+/// ID of its member, if it has none yet.
 fn discover(
     servers: &mut Vec<Endpoint>,
     members: &[ListedMember],
@@ -223,10 +228,8 @@ fn discover(
     options: &Options,
 ) {
     // The other members are probably set up like a server that has answered.
-    let model = servers
-        .iter()
-        .find(|server| server.system.is_ok())
-        .unwrap_or(&servers[0]);
+    let has_answered = |server: &&Endpoint| server.system.is_ok();
+    let model = servers.iter().find(has_answered).unwrap_or(&servers[0]);
     let scheme = model.client.scheme.clone();
     let port = split(&model.client.address).1.to_string();
     let tls = if model.tls.cacert.is_some() {
@@ -241,30 +244,37 @@ fn discover(
             continue;
         }
 
-        // Most clusters use the same port on every machine.
+        // If the member advertises no URL, guess one from its host: most clusters use the same port on every machine.
         let (host, _) = split(&member.peer);
         let url = member.url.clone().unwrap_or(format!("{host}:{port}"));
-        // That guess fits every member on the same machine, so it identifies none.
+        // If several members share a host, the same guess fits all of them, so it does not identify this member.
         let members_on_host = members
             .iter()
             .filter(|other| split(&other.peer).0 == host)
             .count();
-        let id = (member.url.is_some() || members_on_host == 1).then(|| member.id.clone());
+        let is_unambiguous = member.url.is_some() || members_on_host == 1;
+        let id = is_unambiguous.then(|| member.id.clone());
 
         let named = servers
             .iter_mut()
             .find(|server| server.is(member) || is_same(&server.client.address, authority(&url)));
         if let Some(server) = named {
             server.seen.id = server.seen.id.take().or(id);
-        } else if url.contains("://") {
+            continue;
+        }
+
+        // A URL without a scheme gets that of the model. An ambiguous guess is not contacted at all.
+        let has_scheme = url.contains("://");
+        if has_scheme {
             unnamed.push((url, id));
-        } else if id.is_some() {
+        } else if is_unambiguous {
             unnamed.push((format!("{scheme}://{url}"), id));
         }
     }
 
     let found = in_parallel(unnamed.into_iter().take(MEMBERS_MAX), |(url, id)| {
-        let mut server = Endpoint::new(&url, tls.clone(), false).ok()?;
+        let is_named = false;
+        let mut server = Endpoint::new(&url, tls.clone(), is_named).ok()?;
         server.seen.id = id;
         server.enter(system, options);
         Some(server)
@@ -314,7 +324,7 @@ fn is_same(first: &str, second: &str) -> bool {
             .any(|socket| sockets(second).contains(socket))
 }
 
-/// Calls a function for all items at the same time, because most of it is waiting.
+/// Calls a function for each item on a thread of its own, because the calls spend most of their time waiting.
 fn in_parallel<T: Send, R: Send>(
     items: impl IntoIterator<Item = T>,
     call: impl Fn(T) -> R + Sync,

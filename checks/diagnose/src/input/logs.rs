@@ -99,7 +99,8 @@ impl LogFile {
     }
 
     fn add(&mut self, mut entry: Entry) {
-        // k3s dies in its own format, and the panic of a container has no format at all.
+        // A fatal line counts as the server's own in any format: k3s logs its fatal errors in its own format, and the
+        // panic of a container has no format at all.
         let is_of_other_program =
             self.is_foreign(&entry) && entry.mentions.is_empty() && entry.level != Level::Fatal;
         let is_foreign = is_of_other_program || entry.has(LogEvent::Unrelated);

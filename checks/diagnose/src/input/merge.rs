@@ -47,11 +47,14 @@ impl Input {
         let reached = latest(&lines_by_log, LogEvent::Replicating);
         let removed = latest(&lines_by_log, LogEvent::MemberLeft);
         let started = latest(&lines_by_log, LogEvent::Started);
+        // A server is gone if its removal is later than its last start, and than the last time that a leader reached
+        // it.
         let is_gone =
             |server: &String| removed.get(server) > started.get(server).max(reached.get(server));
 
         for (log, mut lines) in logs.iter_mut().zip(lines_by_log) {
-            // The followers of hashicorp/raft do not log that they have a leader. Their leader does.
+            // The followers of hashicorp/raft do not log that they have a leader. Use the leader's line about reaching
+            // them instead.
             let reached_by_leader = reached.get(&log.server).map(|at_us| Moment {
                 at_us: at_us + LATE_US,
                 number: 0,
@@ -76,7 +79,8 @@ impl Input {
                 last_success.max(reached_by_leader)
             };
 
-            // A recording has another clock than its logs, so these only tell how a process ended.
+            // The times of a recording cannot be compared with those of its logs, so keep only the lines that tell how
+            // a process ended.
             if self.is_recorded {
                 lines.retain(|line| line.is(LogEvent::Shutdown));
             }
@@ -97,7 +101,8 @@ impl Input {
             self.role_changes.push(change);
         }
 
-        // The leader's own log may be missing. If it is there, its time of the election counts.
+        // Add the elections that other servers have seen, because the leader's own log may be missing. If it is there,
+        // the election is already known, and keeps the time from that log.
         for election in logs.iter().flat_map(|log| &log.leaders).map(named) {
             if known.insert((election.server.clone(), election.role, election.term)) {
                 self.role_changes.push(election);
@@ -116,7 +121,8 @@ impl Input {
             }
         }
 
-        // A log calls its own server by its address, and a sample by its ID.
+        // A log calls its own server by its address, while a sample calls it by its ID. So give each address the name
+        // of its ID.
         let addresses: Vec<(String, String)> =
             logs.iter().flat_map(|log| log.addresses.clone()).collect();
         for (id, address) in &addresses {
@@ -131,7 +137,8 @@ impl Input {
             if let Some(name) = known_name {
                 log.server.clone_from(name);
             }
-            // Earlier IDs in the same file may be those of other servers.
+            // Only the last ID becomes an alias of this server, because earlier IDs in the same file may be those of
+            // other servers.
             if let Some(last) = log.role_changes.back() {
                 names.insert(last.server.clone(), log.server.clone());
             }
@@ -242,7 +249,8 @@ impl LatestLines {
 /// `reached_by_leader` is the last time at which a leader says that it reached this server.
 fn mark_over(lines: &mut [LogLine], reached_by_leader: Option<Moment>, log: &Log) {
     let latest = LatestLines::of(lines, reached_by_leader);
-    // A new process repeats what still keeps it from its leader, once it has run for a while.
+    // Find the last start after which the server has run for a while. Its earlier complaints about a missing leader are
+    // over, because the new process would have repeated them if they still applied.
     let restart = log
         .moments_of(Transition::Start)
         .filter(|start| start.at_us + AFTERMATH_US < log.last.at_us)
@@ -253,7 +261,7 @@ fn mark_over(lines: &mut [LogLine], reached_by_leader: Option<Moment>, log: &Log
     for line in lines {
         let number = line.quote.moment.number;
         if line.is(LogEvent::Shutdown) {
-            // The line itself may have no time.
+            // The line itself may have no time, so prefer the time of the stop that was recorded for it.
             let stop = log
                 .moments_of(Transition::Stop)
                 .find(|stop| stop.number == number);

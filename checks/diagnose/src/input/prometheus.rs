@@ -136,6 +136,7 @@ fn missed_scrapes(samples: &[Sample], step_us: u64, end_us: u64) -> Vec<u64> {
             .get(index + 1)
             .map_or(end_us + step_us / 2, |next| next.at_us);
         let mut at_us = sample.at_us;
+        // A scrape was missed if the next value is nearly two steps away, or more.
         while next_us.saturating_sub(at_us) > step_us * 7 / 4 {
             at_us += step_us;
             missed.push(at_us);

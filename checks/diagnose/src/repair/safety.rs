@@ -53,6 +53,7 @@ impl Risk {
 }
 
 impl Situation<'_> {
+    /// Decides whether a repair with this risk is safe for the affected servers now.
     pub(super) fn safety(&self, risk: Risk) -> Safety {
         let forces = |member: &&Member| {
             member
@@ -84,8 +85,8 @@ impl Situation<'_> {
         }
     }
 
-    /// Returns the reason to doubt the members' data, if the system can compare it. A server that comes back may get the
-    /// leader's copy.
+    /// Returns the verdict if the members' data was not compared well enough for this repair, and otherwise `None`. The
+    /// comparison matters because a server that comes back may get the leader's copy.
     fn doubt_about_data(&self, risk: Risk) -> Option<Safety> {
         let cluster = &self.input.cluster;
         if let Some(why) = &cluster.uncompared
@@ -104,7 +105,8 @@ impl Situation<'_> {
             });
         }
 
-        // The latest revisions can be compared only at a moment without writes.
+        // Before a member with different data is replaced, we must know that it is not ahead of the others. Its latest
+        // revision is known only if there was a moment without writes.
         let odd = self.affected.first()?;
         if risk != Risk::ReplaceOdd || odd.digest?.last_revision.is_some() {
             return None;
@@ -116,6 +118,7 @@ impl Situation<'_> {
         )))
     }
 
+    /// Explains why no member can be blamed for the different data, and what to do instead of replacing one.
     fn why_no_odd_member(&self) -> String {
         let cluster = &self.input.cluster;
         let ahead = listed(cluster.ahead().into_iter().map(|member| &member.name));
@@ -164,6 +167,7 @@ impl Situation<'_> {
         (!server.is_active() && !has_started_since && !is_known).then_some(fatal)
     }
 
+    /// Decides whether the affected servers can be restarted, one at a time, without losing the majority.
     fn of_restart(&self) -> Safety {
         if let Some(fatal) = self
             .affected
@@ -198,11 +202,11 @@ impl Situation<'_> {
             .filter(|member| member.is_voter() && member.is_active())
             .count();
         let can_spare_one = active > cluster.majority() || cluster.majority() == 1;
-        match self
+        let affected_voter = self
             .affected
             .iter()
-            .find(|server| server.is_voter() && server.is_active())
-        {
+            .find(|server| server.is_voter() && server.is_active());
+        match affected_voter {
             None => {
                 Safety::Safe("the majority does not depend on it, and it keeps its data".into())
             }
@@ -244,7 +248,8 @@ impl Situation<'_> {
         };
         let name = &server.name;
 
-        // Where servers find each other by gossip, the leader drops a dead one by itself.
+        // The server need not be listed if it was removed. Where servers find each other by gossip, the leader also
+        // removes a dead server by itself.
         let may_be_unlisted = risk == Risk::Rejoin || api(self.system).gossip.is_some();
         if server.id.is_none() && !may_be_unlisted {
             Some(unclear())
@@ -275,7 +280,8 @@ impl Situation<'_> {
             ));
         }
 
-        // A new member gets the data of the leader, which may be any of the others.
+        // A new member gets its data from the leader, which may be any of the others. So if the data is in dispute,
+        // theirs must be known to be good.
         let good: Vec<&&Member> = active
             .iter()
             .filter(|member| member.has_good_data == Some(true))
@@ -296,7 +302,7 @@ impl Situation<'_> {
             ));
         }
 
-        // etcd would let the server go, and then refuse to add it again.
+        // While another member is missing, etcd would let this server be removed, but then refuse to add it again.
         let missing = listed(
             others()
                 .filter(|member| !member.is_active())

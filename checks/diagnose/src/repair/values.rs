@@ -34,7 +34,7 @@ pub fn resolve(name: &str, input: &Input) -> Member {
         .cloned()
         .unwrap_or_else(unknown);
 
-    // The user knows best, then the running server, and then its log.
+    // Combine the settings. The user's flags take precedence over those of the running server, and those over its log.
     let logs = input.logs.iter().filter(|log| log.server == member.alias);
     for log in logs {
         member.setup = member.setup.or(&log.setup);
@@ -46,7 +46,8 @@ pub fn resolve(name: &str, input: &Input) -> Member {
         member.setup.supervisor = Supervisor::of_unit(unit);
     }
 
-    // The servers of a cluster are started in the same way, but their paths may differ.
+    // The servers of a cluster are started in the same way, so an unknown supervisor is taken from the others. Their
+    // paths may differ, and are not taken over.
     if member.setup.supervisor == Supervisor::Unknown {
         let others = members
             .iter()
@@ -58,7 +59,7 @@ pub fn resolve(name: &str, input: &Input) -> Member {
             .unwrap_or_default();
     }
 
-    // Only its log knows a server that was removed.
+    // A server that was removed is not in the list of members, so its address and name come from its log.
     if member.id.is_none() {
         if let Some(urls) = &member.setup.peer_url {
             member.peer_urls.extend(urls.split(',').map(String::from));
@@ -105,7 +106,8 @@ impl Situation<'_> {
             Supervisor::Kubeadm | Supervisor::Unknown => None,
         };
 
-        // k3s passes its own data directory, not that of etcd, and decides by its flags whether it joins or founds.
+        // Under k3s, the data directory counts as unknown: k3s passes its own directory and not that of etcd, and
+        // decides by its flags whether it joins or founds a cluster.
         let data_dir = server
             .setup
             .data_dir
@@ -190,7 +192,8 @@ impl Situation<'_> {
             settings.push(("server-name", tls.server_name.as_deref().and_then(plain)));
         }
 
-        // etcdctl refuses a flag if the variable for it is set. Overriding the variable always works.
+        // etcdctl refuses a flag if the variable for it is set. So pass a setting as a flag only if the user's
+        // environment lacks that variable, and otherwise override the variable.
         let mut variables = Vec::new();
         let mut command = vec![api.words.get("tool")?.clone()];
         for (purpose, value) in settings {
@@ -222,21 +225,25 @@ impl Situation<'_> {
     fn initial_cluster(&self, server: &Member) -> Option<String> {
         let cluster = &self.input.cluster;
 
-        // Under systemd it is set as a variable, which etcd refuses beside a flag and ignores beside a file.
+        // Under systemd, our command sets it through an environment variable. etcd refuses that variable if there is a
+        // conflicting flag, and ignores it if there is a configuration file.
         let mut setups = [server]
             .into_iter()
             .chain(&cluster.members)
             .map(|member| &member.setup);
         let setup = setups.find(|setup| !setup.arguments.is_empty());
-        let rivals = [
+        let conflicting_flags = [
             "initial-cluster",
             "initial-cluster-state",
             "config-file",
             "discovery",
             "discovery-srv",
         ];
-        let takes_variables =
-            setup.is_some_and(|setup| rivals.iter().all(|flag| setup.flag(flag).is_none()));
+        let takes_variables = setup.is_some_and(|setup| {
+            conflicting_flags
+                .iter()
+                .all(|flag| setup.flag(flag).is_none())
+        });
         if !takes_variables && server.setup.supervisor != Supervisor::Kubeadm {
             return None;
         }

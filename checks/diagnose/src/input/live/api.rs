@@ -47,7 +47,8 @@ pub fn recognize(client: &Client) -> Result<Option<System>, Problem> {
         return Ok(Some(system));
     }
 
-    // Vault comes before the others: it refuses every path that it does not know.
+    // Probe the systems in reverse order, so that Vault comes before Consul: Vault refuses every path that it does not
+    // know.
     for (system, api) in SYSTEMS.apis.iter().rev() {
         let Some((path, expected_starts)) = &api.probe else {
             continue;
@@ -130,7 +131,8 @@ fn row(item: &Value, list: &'static List) -> Row {
     row
 }
 
-/// Returns what a server says of itself apart from its metrics. `member_id` is how the list of members knows it.
+/// Asks a server for its status, and returns its role, term and commit index as a sample. The sample's `member_id` is
+/// the ID or address under which the server appears in the list of members.
 pub fn status(client: &Client, system: System) -> Result<Sample, Problem> {
     let Some(list) = &api(system).status else {
         return Ok(Sample::default());
@@ -162,10 +164,11 @@ pub fn status(client: &Client, system: System) -> Result<Sample, Problem> {
 pub fn members(client: &Client, system: System) -> Result<Vec<ListedMember>, Problem> {
     let lists = &api(system).members;
     let mut listed = rows(client, &lists[0])?;
-    // A learner that has not started yet is not missed.
+    // Leave out a learner without a name. It has not started yet, so it should not be reported as missing.
     listed.retain(|row| row.contains_key("name") || !row.contains_key("learner"));
 
-    // An address that several members advertise, such as that of a load balancer, leads to none of them for sure.
+    // Drop an address that several members advertise, such as that of a load balancer, because it is not known which of
+    // them would answer there.
     let urls: Vec<String> = listed
         .iter()
         .filter_map(|row| row.get("url").cloned())
@@ -188,8 +191,9 @@ pub fn members(client: &Client, system: System) -> Result<Vec<ListedMember>, Pro
         }
     }
 
-    // Autopilot removes a dead server within a minute, and then calls the cluster healthy. That looks just like a removal
-    // by an operator, but few operators stop at two servers.
+    // Autopilot removes a dead server within a minute, and then calls the cluster healthy. That looks just like a
+    // removal by an operator, but few operators would shrink a cluster to two servers. So with fewer than three
+    // members, the servers that were dropped count as missing members.
     let mut members: Vec<ListedMember> = listed.iter().map(member).collect();
     if listed.len() < 3
         && let Some(list) = &api(system).gossip

@@ -85,7 +85,7 @@ impl Input {
         for mut server in servers {
             let member = members.iter().find(|member| server.is(member));
             self.add_health(&server, member.is_some(), &mut checks);
-            settle(&mut server, member, is_complete, &mut checks);
+            drop_harmless_silence(&mut server, member, is_complete, &mut checks);
             self.add_samples(server, &members);
         }
         self.checks = Some(checks);
@@ -125,7 +125,8 @@ impl Input {
 
         if let Some(problem) = server.seen.refusals.first() {
             let text = format!("{name}: {problem}{}", advice(server, self.system, problem));
-            // A member that was found may refuse a client without credentials. Its health check must not time out.
+            // A member that the user did not name may have got no credentials, so its refusal is only missing data. A
+            // timeout, or a refusal by a named server, leaves the check open.
             if server.is_named || has_timed_out {
                 checks.open.push(text);
             } else {
@@ -154,7 +155,8 @@ impl Input {
             .failed
             .push(format!("{name} fails its own health check"));
         if let (Some(mut cause), Some(text)) = (check.cause, &check.say) {
-            // A member that looks new has lost its data. To initialize it would found a second cluster.
+            // If a listed member says that it is not initialized, it has lost its data. It must not get the advice to
+            // initialize it, because that would found a second cluster.
             if is_member && cause == CauseName::NotBootstrapped {
                 cause = CauseName::DataLost;
             }
@@ -187,7 +189,8 @@ impl Input {
                 CauseName::ServerDown,
                 "the other members have no contact with it",
             ),
-            // It may be catching up, or its own check says what is wrong.
+            // The member answers, so no cause is recorded here. It may be catching up, or its own health check says
+            // what is wrong.
             (None, Some(false)) => {
                 let text = format!("the member {name} answers, but its cluster misses it");
                 return checks.failed.push(text);
@@ -202,7 +205,8 @@ impl Input {
         self.add_finding(cause, DECISIVE, &name, evidence);
     }
 
-    /// Notes if no server has a leader. If they are too few to elect one, the majority is lost.
+    /// Adds a failed check and evidence of a lost majority if no server has a leader. The evidence is decisive unless a
+    /// majority of the members has answered.
     fn add_leader(&mut self, servers: &[Endpoint], members: usize, checks: &mut Checks) {
         let roles: Vec<Role> = servers
             .iter()
@@ -240,7 +244,7 @@ impl Input {
             self.read.push(format!("{name}: {scrapes} scrapes"));
         }
 
-        // etcd keeps the metrics of members that were removed.
+        // etcd keeps the metrics about members that were removed, so drop the peers that are no longer listed.
         let is_member = |peer: &PeerSample| {
             members.is_empty() || members.iter().any(|member| member.id == peer.server)
         };
@@ -255,7 +259,8 @@ impl Input {
     }
 }
 
-/// Says what to change if a request to a server fails.
+/// Returns advice on what to change after a failed request, or an empty string. The advice starts with `. `, so that it
+/// can be appended to the error.
 pub fn advice(server: &Endpoint, system: Option<System>, problem: &Problem) -> String {
     let Some(system) = system else {
         if matches!(problem, Problem::Unreachable(_) | Problem::Status(..)) {
@@ -288,7 +293,8 @@ pub fn contact(
     members: &[ListedMember],
 ) -> Option<bool> {
     if let Some(is_reached) = member.is_reached {
-        // Autopilot needs up to a minute to notice a death. A closed port is no proof if all are closed to this machine.
+        // Autopilot needs up to a minute to notice that a server has died, so also probe the member's port for peers. A
+        // closed port counts only if that of another member is open: all of them may be closed to this machine.
         let answers = servers
             .iter()
             .any(|server| server.is(member) && server.answers());
@@ -297,7 +303,7 @@ pub fn contact(
         return Some(is_reached && (answers || !is_closed()));
     }
 
-    // Otherwise the metrics about peers tell.
+    // The list does not say whether the member is reached, so use the servers' metrics about their peers.
     let has_contact = |peer: &PeerSample| {
         let is_heard = peer.heard_ms.is_some_and(|ms| ms < CONTACT_MS);
         peer.server == member.id && peer.is_connected.unwrap_or(is_heard)
@@ -318,8 +324,9 @@ pub fn contact(
     }
 }
 
-/// Drops the silence at the end of a server's samples, unless it means that a member is missing.
-fn settle(
+/// Drops the unanswered samples at the end of a server's samples, unless they mean that a member is missing.
+/// `is_complete` is true if every member is accounted for.
+fn drop_harmless_silence(
     server: &mut Endpoint,
     member: Option<&ListedMember>,
     is_complete: bool,
@@ -336,7 +343,8 @@ fn settle(
         .rposition(|sample| sample.reachable);
 
     match member {
-        // If it has answered, it may have just died: the cluster notices that later than a scrape does.
+        // A member that answered earlier may have just died. Keep its silence, because the cluster notices a death
+        // later than a scrape does.
         Some(_) if last_answer.is_some() => return,
         Some(member) if member.is_reached == Some(true) => {
             if server.is_named {
@@ -344,9 +352,10 @@ fn settle(
                 checks.open.push(text);
             }
         }
-        // The address was a guess.
+        // The address was only our guess, so the silence there says nothing about the member.
         Some(member) if member.is_reached.is_none() && member.url.is_none() && !server.is_named => {
         }
+        // No member is missing, so this address belongs to none.
         None if is_complete => {
             if server.is_named {
                 checks.strangers.push(name);

@@ -29,6 +29,8 @@ pub const TIMEOUT: Duration = Duration::from_secs(2);
 const ANSWER_BYTES_MAX: u64 = 64 << 20;
 
 const NAME_ADVICE: &str = "Use a name that the certificate has, or pass it with --tls-server-name";
+const AUTHORITY_ADVICE: &str = "Pass the authority that signed it with --cacert";
+const CLIENT_ADVICE: &str = "Pass a valid client certificate with --cert and --key";
 
 /// The reason why a request had no useful answer.
 #[derive(Clone, Debug, PartialEq, Eq, strum::Display)]
@@ -162,7 +164,8 @@ impl Client {
         Ok((status, text))
     }
 
-    /// Remembers a failure of the server. One that a restart or an election explains ends with the next good answer.
+    /// Remembers if the server reports a failure of its own at a path. A failure that a restart or an election can
+    /// explain is forgotten again at the next good answer.
     fn note_status(&self, status: u16, path: &str, text: &str) {
         let mut errors = self.server_errors();
         let problem = (status >= 500).then(|| Problem::status(status, path, text));
@@ -189,7 +192,8 @@ impl Client {
         }
     }
 
-    /// Returns an answer in JSON. Health checks give one with the status of an error, too.
+    /// Returns the JSON of a successful answer. For a health check, an error status is accepted too, because a failing
+    /// check still sends its result.
     pub fn json(&self, path: &str, body: Option<&Value>) -> Result<Value, Problem> {
         let (status, text) = self.send(path, body)?;
         let is_check = path.ends_with("health") && status > 404;
@@ -203,7 +207,7 @@ impl Client {
     /// Translates an error of the HTTP client into what it means for the user.
     fn problem(&self, error: &Error) -> Problem {
         // An error of TLS may come wrapped in one of I/O.
-        let tls_error = match error {
+        let tls_error: Option<&rustls::Error> = match error {
             Error::Rustls(tls_error) => Some(tls_error),
             Error::Io(io) => io.get_ref().and_then(|inner| inner.downcast_ref()),
             _ => None,
@@ -213,21 +217,28 @@ impl Client {
             _ => false,
         };
 
-        if let Some(tls_error) = tls_error {
-            let advice = match tls_error {
-                InvalidCertificate(Expired | ExpiredContext { .. }) => return Problem::Expired,
-                InvalidCertificate(NotValidForName | NotValidForNameContext { .. }) => NAME_ADVICE,
-                InvalidCertificate(_) => "Pass the authority that signed it with --cacert",
-                InvalidMessage(_) => return Problem::Closes,
-                _ if has_hung_up => return Problem::Closes,
-                _ => "Pass a valid client certificate with --cert and --key",
+        // A problem with the server's certificate is the most specific explanation, so it comes first.
+        if let Some(tls_error @ InvalidCertificate(reason)) = tls_error {
+            return match reason {
+                Expired | ExpiredContext { .. } => Problem::Expired,
+                NotValidForName | NotValidForNameContext { .. } => {
+                    Problem::Tls(tls_error.to_string(), NAME_ADVICE)
+                }
+                _ => Problem::Tls(tls_error.to_string(), AUTHORITY_ADVICE),
             };
-            return Problem::Tls(tls_error.to_string(), advice);
+        }
+
+        let is_not_tls = matches!(tls_error, Some(InvalidMessage(_)));
+        if has_hung_up || is_not_tls {
+            return Problem::Closes;
+        }
+        if let Some(tls_error) = tls_error {
+            return Problem::Tls(tls_error.to_string(), CLIENT_ADVICE);
         }
 
         match error {
-            _ if has_hung_up => Problem::Closes,
             Error::Protocol(_) => Problem::Closes,
+            // If the port still accepts a TCP connection, the process exists but does not answer.
             Error::Timeout(_) if accepts(&self.address) => Problem::Hangs,
             Error::Http(_) | Error::BadUri(_) => {
                 Problem::Unreachable("invalid URL or token".into())
@@ -319,7 +330,7 @@ fn tls_config(credentials: &Credentials) -> Result<TlsConfig, Failure> {
         }
     };
 
-    // The other provider has post-quantum key exchange, but takes minutes to compile.
+    // Use ring. rustls's default provider has post-quantum key exchange, but takes minutes to compile.
     #[expect(deprecated, reason = "a short build")]
     let provider = rustls::crypto::ring::default_provider().into();
     let config = TlsConfig::builder()

@@ -74,7 +74,7 @@ impl Endpoint {
         let system = api::recognize(&client);
         let mut seen = Seen::default();
         seen.note(system.clone());
-        // Most of those requests were meant for other systems.
+        // Forget the errors that `recognize` provoked, because most of its requests were meant for other systems.
         client.server_errors().clear();
         Ok(Endpoint {
             client,
@@ -97,10 +97,12 @@ impl Endpoint {
             format!("https://{address}")
         };
 
+        let is_named = true;
+
         // The system is not known yet, so try the certificates of each until some are accepted.
         let mut rejected = None;
         for tls in options.for_tls() {
-            let found = Endpoint::new(&url, tls, true)?;
+            let found = Endpoint::new(&url, tls, is_named)?;
             match found.system {
                 Err(Problem::Tls(..)) => rejected = rejected.or(Some(found)),
                 _ if found.seen.silence.is_none() => return Ok(found),
@@ -112,7 +114,7 @@ impl Endpoint {
         // Fall back on plain HTTP only if nothing there spoke TLS.
         match rejected {
             Some(endpoint) => Ok(endpoint),
-            None => Endpoint::new(address, Credentials::default(), true),
+            None => Endpoint::new(address, Credentials::default(), is_named),
         }
     }
 
@@ -280,7 +282,8 @@ impl Endpoint {
 }
 
 impl Seen {
-    /// Notes how a request went. Returns its value, an empty one if it was refused, and `None` without an answer.
+    /// Records whether a request was answered, refused or met with silence. Returns the request's value, the default
+    /// value if the server answered with an error status, and `None` if there was no HTTP answer.
     fn note<T: Default>(&mut self, result: Result<T, Problem>) -> Option<T> {
         self.silence = None;
         let problem = match result {

@@ -85,7 +85,8 @@ pub fn check(server: &Endpoint, member: Option<&Member>) -> Report {
         consider(server.name(), "the certificate for peers", for_peers);
     }
     if let Some(path) = &server.tls.cacert {
-        // While an authority is replaced, the file has both the old and the new one.
+        // While an authority is being replaced, the file has both the old and the new certificate, so the later expiry
+        // counts.
         let what = format!("the authority in {}", path.display());
         consider(String::new(), &what, expiries_of(&read(path)).max());
     }
@@ -151,7 +152,8 @@ fn presented(address: &str, tls: &Credentials) -> Option<Vec<CertificateDer<'sta
     connection.complete_io(&mut stream).ok()?;
     let chain = connection.peer_certificates()?.to_vec();
 
-    // A connection that ends without a request would leave a warning in the server's log.
+    // Send a harmless request and ignore its result, because a connection that ends without a request would leave a
+    // warning in the server's log.
     let request = format!("GET /version HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
     let mut exchange = rustls::Stream::new(&mut connection, &mut stream);
     let _ = exchange.write_all(request.as_bytes());

@@ -199,7 +199,8 @@ fn is_from(answer: &Value, id: &str) -> bool {
     number(&answer["header"]["member_id"]).is_none_or(|member_id| format!("{member_id:x}") == id)
 }
 
-/// Stores a digest for each member that can be compared. Returns the reason if one that answers cannot.
+/// Hashes the members' data, and stores a digest for each member that can be compared. Returns `None` if all sources
+/// could be compared, and otherwise the reason why not.
 fn compare(cluster: &mut Cluster, sources: &mut [Source<'_>]) -> Option<String> {
     let mut problem = None;
     for attempt in 0..ATTEMPTS {
@@ -208,7 +209,8 @@ fn compare(cluster: &mut Cluster, sources: &mut [Source<'_>]) -> Option<String> 
             refresh(sources);
         }
 
-        // A member refuses to hash up to its compact revision by number, although that may be its latest one.
+        // A member refuses a revision that is given by number if it equals its compact revision, even if it is also its
+        // latest. So while all members are at the same revision, every other attempt asks for `LATEST` instead.
         let lowest = sources.iter().map(|source| source.status.revision).min()?;
         let are_level = sources
             .iter()
@@ -219,27 +221,27 @@ fn compare(cluster: &mut Cluster, sources: &mut [Source<'_>]) -> Option<String> 
             lowest
         };
 
-        // One member at a time, so that a majority keeps its full speed.
+        // Ask one member at a time, so that a majority keeps its full speed.
         let answers: Vec<_> = sources
             .iter()
             .map(|source| hash(source, revision))
             .collect();
 
         // Only hashes of the same range are comparable. The range that most members have is taken.
-        let hashes = answers
-            .iter()
-            .enumerate()
-            .filter_map(|(index, answer)| Some((index, answer.clone().ok()?)));
-        let by_range = grouped(hashes.map(|(index, (range, hash))| (range, (index, hash))));
-        let (range, hashes) = by_range
+        let successes = answers.iter().enumerate().filter_map(|(index, answer)| {
+            let (range, hash) = answer.clone().ok()?;
+            Some((range, (index, hash)))
+        });
+        let (range, comparable) = grouped(successes)
             .into_iter()
             .max_by_key(|(_, hashes)| hashes.len())
             .unzip();
-        let hashes = BTreeMap::from_iter(hashes.unwrap_or_default());
+        let hashes = BTreeMap::from_iter(comparable.unwrap_or_default());
 
-        // Before a member is blamed, it must be known whether it is ahead.
+        // Before a member is blamed for a different hash, we must know whether it is ahead of the others. That shows
+        // only at a moment without writes, so wait for one if the hashes differ.
         let differ = hashes.values().min() != hashes.values().max();
-        let is_at_rest = refresh(sources) || differ && await_rest(sources);
+        let is_at_rest = refresh(sources) || (differ && await_rest(sources));
 
         cluster.revision = Some(range.map_or(lowest, |range| range.revision));
         cluster.compact_revision = range.map(|range| range.compact_revision);
@@ -249,6 +251,7 @@ fn compare(cluster: &mut Cluster, sources: &mut [Source<'_>]) -> Option<String> 
         }
 
         let failure = answers.into_iter().find_map(Result::err);
+        // Try again only if a write or a compaction can explain the failure. That includes a closed connection, because
         // etcd 3.4 hangs up if it is asked for a revision that has been compacted since.
         let is_outdated = revision != LATEST && failure == Some(Problem::Closes);
         let may_pass =
@@ -277,6 +280,7 @@ fn refresh(sources: &mut [Source<'_>]) -> bool {
 fn await_rest(sources: &mut [Source<'_>]) -> bool {
     (0..REST_ATTEMPTS).any(|_| {
         thread::sleep(REST_PAUSE);
+        // The first call reads the current status, and the second checks that it has not changed.
         refresh(sources);
         refresh(sources)
     })
@@ -321,17 +325,18 @@ fn hash(source: &Source<'_>, revision: u64) -> Result<(Range, u64), Problem> {
     client.header.clone_from(&source.server.client.header);
     let answer = match client.json("/v3/maintenance/hashkv", Some(&request)) {
         Err(refusal @ Problem::Status(..)) if !refusal.to_string().contains("mvcc: ") => {
-            // The server has failed, even if its port for peers gives the hash.
+            // Fall back on the port for peers. Keep any server error of this request, because it is a failure even if
+            // that port then gives the hash.
             let watched = &source.server.client;
             watched.server_errors().append(&mut client.server_errors());
 
-            let is_old = matches!(refusal, Problem::Status(404, ..));
-            let refusal = if is_old {
+            let is_old_version = matches!(refusal, Problem::Status(404, ..));
+            let problem = if is_old_version {
                 Problem::Tls("no certificate for peers".into(), PEER_ADVICE)
             } else {
                 refusal
             };
-            hash_as_peer(source, &request).unwrap_or(Err(refusal))?
+            hash_as_peer(source, &request).unwrap_or(Err(problem))?
         }
         answer => answer?,
     };
@@ -346,7 +351,7 @@ fn hash(source: &Source<'_>, revision: u64) -> Result<(Range, u64), Problem> {
     let latest = number(&answer["header"]["revision"]).filter(|_| is_from(&answer, &source.id));
     let latest = latest.ok_or_else(no_hash)?;
     let range = Range {
-        // It is -1 before the first compaction.
+        // etcd reports -1 before the first compaction, which is read as 0.
         compact_revision: number(&answer["compact_revision"]).unwrap_or_default(),
         revision: if revision == LATEST { latest } else { revision },
     };

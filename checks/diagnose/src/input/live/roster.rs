@@ -71,7 +71,8 @@ fn describe(server: &Endpoint, system: Option<System>) -> Member {
 /// Returns the state of a server. `is_reached` is the cluster's view of it.
 fn state(server: Option<&Endpoint>, is_reached: Option<bool>) -> MemberState {
     let Some(server) = server.filter(|server| server.answers()) else {
-        // The cluster notices a death later than a scrape does.
+        // If the server answered earlier and is silent now, do not trust the cluster's view, because the cluster
+        // notices a death later than a scrape does.
         let has_answered =
             server.is_some_and(|server| server.seen.samples.iter().any(|sample| sample.reachable));
         return if is_reached == Some(true) && !has_answered {
@@ -87,7 +88,7 @@ fn state(server: Option<&Endpoint>, is_reached: Option<bool>) -> MemberState {
         (Some(false), _) => MemberState::Apart,
         (_, None) if has_leader => MemberState::Up,
         (_, Some(_)) if has_leader => MemberState::Unhealthy,
-        // It refuses to tell its role without credentials.
+        // The cluster has contact with the server, which refuses to tell us its role without credentials.
         (Some(true), None) if role.is_none() => MemberState::Vouched,
         _ => MemberState::Apart,
     }
@@ -104,7 +105,7 @@ fn setup(server: &Endpoint, system: System) -> Setup {
         });
     let mut setup = Setup::of_arguments(command_line.unwrap_or_default());
 
-    // k3s keeps the certificates for etcd's clients among its own files.
+    // k3s keeps the certificates for etcd's clients among its own files, so the path of the authority reveals it.
     let authority_file = server
         .tls
         .cacert
@@ -114,8 +115,12 @@ fn setup(server: &Endpoint, system: System) -> Setup {
         setup.supervisor = Supervisor::K3s;
     }
 
-    // Only an address of this machine can be bound.
-    let is_local = || UdpSocket::bind(format!("{}:0", split(authority(&server.url())).0)).is_ok();
+    // The server runs on this machine if we can bind a socket to its host.
+    let is_local = || {
+        let url = server.url();
+        let (host, _) = split(authority(&url));
+        UdpSocket::bind(format!("{host}:0")).is_ok()
+    };
     if setup.supervisor == Supervisor::Unknown && is_local() {
         let program = api(system).words.get("program");
         setup.supervisor = program

@@ -248,7 +248,7 @@ impl Entry {
         };
 
         self.writer = fields.contains_key("@message").then_some(Writer::Hashicorp);
-        // logrus writes these fields. The supported systems use other libraries for JSON.
+        // This combination of fields is that of logrus, which none of the supported systems uses for JSON.
         self.has_other_format =
             fields.contains_key("msg") && fields.contains_key("time") && !fields.contains_key("ts");
         let mut take = |names: &[&str]| {
@@ -260,7 +260,8 @@ impl Entry {
         let time = take(&["__REALTIME_TIMESTAMP", "ts", "@timestamp", "time"]);
         self.time_us = self.time_us.or_else(|| time_us(&time?));
 
-        // A wrapping has the inner line in one field. journalctl leaves out a long one, unless it has `--all`.
+        // A wrapping has the inner line in one field. Without `--all`, journalctl writes `null` in place of a long
+        // line.
         if let Some(mut line) = take(&["MESSAGE", "log"]).filter(|line| line != "null") {
             self.host = take(&["_HOSTNAME"]);
             self.program = take(&["SYSLOG_IDENTIFIER"]);
@@ -307,7 +308,8 @@ impl Entry {
             if FRAME.contains(&name.as_str()) {
                 continue;
             }
-            // Without its quotes, only the first word of a secret could be recognized later.
+            // Mask a secret with spaces now. The value loses its quotes here, so later only its first word would be
+            // hidden.
             let value = words(value);
             let is_secret = value.contains(' ') && is_secret_name(&name);
             let shown = if is_secret { "***" } else { &value };
@@ -333,7 +335,8 @@ fn words(value: Value) -> String {
 
 impl Level {
     pub(super) fn of(name: Option<&str>) -> Level {
-        // zap's `dpanic` marks what must never happen. Only a build for developers ends at it.
+        // zap's level `dpanic` marks what must never happen, but it ends the process only in a development build. So it
+        // counts as an error, although it would be fatal by its name.
         if name
             .and_then(|name| name.get(..6))
             .is_some_and(|start| start.eq_ignore_ascii_case("dpanic"))
@@ -341,6 +344,7 @@ impl Level {
             return Level::Error;
         }
 
+        // The first letter is enough: warning; alert and error; critical, fatal and panic.
         match name
             .and_then(|name| name.bytes().next())
             .map(|letter| letter.to_ascii_lowercase())
@@ -356,7 +360,8 @@ impl Level {
 /// Converts a time to microseconds since 1970. One without a zone counts as UTC.
 fn time_us(text: &str) -> Option<u64> {
     if let Ok(number) = text.parse::<f64>() {
-        // journald counts microseconds, and others seconds. No date is after the year 5000.
+        // journald counts microseconds, and others count seconds. 1e11 seconds and 1e17 microseconds are both around
+        // the year 5000. So a number above 1e11 is in microseconds, and one above 1e17 is not a time.
         return (number < 1e17).then(|| count(if number > 1e11 { number } else { number * 1e6 }));
     }
     let has_zone = text.ends_with('Z') || text.get(10..)?.contains(['+', '-']);

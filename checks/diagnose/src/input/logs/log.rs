@@ -182,8 +182,10 @@ impl Log {
         }
     }
 
+    /// Counts a warning or an error with the earlier lines of the same pattern. `quote` is called only for the first.
     fn add_error(&mut self, entry: &Entry, moment: Moment, quote: impl Fn() -> Quote) {
-        // Slow requests, and lines of a higher level, must not hide among harmless lines with the same words.
+        // The key starts with a class, so that slow requests and lines of a higher level are not counted together with
+        // harmless lines that have the same words.
         let is_slow = entry.slow_request_us.is_some();
         let cause = entry
             .matchers
@@ -196,7 +198,8 @@ impl Log {
             entry.level
         );
 
-        // A warning counts only if it is repeated, so its names and values must not tell its lines apart.
+        // An unknown warning counts only if it is repeated. So lines that differ only in names and values get the same
+        // key.
         let key = if entry.level == Level::Warning && cause.is_none() {
             self.similar_key(format!("{class} {}", pattern(without_fields(&entry.text))))
         } else {
@@ -221,7 +224,7 @@ impl Log {
         self.forget_rare_errors();
     }
 
-    /// Returns the key of earlier lines that differ from this one only in a few words, or else this one.
+    /// Returns an existing key that differs from `key` in only a few words, or `key` itself if there is none.
     fn similar_key(&self, key: String) -> String {
         if self.errors.contains_key(&key) {
             return key;
@@ -234,8 +237,10 @@ impl Log {
             .unwrap_or(key)
     }
 
+    /// Records the start, stop or contact that a line reports, if any.
     fn add_transition(&mut self, entry: &Entry, moment: Moment) {
-        // HashiCorp's servers announce a start or a stop without a time. It is that of the next line.
+        // HashiCorp's servers announce a start or a stop without a time. Such a transition gets the time of the next
+        // line that has one.
         let has_time = entry.time_us.is_some() || entry.clock.is_some();
         if self.is_transition_undated
             && has_time
@@ -255,7 +260,7 @@ impl Log {
             return;
         };
 
-        // One transition often has several lines.
+        // One stop or contact often has several lines, so those within a second are recorded only once.
         let is_same = |(last, last_kind): &(Moment, Transition)| {
             *last_kind == kind && kind != Transition::Start && moment.at_us < last.at_us + 1_000_000
         };
@@ -284,12 +289,14 @@ impl Log {
         lines
     }
 
-    /// Returns the moment of a new line. One without a time, such as a panic, has that of the line before.
+    /// Advances the log to a new line, and returns that line's moment. A line without a time, such as a panic, gets the
+    /// time of the line before.
     fn advance(&mut self, entry: &Entry, number: u64) -> Moment {
         if !self.is_dated
             && let Some(first_us) = entry.time_us
         {
-            // The year of the lines before was a guess. None of them can be later than this one.
+            // This is the first line with a year. The year of the earlier lines was a guess, so correct those that
+            // would now lie after this line.
             let kept = self
                 .kinds
                 .values_mut()
@@ -331,7 +338,8 @@ impl Log {
         }
     }
 
-    /// Keeps a line with the others of its message and peer. If they are too many, the second is counted with the first.
+    /// Stores a line with the others of the same message and peer. If there are too many, the second oldest is dropped
+    /// and added to the count of the oldest, so that the first line and the latest lines remain.
     fn keep(&mut self, line: LogLine) {
         let matcher = std::ptr::from_ref(line.matcher).addr();
         let mut kind = (matcher, line.peer.clone());

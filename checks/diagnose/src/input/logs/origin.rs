@@ -50,7 +50,8 @@ impl Signs {
                 .as_deref()
                 .is_some_and(|program| FORKS.contains(&program));
 
-        // A client quotes etcd's errors in its stack traces, whose lines have no format of their own.
+        // A line without a format of its own belongs to the last line that had one. This matters because a client
+        // quotes etcd's errors in its stack traces, which must not make its log look like etcd's.
         if entry.has_level || entry.writer.is_some() {
             self.is_in_other_format = entry.has_other_format;
         }
@@ -116,7 +117,7 @@ fn is_supported(entry: &Entry) -> bool {
         Some(Writer::Other) | None => false,
     };
 
-    // Clients name the server, too. In their lines, that says nothing about the writer.
+    // The lines of a client also name the server that it talks to, so their text is not searched for a system's name.
     let is_client = entry.writer.is_none()
         && entry
             .program

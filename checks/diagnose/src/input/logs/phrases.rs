@@ -134,8 +134,9 @@ impl Phrases {
             .find(|matcher| matcher.topic == Topic::Event(event))
     }
 
-    /// Searches the parts of a line, of which the first is its text. Returns the systems that it mentions, and the messages
-    /// that it has: for each cause or event, the first in the table.
+    /// Searches a line, given as its text, module and program. Returns the systems that the line mentions, and the
+    /// messages that it matches. If several messages of one cause or event match, only the first in the table is
+    /// returned.
     pub fn search(&self, parts: [&str; 3]) -> (Vec<System>, Vec<&Matcher>) {
         let found = self.find_phrases(parts);
         let has_any = |phrases: &Vec<usize>| {

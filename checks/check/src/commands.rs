@@ -36,6 +36,7 @@ struct Context {
 
 /// Runs the command from the command line, and returns the exit code.
 pub(crate) fn dispatch(Cli { command, common }: Cli, flags: String) -> Result<u8, Failure> {
+    // Without `--seed`, draw a random number of 32 bits.
     let seed = common
         .seed
         .unwrap_or_else(|| RandomState::new().hash_one(()) >> 32);
@@ -78,7 +79,13 @@ impl Context {
     }
 
     /// Adds verdict and exit code to a report, saves it, and prints it if JSON is asked for. Returns the exit code.
-    fn finish(
+    fn finish(&self, dir: &RunDir, report: Value, verdict: Verdict) -> Result<u8, Failure> {
+        let allows_incomplete = false;
+        self.finish_allowing(dir, report, verdict, allows_incomplete)
+    }
+
+    /// Like [`Context::finish`], but with `allows_incomplete`, an incomplete search exits with 0.
+    fn finish_allowing(
         &self,
         dir: &RunDir,
         mut report: Value,

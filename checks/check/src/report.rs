@@ -23,6 +23,12 @@ use crate::commands::steps::RowReport;
 /// What `check steps` explores.
 pub(crate) const ONE_SERVER: &str = "one server under every input, against the proof obligations";
 
+/// Column in which the text of a line starts, after a label such as `search`.
+const TEXT_COLUMN: usize = 8;
+
+/// Column in which the bounds of a world start, after the label and the name of the check.
+pub(crate) const BOUNDS_COLUMN: usize = 22;
+
 /// The part of `check steps` that is only sampled.
 const STEPS_LIMITS: &str = "sampled large clusters and long queues, on one server";
 
@@ -128,6 +134,7 @@ impl Suite {
             .iter()
             .filter(|world| world.verdict() == verdict)
             .count();
+        // If no world has the overall verdict, it comes from the rows of `check steps`.
         let worlds = match count {
             0 => "see `check steps`".to_string(),
             _ if count == all => format!("{all} worlds"),
@@ -140,7 +147,7 @@ impl Suite {
         );
         let mut lines = vec![headline];
 
-        // The details of a violation may have scrolled out of sight.
+        // Repeat the first violation, because its details may have scrolled out of sight.
         let violated = self
             .worlds
             .iter()
@@ -324,7 +331,7 @@ impl WorldReport {
                 wrap_words(&why, 2)
             ));
         }
-        let bounds = wrap_list(&self.bounds, 22);
+        let bounds = wrap_list(&self.bounds, BOUNDS_COLUMN);
         lines.push(format!("check   {:13} {bounds}", self.check.name));
         if let Ok(result) = &self.result {
             lines.extend(search_lines(result, plan, only_problems, console));
@@ -376,7 +383,7 @@ fn search_lines(
     only_problems: bool,
     console: &Console,
 ) -> Vec<String> {
-    let indented = |list: &str| format!("        {}", wrap_list(list, 8));
+    let indented = |list: &str| format!("        {}", wrap_list(list, TEXT_COLUMN));
     let mut lines = vec![
         format!("search  {} · {}", result.ending(), engine(result, plan)),
         indented(&reductions(result, plan)),
@@ -391,7 +398,10 @@ fn search_lines(
         }
     }
 
-    lines.push(format!("actions {}", wrap_words(&actions(result), 8)));
+    lines.push(format!(
+        "actions {}",
+        wrap_words(&actions(result), TEXT_COLUMN)
+    ));
     if let Some(odds) = odds(&result.report, plan) {
         lines.push(format!("odds    {odds}"));
     }
@@ -409,7 +419,7 @@ fn counts(result: &SearchResult, plan: &Plan) -> Value {
     let levels: Value = report.levels.iter().map(level_json).collect();
     let actions: Value = result.actions().map(action_json).collect();
 
-    // If a violation has ended the search, no limit has.
+    // The explorer counts a violation as a limit that has stopped the search, but the JSON report does not.
     let limit = report.limit.filter(|_| result.violation.is_none());
 
     json!({
@@ -658,7 +668,7 @@ fn why_vacuous(result: &SearchResult) -> String {
 
 /// Returns the results for all properties, then for all witnesses.
 fn properties(result: &SearchResult) -> Vec<PropertyReport> {
-    let always = result.setup.judged().map(|property| {
+    let of_properties = result.setup.judged().map(|property| {
         let violation = result
             .violation
             .as_ref()
@@ -685,7 +695,9 @@ fn properties(result: &SearchResult) -> Vec<PropertyReport> {
         depth,
         holds: depth.is_some(),
     };
-    always.chain(result.witnesses.iter().map(witness)).collect()
+    of_properties
+        .chain(result.witnesses.iter().map(witness))
+        .collect()
 }
 
 impl PropertyReport {

@@ -84,7 +84,8 @@ impl Console {
                 .chars()
                 .take(text_width().saturating_sub(1))
                 .collect();
-            // The cursor returns to the start, so that any other output overwrites the line.
+            // `ESC [K` erases the rest of the previous status. Then the cursor returns to the start, so that any other
+            // output overwrites the line.
             eprint!("{line}\u{1b}[K\r");
             *shown = Instant::now();
         } else if shown.elapsed() >= LINE_EVERY {
@@ -231,10 +232,10 @@ fn fit_line(line: &str) -> String {
     }
 
     // The line stays as it is up to the last column that starts within two thirds of the width.
-    let mut starts = line
+    let mut column_starts = line
         .rmatch_indices("  ")
         .map(|(gap, _)| line.len() - line[gap..].trim_start().len());
-    let start = starts
+    let start = column_starts
         .find(|start| display_width(&line[..*start]) <= width * 2 / 3)
         .unwrap_or(0);
     let (head, rest) = line.split_at(start);
@@ -289,7 +290,7 @@ pub fn wrap_words(text: &str, first_column: usize) -> String {
 /// Wraps a list with ` · ` between its items to [`text_width`]. It starts in column `first_column`, to which its other
 /// lines are indented.
 pub fn wrap_list(list: &str, first_column: usize) -> String {
-    // Only the spaces between items are places for a line break.
+    // A line may break only between items, so all other spaces become no-break spaces while the list is wrapped.
     let joined = list.replace(' ', "\u{a0}").replace("·\u{a0}", "· ");
     wrap(&joined, "", first_column).replace('\u{a0}', " ")
 }

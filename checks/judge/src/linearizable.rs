@@ -142,7 +142,7 @@ impl std::fmt::Display for Linearizability {
 
 /// Checks whether a history is linearizable, within the given limits.
 pub fn judge(history: &History, limits: Limits) -> Linearizability {
-    // WebAssembly has no clock.
+    // WebAssembly has no clock, so the time limit is ignored there.
     let time_max = limits
         .time_max
         .filter(|_| cfg!(not(target_family = "wasm")));
@@ -165,6 +165,7 @@ pub fn judge(history: &History, limits: Limits) -> Linearizability {
                 states_max: states_max.min(limits.states_max),
             };
 
+            // A key with an order is done, and a key without one ends the check. At a limit, the key stays open.
             let why = match decide(&ops, budget) {
                 Decision::Order(_) => continue,
                 Decision::NoOrder => {

@@ -135,7 +135,8 @@ pub fn main() -> Result<u8, Failure> {
         Command::Random(args) => random::random(&args, common, console),
         Command::Report(args) => report::report(args, console),
         Command::Clean(args) => clean::clean(&args, console),
-        // The program handles these before it parses anything, unless an option precedes them.
+        // If `check` or `client` is the first argument, the program has handled it before calling this function. So
+        // this arm is reached only if an option came first.
         Command::Check | Command::Client => Err(Failure::usage(
             "write `check` or `client` before all options",
         )),

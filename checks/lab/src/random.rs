@@ -140,7 +140,8 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
     let first_seed = common.seed.unwrap_or_else(random_seed);
     let began = Instant::now();
     console.print(&format!("seed    {first_seed}\n"));
-    let (tally, failed) = search(args, first_seed, None, |tally| {
+    let without = None;
+    let (tally, failed) = search(args, first_seed, without, |tally| {
         if !common.quiet {
             console.note(&tally.line(began));
         }
@@ -155,7 +156,7 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
         return Ok(exit);
     };
 
-    // The counts are left out, because they would push the failure off the screen.
+    // After a failure, the counts of faults and requests are not printed: they would push the failure off the screen.
     let seed = failed.plan.seed;
     let verdict = failed.problem.verdict;
     let reason = format!("{} (seed {seed})", failed.problem.property);
@@ -216,8 +217,9 @@ impl RandomArgs {
     }
 }
 
-/// Plays the seeds from `first` on, with a disabled rule or without, until one fails. Returns the totals up to that seed,
-/// and its plan and problem. `progress` is called between chunks of seeds.
+/// Plays the seeds from `first` on, until one fails. Returns the totals so far, and the failure if there was one.
+///
+/// `without` is a defect to plant in every run. `progress` is called between chunks of seeds.
 fn search(
     args: &RandomArgs,
     first: u64,
@@ -228,7 +230,7 @@ fn search(
         .filter(|offset| args.shard.is_none_or(|shard| shard.contains(*offset)))
         .map(|offset| first.wrapping_add(offset))
         .collect();
-    // A disabled rule often shows in the first seeds.
+    // A planted defect is often found within the first few seeds, so smaller chunks waste less work.
     let chunk_size = if without.is_some() { CHUNK / 8 } else { CHUNK };
 
     let mut tally = Tally::default();
@@ -253,7 +255,8 @@ fn search(
                 let Some(problem) = tally.add(trial, is_repeated) else {
                     continue;
                 };
-                // Only a violation detects a disabled rule.
+                // Normally, any problem ends the search. But a planted defect counts as found only if a property is
+                // violated.
                 if without.is_none() || problem.verdict == Verdict::Violated {
                     return (tally, Some(Failed { plan, problem }));
                 }
@@ -308,8 +311,9 @@ fn plans(args: &RandomArgs, seed: u64, without: Option<Planted>) -> Vec<Plan> {
         if let Some(planted) = without {
             plan.flags.extend([" --without ", planted.name()]);
         }
-        // A host with a bug of the model has no guard against lost data, so a loss would violate a property whatever the
-        // bug is. Only one bug is about such a loss.
+        // A server with a planted host bug also runs without its guard against lost data. Losing its data would then
+        // violate a property whatever the bug is, so the plan must not do that. The exception is `WipedServerReturns`,
+        // which is about exactly such a loss.
         if let Some(bug) = without.and_then(Planted::host_bug)
             && bug != HostBug::WipedServerReturns
         {
@@ -357,8 +361,8 @@ fn save(
     Ok(())
 }
 
-/// Prints how many seeds it takes to detect each disabled rule or injected bug in `names`, or `all` of them. For a single
-/// one, also saves the scenario.
+/// Prints a table of how many seeds it takes to detect each disabled rule or injected bug. `names` are the values of
+/// `--without`. If they stand for a single defect, the scenario that detects it is saved too.
 fn table(
     names: &[String],
     args: &RandomArgs,
@@ -419,6 +423,7 @@ impl Planted {
     /// Returns the defects that the values of `--without` stand for.
     fn all_named(names: &[String]) -> Result<Vec<Planted>, Failure> {
         if names == ["all"] {
+            // `figure-8` is a second counterexample for a rule that the gallery also lists under its own name.
             let counterexamples =
                 gallery::all().filter(|counterexample| counterexample.name != "figure-8");
             return Ok(counterexamples.map(Planted::OfModel).collect());

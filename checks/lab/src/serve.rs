@@ -121,26 +121,28 @@ pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
             args.addr
         ))
     })?;
-    let start = if is_run(&dir) {
+    // If `dir` is a single run, the URL opens that run instead of the first page.
+    let fragment = if is_run(&dir) {
         format!("/#run={}", runs::THIS)
     } else {
         String::new()
     };
-    let url = format!("http://{}{start}", listener.local_addr()?);
+    let url = format!("http://{}{fragment}", listener.local_addr()?);
     console.print(&format!("open    {url}\n"));
     console.note("Press Ctrl-C to stop");
     if !args.no_open {
         raftlab_cli::console::open_in_browser(url);
     }
 
-    // stateright would take the files of a directory `ui` for the page of its Explorer.
+    // If the working directory has a subdirectory `ui`, stateright's Explorer (a web page for browsing the states of a
+    // model) serves those files in place of its own. So leave the user's directory.
     std::env::set_current_dir("/")?;
     let access = Access {
         hosts: args.host_whitelist.clone(),
         ..Access::default()
     };
     listen(listener, router(dir, access))?;
-    Ok(0)
+    Ok(raftlab_units::exit::OK)
 }
 
 /// Serves the run in `dir` on a free port, until this process ends. Returns the address of its page.
@@ -198,7 +200,8 @@ fn router(dir: PathBuf, access: Access) -> axum::Router {
         .with_state(dir)
 }
 
-/// Lets a link on another site open the page, which contains no data. Its `Host` and `Origin` are still checked.
+/// Lets a link on another site open the page, by removing the header that marks the request as cross-site. This is safe
+/// because the page contains no data. The request's `Host` and `Origin` are still checked.
 async fn admit_links(mut request: Request) -> Request {
     if request.uri().path() == "/" {
         request.headers_mut().remove("sec-fetch-site");
@@ -269,6 +272,7 @@ fn explorer(question: Question, cancel: &Cancel) -> Result<Response, Refused> {
         absence: ABSENCE,
     };
     let mut explorer = Explorer::bind("127.0.0.1:0")?;
+    // Make the Explorer show the commands of the key-value store in readable form.
     explorer.commands = Some(Commands {
         stream: |execution, violated| {
             let described = Execution {
@@ -287,6 +291,7 @@ fn explorer(question: Question, cancel: &Cancel) -> Result<Response, Refused> {
     let stop = guard.0.clone();
     std::thread::spawn(move || explorer.serve(&model, limits, &stop));
 
+    // Make room for the new Explorer. Dropping the oldest one stops its thread.
     let mut running = EXPLORERS.lock();
     running.truncate(EXPLORERS_MAX - 1);
     running.push_front(RunningExplorer {

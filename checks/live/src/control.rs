@@ -189,7 +189,7 @@ impl Connection {
     ///
     /// If the run has ended.
     pub fn send(&mut self, line: &str) -> Result<Reply, Failure> {
-        // If this fails, so does the read.
+        // A write error can be ignored here: `receive` then fails too, and reports the problem.
         let _ = writeln!(self.socket.get_mut(), "{}", line.replace('\n', " "));
         self.receive()
     }
@@ -225,13 +225,13 @@ pub fn listen(dir: &Path) -> Result<UnixListener, Failure> {
         )));
     }
 
-    // If an old socket stays, `bind` reports that.
+    // Remove the socket of an earlier run. If that fails, `bind` reports the error.
     let _ = fs_err::remove_file(dir.join(SOCKET));
     at_socket(dir, UnixListener::bind).map_err(|error| Failure::at(&dir.join(SOCKET), &error))
 }
 
-/// Calls `open` with a path to the socket in `dir`. If the usual path is too long for a socket, this one leads through
-/// `/proc/self/fd`, which works on Linux.
+/// Calls `open` with a path to the socket in `dir`. If the direct path is too long for a socket, `open` gets a short
+/// path through `/proc/self/fd` instead, which works on Linux.
 fn at_socket<T>(dir: &Path, open: impl FnOnce(PathBuf) -> io::Result<T>) -> io::Result<T> {
     let path = dir.join(SOCKET);
     if path.as_os_str().len() <= PATH_BYTES_MAX {

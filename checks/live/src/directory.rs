@@ -134,12 +134,13 @@ pub fn load(dir: &Path) -> Result<Record, Failure> {
     let mut record: Option<Record> = None;
     let mut line = Vec::new();
     let mut line_number = 0;
-    // A last line without a line break is still being written. The record has no end then.
+    // A last line without a line break is still being written, so it is skipped.
     while file.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
         line_number += 1;
         let entry = Entry::from_json(&line)
             .map_err(|error| damaged(line_number, &format!("not an entry: {error}")))?;
 
+        // The first entry must be the start of the run, which creates the record. Later entries are added to it.
         if let Some(record) = &mut record {
             if let Fact::End { operations, .. } = entry.fact
                 && operations != record.history.len()
@@ -180,7 +181,8 @@ pub fn journals(dir: &Path, record: &Record) -> Result<Journals, Failure> {
 
     let dir = dir.join(JOURNALS);
     let clusters = record.clusters().len();
-    if record.setup.system.is_some() {
+    let is_foreign_system = record.setup.system.is_some();
+    if is_foreign_system {
         Ok(Journals::Disks(disk_logs(&dir)?))
     } else if clusters > 1 {
         let all = (0..clusters).map(|index| of_cluster(&dir, index));
@@ -291,8 +293,8 @@ pub fn simulated_log(record: &Record, server: &str) -> String {
 ///
 /// If a file cannot be written.
 pub fn save_report(dir: &Path, report: &Report) -> Result<(), Failure> {
-    // An interrupted report must not show an older verdict. And in the directory of another person, a link must not
-    // lead a write elsewhere.
+    // Remove the old files first, for two reasons. If this function is interrupted, no outdated verdict is left behind.
+    // And if the directory comes from another person, a symbolic link in it cannot redirect the writes.
     for name in [REPORT, PAGE] {
         let _ = fs::remove_file(dir.join(name));
     }
@@ -327,8 +329,10 @@ pub fn trim(dir: &Path, record: &Record) -> Result<(), Failure> {
     file.check()
 }
 
-/// Saves space in the directory of a finished run: compresses long journals, and deletes the servers' data directories,
-/// or if `keeps_data` frees the space that their logs have only reserved. After an error, files only take more space.
+/// Saves space in the directory of a finished run: compresses long journals, and deletes the servers' data directories.
+/// If `keeps_data`, those directories stay, and only the space that their logs have reserved but not used is freed.
+///
+/// Errors are ignored, because their only consequence is that the files take more space.
 pub fn tidy(dir: &Path, keeps_data: bool) {
     compress_journals(&dir.join(JOURNALS));
 
@@ -378,14 +382,14 @@ fn free_zeros(path: &Path) -> io::Result<()> {
     }
 
     let bytes = fs::read(path)?;
-    // etcd reserves 128 MB, which is too much to look at byte by byte.
+    // Compare whole blocks with zeros: etcd reserves 128 MB, which is too much to look at byte by byte.
     let zeros = [0; 4096];
     let last_used_block = bytes
         .chunks(zeros.len())
         .rposition(|block| block != &zeros[..block.len()]);
     let used_bytes = last_used_block.map_or(0, |index| (index + 1) * zeros.len());
 
-    // When a file grows back to its length, the new part is a hole.
+    // Cut the zeros off, and extend the file to its old length again. The file system makes the new part a hole.
     let file = File::options().write(true).open(path)?;
     file.set_len(used_bytes as u64)?;
     file.set_len(bytes.len() as u64)

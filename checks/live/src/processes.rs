@@ -348,7 +348,8 @@ impl<S: System> KnownDifferences for Processes<S> {
     }
 
     fn explain_delay(&self, expected: &Expected) -> Option<String> {
-        // The timeouts in scenarios fit raftlab's elections, and only a fault calls for an election.
+        // The time limits in scenarios were chosen for raftlab's elections, and another system may take longer. That
+        // explains a delay only if the scenario waits for a leader after a fault, since only then is there an election.
         let is_election =
             *expected == Expected::Leader(None) && self.run.last_change_us().is_some();
         let system = self.system.version().filter(|_| is_election)?;
@@ -403,7 +404,7 @@ impl<S: System> Lifecycle for Processes<S> {
         self.update(server, |server| {
             server.is_edited = true;
             if self.is_foreign() {
-                // Other systems read their initial voters only if they have no data.
+                // Other systems read their initial voters only if they have no data, so use a new, empty directory.
                 server.data_dir.push("edited");
                 server.wal_dir = None;
             }
@@ -423,7 +424,8 @@ impl<S: System> Lifecycle for Processes<S> {
     }
 
     fn incarnation(&self, server: NodeId) -> Option<u64> {
-        // Count journals if there are any: a process may have ended before it opened one.
+        // Prefer the number of the server's last journal. It can be lower than the number of its process, because a
+        // process may end before it opens a journal.
         let files = entries(&self.dir.join(JOURNALS));
         let journals = files.filter_map(|file| journal::named(file.file_name().to_str()?));
         let last = journals
@@ -466,7 +468,8 @@ impl<S: System> Lifecycle for Processes<S> {
             }
 
             if self.run.setup.samples != Samples::Scrapes {
-                // A server may fail before the next regular sample. Without any, there would be nothing to check.
+                // Take a sample now. If the server failed before its first regular sample, there would be nothing to
+                // check.
                 follow::take_sample(self, name, &mut connection).await;
             }
             S::repeat(self, name).await
@@ -515,7 +518,7 @@ impl<S: System> Monitor for Processes<S> {
                     .is_some_and(|page| repair.is_counted_in(page));
             }
 
-            // Other systems have no such counter, so look at the events of the current process.
+            // The metrics of other systems do not count log repairs, so look for an event of the current process.
             let started_us = self
                 .process_of(server)
                 .map_or(u64::MAX, |process| process.started_us);
@@ -537,7 +540,8 @@ impl<S: System> Monitor for Processes<S> {
                 return;
             };
             if self.is_foreign() && self.run.is_ending() {
-                // Only samples show matchIndex, and a leader may have been elected since the last one.
+                // Take a final sample. For other systems, only samples show matchIndex, and a new leader may have been
+                // elected since the last sample.
                 follow::take_sample(self, server, &mut connection).await;
             }
             let page = connection.metrics().await.ok();

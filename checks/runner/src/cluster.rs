@@ -183,7 +183,8 @@ impl Cluster {
             .inspect_err(|failure| self.add_failed_start(name, failure))
     }
 
-    /// Records that a server did not start. The run may continue, after `try` or by hand, so the verdict must know.
+    /// Records that a server did not start. The run may continue despite the error, after `try` or when a person
+    /// controls it, so the verdict has to find the failure in the record.
     fn add_failed_start(&self, name: NodeId, failure: &Failure) {
         self.run.add_failure(
             self.run.now(),

@@ -34,7 +34,7 @@ pub async fn play(cluster: &Cluster) {
                     return run.add(Fact::StepDone);
                 }
             }
-            // These describe the whole run, and are not carried out.
+            // `violates` and `seed` describe the whole run, so there is nothing to carry out at their lines.
             Command::Violates(_) | Command::Seed(_) => {}
             command => {
                 if let Err(Failure { exit, message }) = act::carry_out(cluster, command).await {

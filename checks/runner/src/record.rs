@@ -260,7 +260,8 @@ impl Setup {
 
     /// Returns the command that repeats the run, with its seed.
     pub fn rerun(&self) -> String {
-        // A line break must not become a second command. The seed goes before `--`: what follows is for the servers.
+        // Replace line breaks, which would start a second command in a shell. The seed has to go before `--`, because
+        // the arguments after it are passed to the servers.
         let command = self.command.replace(char::is_control, " ");
         let (ours, for_servers) = command.split_at(command.find(" -- ").unwrap_or(command.len()));
         format!("{ours} --seed {}{for_servers}", self.seed)
@@ -376,15 +377,17 @@ impl Record {
             load,
         } = &mut self.monitoring;
 
-        // The times of events come from the wall clock, and are not exact. Sorting must not reorder those of one server.
+        // The times of events are derived from the wall clock, and are not exact. So that sorting does not reorder the
+        // events of one server, raise the time of each to that of its predecessor, unless the wall clock went back.
         let mut previous: BTreeMap<String, (u64, u64)> = BTreeMap::new();
         for line in events.iter_mut() {
-            let (unix_us, at_us) = previous.entry(line.event.server.clone()).or_default();
-            if line.event.unix_us >= *unix_us {
-                line.at_us = line.at_us.max(*at_us);
+            let (previous_unix_us, previous_at_us) =
+                previous.entry(line.event.server.clone()).or_default();
+            if line.event.unix_us >= *previous_unix_us {
+                line.at_us = line.at_us.max(*previous_at_us);
             }
-            *unix_us = line.event.unix_us;
-            *at_us = line.at_us;
+            *previous_unix_us = line.event.unix_us;
+            *previous_at_us = line.at_us;
         }
 
         events.sort_by_key(|event| event.at_us);

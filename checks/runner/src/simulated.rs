@@ -201,7 +201,8 @@ fn send_from_new_client(simulation: &mut Simulation, request: &Request) -> Clien
                 ClientRequest::Get(key) if *consistency == Consistency::Stale => {
                     ClientRequest::GetStale(key)
                 }
-                // A request to one server is not repeated: it may have been executed.
+                // A request to one given server is sent without a session. The client then does not repeat it once it
+                // may have been executed.
                 ClientRequest::Execute(operation) if to.is_some() => {
                     ClientRequest::ExecuteOnce(operation)
                 }
@@ -384,7 +385,8 @@ impl Workload for Simulated {
         let simulation = &mut inner.simulation;
         let number = self.run.begin_request(name, &request);
 
-        // A real server refuses this before its node sees it.
+        // A real server refuses a lease read before its node sees it, if leases are disabled. The simulation has only
+        // the node, so the refusal happens here.
         let is_lease_read = matches!(
             request,
             Request::Operation {
@@ -410,7 +412,9 @@ impl Workload for Simulated {
         inner
             .simulation
             .request_with_timeout(operator, change_request(proposal), CHANGE_TIMEOUT);
-        ready(match inner.advance(&self.run, u64::MAX, Some(operator)) {
+        let no_deadline = u64::MAX;
+        let response = inner.advance(&self.run, no_deadline, Some(operator));
+        ready(match response {
             Some(ClientResponse::NotDone(why) | ClientResponse::Unknown(why)) => Err(why),
             _ => Ok(()),
         })
@@ -446,7 +450,8 @@ impl Backend for Simulated {
         let mut inner = self.inner();
         let until = inner.simulation.now().0 + micros(time);
         if let Err(panic) = catch_panic(|| inner.advance(&self.run, until, None)) {
-            // In WebAssembly, a panic releases no lock, and the run must still be finished.
+            // In WebAssembly, a panic does not release locks. Release this one before passing the panic on, because the
+            // run must still be finished, which needs the lock.
             drop(inner);
             panic!("{}", panic_message(&*panic));
         }

@@ -78,7 +78,8 @@ impl Narrator {
         lines
     }
 
-    /// Returns the subject and the text for an entry.
+    /// Returns the subject and the text of the line for an entry, or `None` if the transcript leaves the entry out.
+    /// Also notes what later lines depend on, such as the start of the run.
     fn words(&mut self, entry: &Entry) -> Option<(String, String)> {
         let (subject, text) = match &entry.fact {
             Fact::Start(setup) => {
@@ -136,7 +137,8 @@ impl Narrator {
         (!is_left_out).then(|| event.to_string())
     }
 
-    /// Describes a configuration: only for the first server that adopts it, and again for the first that returns to it.
+    /// Describes a configuration that a server reports, if it is news: the server is the first to adopt it, or the
+    /// first to return to it from a later one. Returns `None` otherwise.
     fn configuration(&mut self, server: &str, members: Members) -> Option<String> {
         // A server that only catches up with a configuration that was told before is no news.
         let known = self

@@ -148,12 +148,14 @@ struct Roster {
 }
 
 impl Roster {
-    /// Changes the servers as a command does. Fails if it names a wrong server.
+    /// Updates the roster for the servers that a command adds or removes. Fails if the command names a server that does
+    /// not exist, or adds one whose name was used before.
     fn follow(&mut self, command: &Command) -> Result<(), String> {
         if let Some(Fault::Propose(Proposal::Add(server))) = command.fault() {
             return self.add_new(*server);
         }
-        // `edit-cluster` may name unknown servers: adding them without a membership change is the fault.
+        // `edit-cluster` may name unknown servers. Adding them without a membership change is the very fault that it
+        // injects.
         if let Command::Fault(Fault::EditCluster {
             server,
             initial_voters,

@@ -259,7 +259,8 @@ impl Expect {
             return Err(Mistake::new(first.column, message));
         };
 
-        // The parser of the form gets only the values.
+        // Remove the keywords, because the parser of the form expects only the values. Go backwards, so that the
+        // positions of the remaining keywords stay valid.
         for (position, _) in form.keywords().into_iter().rev() {
             words.rest.remove(position);
         }

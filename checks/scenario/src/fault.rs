@@ -478,7 +478,8 @@ impl Fault {
 
     /// Returns the servers that the fault names.
     pub fn servers(&self) -> Vec<NodeId> {
-        // These name a server, but not as a target. One that is only about to be added does not count.
+        // `start` and `propose` name a server directly, not as a target. `propose add` is left out, because its server
+        // does not exist yet.
         if let Fault::Start(Some(server))
         | Fault::Propose(
             Proposal::Promote(server)
@@ -505,13 +506,12 @@ impl Fault {
                 Some(server) => vec![injection(server)],
                 None => Vec::new(),
             };
-        let message =
-            |from: &Target, to: &Target, place, injection: fn(_, _, _) -> Injection| match (
-                from.server(),
-                to.server(),
-            ) {
-                (Some(from), Some(to)) => vec![injection(from, to, place)],
-                _ => Vec::new(),
+        let at_message =
+            |from: &Target, to: &Target, place, injection: fn(_, _, _) -> Injection| {
+                let (Some(from), Some(to)) = (from.server(), to.server()) else {
+                    return Vec::new();
+                };
+                vec![injection(from, to, place)]
             };
 
         match self {
@@ -530,7 +530,8 @@ impl Fault {
             Fault::Isolate(server) => {
                 let mut others: Vec<_> = all.iter().copied().map(Target::Server).collect();
                 others.retain(|other| other != server);
-                links(&[*server], &others, CUT, false)
+                let is_one_way = false;
+                links(&[*server], &others, CUT, is_one_way)
             }
             Fault::Link {
                 from,
@@ -554,8 +555,8 @@ impl Fault {
             Fault::Data(server, fault) => {
                 at_server(server, &|server| Injection::Data(server, *fault))
             }
-            Fault::Deliver { from, to, place } => message(from, to, *place, Injection::Deliver),
-            Fault::Drop { from, to, place } => message(from, to, *place, Injection::Drop),
+            Fault::Deliver { from, to, place } => at_message(from, to, *place, Injection::Deliver),
+            Fault::Drop { from, to, place } => at_message(from, to, *place, Injection::Drop),
             Fault::Timeout(server) => at_server(server, &Injection::Timeout),
             Fault::Propose(proposal) => vec![Injection::Propose(*proposal)],
             Fault::Heal => vec![Injection::Heal],
@@ -663,6 +664,7 @@ impl fmt::Display for Target {
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let one_way = |is_one_way| if is_one_way { " one-way" } else { "" };
+        // These two format an option such as ` drop 0.1` or ` delay 5ms`, or nothing if its value is zero.
         let share = |name, share: f64| option(name, (share > 0.0).then_some(share));
         let time = |name, ms| option(name, (!millis(ms).is_zero()).then_some(Time(millis(ms))));
 

@@ -103,7 +103,8 @@ impl Plan {
         let settings = Settings::draw(&mut random, is_large, duration);
         let servers = settings.servers.into();
 
-        // Draw what the cluster must withstand at the end. Few settings guarantee `OneLink`, so it is preferred where they do.
+        // Draw what the cluster must withstand at the end. Only few settings guarantee `OneLink`, so it would rarely be
+        // checked if it were not preferred where they do.
         let checks = Check::guaranteed(&settings);
         let prefers_one_link = checks.contains(&Check::OneLink) && random.one_in(2);
         let check = if is_large {
@@ -125,7 +126,8 @@ impl Plan {
         let mut faults = generator.draw(duration, pause_ms, Repairs::Sometimes);
         faults.retain(|(time, _)| *time < duration);
 
-        // The rare checks must not be left out because too few servers remain.
+        // A check is skipped if too few servers remain. So that this never happens to the rare checks, drop the faults
+        // that may cost the cluster a server.
         if is_large || check == Check::OneLink {
             faults.retain(|(_, fault)| lost_by(fault).is_none());
         }
@@ -149,12 +151,14 @@ impl Plan {
     /// Draws a plan for real processes with their usual settings: a soak test. It may run for hours, so the cluster is
     /// repaired after each episode of faults, and must recover each time.
     pub fn real(seed: u64, duration: Duration, servers: u64) -> Plan {
-        let generator = Faults::new(Random::new(seed), servers, None);
+        let lease_drift_percent = None;
+        let generator = Faults::new(Random::new(seed), servers, lease_drift_percent);
+        let pause_ms = 1500;
         Plan {
             seed,
             flags: String::new(),
             duration,
-            faults: generator.draw(duration, 1500, Repairs::AfterEachEpisode),
+            faults: generator.draw(duration, pause_ms, Repairs::AfterEachEpisode),
             requests: Vec::new(),
             check: None,
             loss: None,
@@ -195,6 +199,8 @@ impl Plan {
         properties
     }
 
+    /// Returns the lines of the scenario in parts: first the start with the random faults and requests, then the
+    /// ending.
     fn parts(&self) -> Vec<Part> {
         let Plan {
             seed,
@@ -248,9 +254,9 @@ impl Plan {
         (1..=self.servers).map(NodeId).collect()
     }
 
-    /// Returns the lines of a fault on real processes. If it needs the simulator or might have no effect, they have a
-    /// similar one instead. Servers that join are removed again, and the initial ones stay, so the cluster does not grow
-    /// or shrink over time.
+    /// Returns the lines of a fault on real processes. A fault that needs the simulator, or that might have no effect,
+    /// is replaced by a similar one or left out. Servers that join are removed again, and the initial ones stay, so the
+    /// cluster does not grow or shrink over time.
     fn for_processes(&self, fault: &Fault) -> String {
         match *fault {
             Fault::CutPower(Some(server)) | Fault::FailWrite(server) => {

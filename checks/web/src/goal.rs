@@ -53,7 +53,8 @@ pub fn facts() -> impl Iterator<Item = &'static str> + Clone {
 }
 
 impl Goal {
-    /// Parses facts between commas. `with read-mode lease` is true while the servers have that flag.
+    /// Parses a goal, which is a list of conditions separated by commas. A condition is either the name of a fact, such
+    /// as `a leader is elected`, or a setting that the servers must have, such as `with read-mode lease`.
     pub(crate) fn parse(text: &str, rank: usize) -> Result<Goal, String> {
         let mut goal = Goal {
             text: text.into(),
@@ -99,7 +100,8 @@ impl Goal {
     }
 }
 
-/// Returns for each goal when a session reaches it from the time `from_us` on, after all goals of lower ranks.
+/// Returns for each goal the first moment at which a session reaches it, if it does. A goal counts only from the time
+/// `from_us` on, and only after all goals of lower ranks have been reached.
 pub(crate) fn reached(goals: &[Goal], session: &Session, from_us: u64) -> Vec<Option<Reached>> {
     let mut results = vec![None; goals.len()];
     let mut before = States::from_iter(&session.stream.initial);
@@ -112,7 +114,6 @@ pub(crate) fn reached(goals: &[Goal], session: &Session, from_us: u64) -> Vec<Op
         let mut after = before.clone();
         after.extend(&event.after);
 
-        // Only the open goals of the lowest rank can be reached by this event.
         let now = Moment {
             session,
             event,
@@ -120,6 +121,7 @@ pub(crate) fn reached(goals: &[Goal], session: &Session, from_us: u64) -> Vec<Op
             after: &after,
             commit,
         };
+        // Only the open goals of the lowest rank can be reached by this event.
         for (goal, result) in goals.iter().zip(&mut results) {
             let is_due = result.is_none() && goal.rank == goals[first_open].rank;
             if is_due

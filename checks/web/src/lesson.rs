@@ -96,7 +96,8 @@ impl Lesson {
 
         let mut commands = Vec::new();
         let mut commands_at_mark = 0;
-        // After a `rewind`, the last slide keeps its ending. Further commands are for the next slide.
+        // A `rewind` takes back the commands since the last `mark`, but only for later slides. So it closes the current
+        // slide, whose scenario then no longer follows `commands`.
         let mut is_slide_closed = false;
         for (number, line) in (1..).zip(text.lines()) {
             match Line::parse(line) {
@@ -130,7 +131,8 @@ impl Lesson {
         Ok(lesson)
     }
 
-    /// Adds a line that is not a command. It has the number `line`, and comes after `earlier` commands.
+    /// Adds a line that is not a command, such as a caption or a goal. `kind` is its first word and `text` the rest.
+    /// `line` is its line number, and `earlier` the number of commands that precede it.
     fn add(&mut self, kind: Line, text: &str, line: usize, earlier: usize) -> Result<(), String> {
         if text.is_empty() {
             return Err("the text after this word is missing".into());
@@ -231,8 +233,9 @@ impl Lesson {
         goal::reached(&self.goals, session, from_us)
     }
 
-    /// Returns the time of the first action in a session that is not the lesson's own. `None` if there is none, or if the
-    /// session disables another rule than the lesson does.
+    /// Returns the time of the learner's first action in a session, not counting the actions that the lesson has
+    /// scripted. Returns `None` if the learner has not acted, or if the session and the lesson do not disable the same
+    /// rule.
     fn first_action_us(&self, session: &Session) -> Option<u64> {
         let task = Scenario::parse("task", &self.slides.last()?.scenario).ok()?;
         let Command::Up { flags, .. } = &session.lines.first()?.statement.command else {
@@ -285,8 +288,8 @@ fn scripted_actions(scripted: &[&Command], played: &[&Command]) -> usize {
         return all_scripted.len();
     }
 
-    // The learner has acted in the past, or on a new cluster, so count only up to the first difference. The `up` line may
-    // differ, and so may expectations, which the page turns into waits.
+    // The learner has gone back in time or started a new cluster, so only the commands up to the first difference are
+    // the lesson's. Two differences are ignored: the `up` line, and expectations, which the page turns into waits.
     let mut count = 0;
     for (scripted, played) in scripted.iter().zip(played).skip(1) {
         if scripted != played && !matches!(scripted, Command::Expect(_)) {

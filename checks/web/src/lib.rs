@@ -152,7 +152,8 @@ pub fn answer(
         solutions,
     } = question;
 
-    // `to_string` reuses the viewer's code, which is optimized even in debug builds.
+    // Serialize with `to_string`, because that reuses code of the viewer's crate, which is optimized even in debug
+    // builds.
     let json = match call {
         Call::Catalogue => serde_json::to_string(&catalogue::catalogue()),
         Call::Lesson => serde_json::to_string(&lesson::Lesson::open(lesson)?),

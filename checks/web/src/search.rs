@@ -90,8 +90,8 @@ pub fn violation(
         interrupt: Some(cancel.clone()),
         ..Plan::default()
     };
-    let result = search(entry.name, setup.clone(), &plan, &|now| {
-        progress(now.states);
+    let result = search(entry.name, setup.clone(), &plan, &|so_far| {
+        progress(so_far.states);
     })?;
 
     let execution = match &result.violation {
@@ -205,7 +205,9 @@ fn describe(action: &Action) -> (String, String) {
     };
 
     let description = if let Event::Deliver { from, message } = &event {
-        let Message { kind, label, .. } = stream::message(0, *from, id, message);
+        // Only the message's kind and label are needed, so its id does not matter.
+        let message_id = 0;
+        let Message { kind, label, .. } = stream::message(message_id, *from, id, message);
         format!("{id} receives {kind} from {from}: {label}")
     } else {
         explain::describe(id, &event).1
@@ -213,7 +215,8 @@ fn describe(action: &Action) -> (String, String) {
     (id.to_string(), description)
 }
 
-/// Returns the setup with the servers at the end of a scenario as its initial state. An empty scenario changes nothing.
+/// Plays a scenario, and returns a copy of `setup` whose initial state has the servers as they are at its end. If the
+/// scenario is empty, `setup` is returned unchanged.
 fn on_stage(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refused> {
     if scenario.is_empty() {
         return Ok(setup);
@@ -226,7 +229,6 @@ fn on_stage(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refu
         cluster.finish()
     })?;
 
-    // Replaying the journals in the model gives its servers the states of the simulated ones.
     if matches!(run.journals, Journals::Clusters(_)) {
         return Err(Refused::new(
             "a search cannot start from a cluster that `restore` or `new-cluster` has begun",
@@ -235,12 +237,15 @@ fn on_stage(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refu
     let Journals::Inputs(inputs) = run.journals else {
         return Ok(setup);
     };
+
+    // Replaying the journals in the model gives its servers the states of the simulated ones.
     let options = replay::options(&run.record);
     let mut servers = journals::last_servers(&inputs, &options, &running).map_err(Refused::new)?;
     if longest_history(&servers) > ENTRIES_MAX {
         return Err(Refused::too_large());
     }
 
+    // The model has its own format for snapshots. Convert the servers if they have a snapshot, or may take one.
     let has_snapshot = servers
         .iter()
         .any(|server| server.raft().snapshot().is_some());
@@ -269,7 +274,8 @@ fn bounds(setup: &Setup, servers: &[Server]) -> Bounds {
         ..setup.bounds.clone()
     };
 
-    // Use the servers' features only if no rule is disabled: a counterexample needs those of `setup`.
+    // Take over the features of the simulated servers, such as pre-vote, but only if no rule is disabled. To find the
+    // violation for a disabled rule, the search needs the features of `setup`.
     if setup.weakening.is_none()
         && let Some(server) = servers.first()
     {

@@ -96,7 +96,9 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
         .map(|(statement, &span)| PlayedLine { statement, span })
         .collect();
 
-    // Round down so that this time changes rarely: after each change, the page draws all events again.
+    // Routine events such as heartbeats are included only near the end of the session, and never under load. The start
+    // of that period is rounded down so that it changes rarely, because each change makes the page draw all events
+    // again.
     let all_events_from = if has_load {
         NEVER_US
     } else {
@@ -130,14 +132,15 @@ fn stream_for_stage(run: Run, options: &Options) -> Stream {
         .is_some_and(|last| !last.holds);
     let mut stream = Report::with(run.record, &run.journals, options).stream();
 
-    // Other verdicts are about checks that need metrics, or faults that have had no time to fire.
+    // Keep the verdict only after a panic, a failed expectation or a violation. Any other verdict would be misleading
+    // here, because it is about checks that need metrics, or about faults that have had no time to fire.
     if !has_panicked && !has_failed_expectation {
         stream.verdict.take_if(|badge| {
             !matches!(badge.name, Verdict::Violated | Verdict::ViolatedAsExpected)
         });
     }
 
-    // The results would tell how the session ends before the stage shows it.
+    // Keep only the title. The results would reveal how the session ends before the animation gets there.
     stream.summary.truncate(1);
     stream.details.clear();
     stream
@@ -154,12 +157,12 @@ pub fn report(text: &str, cancel: &Cancel) -> Result<Stream, Refused> {
     })?;
     let mut stream = Report::new(run.record, &run.journals).stream();
 
-    // A session without clients is fine.
+    // A session need not have clients, so do not call it vacuous.
     stream
         .verdict
         .take_if(|badge| badge.name == Verdict::Vacuous);
 
-    // Readers of the page do not have the file of the scenario.
+    // Include the text of the scenario, because readers of the page do not have its file.
     let lines = text.lines().map(String::from).collect();
     stream.details.push(Detail::new("session.scenario", lines));
     Ok(stream)
@@ -191,7 +194,8 @@ fn refusal(error: &ScenarioError) -> Refused {
     }
 }
 
-/// Plays the lines of a scenario within the limits, and then calls `end`.
+/// Plays the lines of a scenario in the simulator, and then calls `end`, which finishes the run and returns it. The
+/// scenario is refused if it takes too many steps, is cancelled, or has a line that fails.
 pub(crate) fn simulate(
     scenario: &Scenario,
     samples: Samples,

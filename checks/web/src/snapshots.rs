@@ -23,7 +23,8 @@ pub fn in_model_format(servers: &[Server]) -> Option<Vec<Server>> {
         return None;
     }
 
-    // Every snapshot covers a prefix of the longest history of applied entries.
+    // Every snapshot covers a prefix of the longest history of applied entries. So rename the commands of that history
+    // once, and build each server's snapshot from a prefix of it.
     let numbers = RefCell::default();
     let commands_only = Translation {
         numbers: &numbers,
@@ -81,7 +82,8 @@ impl Names for Translation<'_> {
         let next = numbers.len() + 1;
         let number = *numbers.entry(command.clone()).or_insert(next);
 
-        // Four hexadecimal digits are enough for the longest session.
+        // A name must fit into four bytes. Beyond `#999`, use four hexadecimal digits, which are enough for the longest
+        // session.
         let name = if number < 1000 {
             format!("#{number}")
         } else {

@@ -29,7 +29,7 @@ pub struct Copied {
 pub fn write(dir: &Path) -> Result<Copied> {
     let sources = list::sources(&Path::new(ROOT).join("impl/core/src"))?;
     let mut hasher = DefaultHasher::new();
-    // Another version of this program may make other mutants.
+    // The fingerprint covers this program too, because another version of it may make other mutants.
     fs::read(std::env::current_exe()?)?.hash(&mut hasher);
     for source in &sources {
         (&source.name, &source.text).hash(&mut hasher);
@@ -61,6 +61,7 @@ pub fn write(dir: &Path) -> Result<Copied> {
             mutants.len()
         );
         mutants.retain(|mutant| !errors.contains(&Part::Mutant(mutant.number)));
+        // If only the comparison with the original does not compile, keep the mutant and leave that comparison out.
         for mutant in &mut mutants {
             mutant.is_condition &= !errors.contains(&Part::Comparison(mutant.number));
         }
@@ -80,6 +81,7 @@ fn link_workspace(copy: &Path) -> Result<()> {
     if copy.exists() {
         fs::remove_dir_all(copy)?;
     }
+    // At each level down to `impl/core/src`, create the next directory of that path, and link to everything beside it.
     for (shared, copied) in [("", "impl"), ("impl", "core"), ("impl/core", "src")] {
         fs::create_dir_all(copy.join(shared).join(copied))?;
         for entry in fs::read_dir(root.join(shared))? {
@@ -108,7 +110,7 @@ fn write_core<'a>(
             .collect();
         let mut file = Mutated::new(source, &in_file);
         if source.name == "lib.rs" {
-            // With the standard library, more mutants compile: their new values are made of `Box` and `vec!`.
+            // Remove `no_std`. More mutants compile with the standard library, because they use `Box` and `vec!`.
             ensure!(
                 file.text.contains("#![no_std]"),
                 "impl/core/src/lib.rs: `#![no_std]` is missing"
@@ -157,6 +159,7 @@ fn errors(copy: &Path, files: &[(&str, Mutated)]) -> Result<Vec<Part>> {
 /// Returns the piece of inserted mutant code that a compiler error points at.
 fn blamed(message: &Value, files: &[(&str, Mutated)]) -> Option<Part> {
     let mut spans: Vec<&Value> = message["spans"].as_array()?.iter().collect();
+    // Try the error's primary location first.
     spans.sort_by_key(|span| span["is_primary"] != true);
     spans.into_iter().find_map(|span| {
         let (_, name) = span["file_name"].as_str()?.rsplit_once("core/src/")?;

@@ -32,10 +32,11 @@ impl<T: Clone + Serialize + DeserializeOwned + Send> Journal<T> {
             .append(true)
             .open(path)
             .context(path.display().to_string())?;
+        // An interrupted run may have left half a line. End it, so that the next result starts on a line of its own,
+        // and skip it when parsing.
         if !text.is_empty() && !text.ends_with('\n') {
             file.write_all(b"\n")?;
         }
-        // An interrupted run may have left half a line.
         let lines = text
             .lines()
             .filter_map(|line| serde_json::from_str(line).ok())

@@ -13,8 +13,14 @@ use serde_json::Value;
 
 use mutants::list::Mutant;
 
-/// Factor by which a mutant may have more states than the correct core, plus 10,000. A larger search is INCOMPLETE.
+/// Factor by which a mutant may have more states than the correct core. A larger search is INCOMPLETE.
 const MAX_GROWTH: u64 = 4;
+
+/// Number of states that a search with a mutant may have on top of what [`MAX_GROWTH`] allows.
+const EXTRA_STATES: u64 = 10_000;
+
+/// Time that a search with a mutant may take on top of what [`MAX_SLOWDOWN`] allows.
+const EXTRA_SECONDS: f64 = 60.0;
 
 /// Maximum duration of a search with a mutant, relative to the correct core. Then it is killed.
 const MAX_SLOWDOWN: f64 = 30.0;
@@ -141,11 +147,11 @@ impl Checker {
         }
 
         let mut search = self.search(&world.check, world.number, &dir);
-        let max_states = (world.states * MAX_GROWTH + 10_000).to_string();
+        let max_states = (world.states * MAX_GROWTH + EXTRA_STATES).to_string();
         search
             .args(["--max-states", &max_states])
             .env("MUTANT", mutant.number.to_string());
-        let limit = Duration::from_secs_f64(60.0 + world.seconds * MAX_SLOWDOWN);
+        let limit = Duration::from_secs_f64(EXTRA_SECONDS + world.seconds * MAX_SLOWDOWN);
 
         let start = Instant::now();
         let (verdict, what) = match exit_within(&mut search, limit)? {
@@ -224,6 +230,7 @@ fn report(dir: &Path) -> Result<Value> {
 fn ending(report: &Value) -> (Ending, String) {
     let list = |name: &str| report[name].as_array().into_iter().flatten();
     let failed = || list("properties").filter(|property| property["holds"] == false);
+    // A property of the kind "sometimes" fails if its situation is never reached, which is not a violation.
     let violated = failed().find(|property| property["kind"] != "sometimes");
 
     let reported = serde_json::from_value(report["verdict"].clone()).unwrap_or(Ending::Error);
@@ -244,6 +251,6 @@ fn ending(report: &Value) -> (Ending, String) {
         Ending::Verified | Ending::Error => report.get("error"),
     };
     let reason = reason.and_then(Value::as_str).unwrap_or_default();
-    // Errors may print whole states.
+    // Shorten the reason, because an error message may contain whole states.
     (verdict, reason.chars().take(100).collect())
 }

@@ -230,7 +230,8 @@ impl Listed {
         let range = start..end;
 
         let expression = match self.genre {
-            // `impl Iterator` stands for one type, and `::std::iter::empty()` has another one than the original value.
+            // A function that returns `impl Iterator` must return the same type on all paths. The mutant's value, such
+            // as `::std::iter::empty()`, has a different type from the original, so it would not compile.
             Genre::FnValue if self.return_type().starts_with("-> impl") => return None,
             Genre::FnValue => None,
             _ => Some(expressions.around(&range)?),
@@ -270,7 +271,7 @@ impl Listed {
             return change.to_string();
         };
         if matches!(self.genre, Genre::BinaryOperator | Genre::UnaryOperator) {
-            // A function may have the same operator several times.
+            // A function may have the same operator several times, so quote the code around it to tell them apart.
             let code = code_around(&source.text, &expression.range, range);
             format!("{function}: {change}: {code}")
         } else {
@@ -281,13 +282,13 @@ impl Listed {
 
 /// Returns the byte at this position.
 fn offset(text: &str, position: &Position) -> usize {
-    let line: usize = text
+    let line_start: usize = text
         .split_inclusive('\n')
         .take(position.line - 1)
         .map(str::len)
         .sum();
-    let before = text[line..].chars().take(position.column - 1);
-    line + before.map(char::len_utf8).sum::<usize>()
+    let before = text[line_start..].chars().take(position.column - 1);
+    line_start + before.map(char::len_utf8).sum::<usize>()
 }
 
 /// Returns the expression on one line, shortened to the code near the change.

@@ -112,12 +112,12 @@ fn main() -> Result<()> {
     } else {
         BTreeMap::new()
     };
-    let equivalent = drawn
+    let equivalent_count = drawn
         .iter()
         .filter(|mutant| equivalent.contains_key(&mutant.name))
         .count();
     println!(
-        "\n{} of {} mutants, {equivalent} of them equivalent",
+        "\n{} of {} mutants, {equivalent_count} of them equivalent",
         drawn.len(),
         copied.mutants.len()
     );
@@ -139,19 +139,20 @@ fn random(mutants: &[&Mutant], dir: &Path, threads: usize) -> Result<BTreeMap<St
     let build = fingerprint(&program)?;
 
     // A first run of each seed, with the correct core, shows which mutants can make a difference in it.
-    let mut seeds: Journal<Seed> = Journal::open(&dir.join("seeds.jsonl"), build)?;
-    let open = (1..=lab::SEEDS)
-        .filter(|number| seeds.results().all(|seed| seed.number != *number))
+    let mut seed_journal: Journal<Seed> = Journal::open(&dir.join("seeds.jsonl"), build)?;
+    let untried_seeds = (1..=lab::SEEDS)
+        .filter(|number| seed_journal.results().all(|seed| seed.number != *number))
         .collect();
-    seeds.add_all(
+    seed_journal.add_all(
         threads,
-        open,
+        untried_seeds,
         |number| lab::run_correct(&program, number, dir),
         |_, _| (),
     )?;
-    let mut seeds: Vec<&Seed> = seeds.results().collect();
+    let mut seeds: Vec<&Seed> = seed_journal.results().collect();
     seeds.sort_by_key(|seed| seed.number);
 
+    // Then run the seeds with each mutant that has no result yet.
     let mut journal: Journal<InLab> = Journal::open(&dir.join("lab.jsonl"), build)?;
     let mut open = mutants.to_vec();
     open.retain(|mutant| journal.results().all(|result| result.name != mutant.name));

@@ -22,7 +22,8 @@ pub fn next_searches<'a>(
     journal: &Journal<Trial>,
 ) -> Vec<(&'a Mutant, &'a World)> {
     let records = records(all, journal);
-    // Estimated chance that this world catches the mutant, per second of search.
+    // Estimates the chance that a world catches a mutant, per second of search, from how it did on other mutants of the
+    // same file. The small constants give an untried world a chance of 10 %, and avoid a division by zero.
     let gain = |mutant: &Mutant, world: &World| {
         let record = records
             .get(&(mutant.file.as_str(), &world.name()))

@@ -113,6 +113,7 @@ fn early_return(mutant: &Mutant) -> Insertion {
 fn switch(text: &str, expression: &Expression, mutants: &[&Mutant]) -> Vec<Insertion> {
     let range = &expression.range;
     let original = &text[range.clone()];
+    // Inside a larger expression, the chain of `if` and `else` needs parentheses.
     let (open, close) = if expression.is_statement {
         ("", " }")
     } else {
@@ -128,6 +129,8 @@ fn switch(text: &str, expression: &Expression, mutants: &[&Mutant]) -> Vec<Inser
             part,
         });
     };
+    // Each mutant adds `if crate::mutant::is(NUMBER, || DIFFERS) { MUTATED } else`. It is inserted in pieces, so that a
+    // compiler error can be traced either to the mutant or to its comparison with the original.
     prepend(open, None);
     for mutant in mutants {
         if mutant.expression.as_ref() != Some(expression) {

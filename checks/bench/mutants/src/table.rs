@@ -90,11 +90,11 @@ pub fn results<'a>(
             .cloned()
             .unwrap_or_default();
         let seconds = trials.iter().map(|trial| trial.seconds).sum();
-        let worlds = worlds
+        let differing_worlds = worlds
             .iter()
             .filter(|world| world.differing.contains(&mutant.number))
             .count();
-        let open = worlds.saturating_sub(trials.len());
+        let open = differing_worlds.saturating_sub(trials.len());
         Judged {
             mutant,
             trial: trials.into_iter().max_by_key(|trial| trial.verdict),

@@ -104,9 +104,11 @@ fn fsync_latency(dir: &Path) -> std::io::Result<String> {
 
     std::fs::remove_file(path)?;
     micros.sort_unstable();
+    let percentile = |percent: usize| micros[micros.len() * percent / 100];
     Ok(format!(
         "sync of 512 bytes: p50 {} us, p99 {} us",
-        micros[500], micros[990]
+        percentile(50),
+        percentile(99)
     ))
 }
 

@@ -192,8 +192,8 @@ impl SearchArgs {
         })
     }
 
-    /// Fails if a flag needs the explorer, a single world or a directory, and that is not given. Ignoring the flag would
-    /// make the result misleading.
+    /// Fails if a flag cannot take effect: it needs the explorer as the engine, a run of only one world, or an existing
+    /// directory. Ignoring the flag would make the result misleading.
     fn check_flags(&self, worlds: usize) -> Result<(), Failure> {
         let first_given = |flags: &[(&'static str, bool)]| {
             flags

@@ -30,7 +30,8 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
         )));
     }
 
-    // stateright would take the files of a directory `ui` for its own page.
+    // If the working directory has a directory `ui`, stateright serves the files in it in place of its own page. So
+    // leave such a working directory.
     if Path::new("ui").exists() {
         let elsewhere =
             std::env::temp_dir().join(format!("raftlab-explore-{}", std::process::id()));
@@ -45,15 +46,17 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
     ));
     context.console.note("Press Ctrl-C to stop");
 
-    // The Explorer never returns. With this flag already set, Ctrl-C ends the program.
+    // The first Ctrl-C normally only sets this flag, but the Explorer never looks at it. If the flag is already set,
+    // Ctrl-C ends the program.
     INTERRUPTED.store(true, Ordering::Relaxed);
     let limits = Limits {
         time: Duration::MAX,
         bytes: memory::sensible_limit().unwrap_or(u64::MAX),
-        // A browser lets a page in the background ask for the status only once a minute.
+        // This must be well above a minute: a browser lets a page in the background ask for the status only that often.
         absence: Duration::from_secs(150),
     };
-    explorer.serve(&model, limits, &AtomicBool::new(false));
+    let never_stop = AtomicBool::new(false);
+    explorer.serve(&model, limits, &never_stop);
     Ok(())
 }
 
@@ -69,13 +72,14 @@ fn enter_deleted_directory(path: &Path) -> std::io::Result<()> {
 /// because the Explorer stops at the first violation.
 fn world(args: &ExploreArgs) -> Result<(RaftModel, String), Failure> {
     let check = catalogue::named(&args.check)?;
-    let bounded = |setup: Setup| {
+    let model_with_bounds = |setup: Setup| {
         Ok::<_, Failure>(model(Setup {
             bounds: args.bounds.over(&setup.bounds)?,
             ..setup
         }))
     };
 
+    // Without a trace, browsing starts in the initial state, whose path is `/0`.
     let Some(file) = &args.at else {
         let without = args.without.as_deref().map(gallery::find).transpose()?;
         let scope = check.world(args.tier, args.world)?;
@@ -86,11 +90,11 @@ fn world(args: &ExploreArgs) -> Result<(RaftModel, String), Failure> {
                 ..scope.setup()
             },
         };
-        return Ok((bounded(setup)?, "/0".to_string()));
+        return Ok((model_with_bounds(setup)?, "/0".to_string()));
     };
 
     let trace = Trace::parse(&super::read(file)?).map_err(|error| invalid(file, error))?;
-    let model = bounded(trace.setup().map_err(|error| invalid(file, error))?)?;
+    let model = model_with_bounds(trace.setup().map_err(|error| invalid(file, error))?)?;
     let labels = trace.steps.iter().map(|step| step.label.clone());
     let path = path(&model, labels).map_err(|index| {
         let step = &trace.steps[index];

@@ -214,11 +214,12 @@ fn feature_pairs() -> List {
     list
 }
 
-/// Returns the matrix as a grid with the first world of each cell, and below it why the others are empty.
+/// Returns the matrix as a grid. A cell has the number of its first world, or a footnote that says why it has none.
 fn grid() -> String {
     // There is a column for each size of cluster, and then one for each feature, which is named by a letter.
     let letter = |index: usize| char::from(b'a' + u8::try_from(index).unwrap_or_default());
     let sizes = SIZES.iter().map(|size| format!("{size:>4}"));
+    // A row has cells only for earlier features, so the last feature needs no column.
     let letters = (0..FEATURES.len() - 1).map(|index| format!("{:>3}", letter(index)));
     let head: String = sizes.chain(["  ".to_string()]).chain(letters).collect();
     let mut lines = vec![
@@ -238,6 +239,7 @@ fn grid() -> String {
                     .map(ToString::to_string)
                     .unwrap_or_default(),
             };
+            // The first column of the features is wider, because it includes the gap after the sizes.
             let width = match column.cmp(&SIZES.len()) {
                 Ordering::Less => 4,
                 Ordering::Equal => 5,

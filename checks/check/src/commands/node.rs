@@ -43,6 +43,7 @@ pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
     let unused = args.max.iter().find(|(name, _)| is_unused(name));
     let (verdict, why) = conclude(&report, unused.map(|(name, _)| name));
 
+    // The line of bounds also lists the inputs that the program offers, but that were never allowed to happen.
     for name in &offered {
         limits.entry(name).or_insert(0);
     }
@@ -60,8 +61,8 @@ pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
 
         // A violation has a message if the program has crashed.
         let steps = violation.path.len();
-        if let Some(why) = &violation.message {
-            return Err(Failure::data(format!("in step {steps}, {why}")));
+        if let Some(crash) = &violation.message {
+            return Err(Failure::data(format!("in step {steps}, {crash}")));
         }
         json["violation"] = json!({"property": violation.property, "steps": steps});
     } else {
@@ -73,7 +74,7 @@ pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
     if context.common.write_out != WriteOut::Json {
         context.console.print(&fit(&lines.join("\n")));
     }
-    context.finish(&dir, json, verdict, false)
+    context.finish(&dir, json, verdict)
 }
 
 fn bounds_line(args: &NodeArgs, limits: &BTreeMap<&str, u32>) -> String {
@@ -136,6 +137,8 @@ fn search(
     context: &Context,
 ) -> Result<Report<Cluster>, Failure> {
     let console = &context.console;
+    // The outer error is a fatal fault of the program. The inner result is the explorer's, and a second search may
+    // get past its error.
     let run = |reductions| {
         // More threads would only wait for the same processes.
         let explorer = explore(nodes)
@@ -159,9 +162,9 @@ fn search(
         ..Reductions::ALL
     })?;
     if let Err(Error::NotOrdered(why) | Error::Unconfirmed(why) | Error::Panicked(why)) = &result {
-        let why = why.split(['\n', '(']).next().unwrap_or_default().trim_end();
+        let summary = why.split(['\n', '(']).next().unwrap_or_default().trim_end();
         console.note(&format!(
-            "note    searching again without term order (see NODE.md): {why}"
+            "note    searching again without term order (see NODE.md): {summary}"
         ));
         result = run(Reductions::REPLIES)?;
     }

@@ -34,7 +34,7 @@ absent  liveness is not covered";
 const PROOF_FAILS: &str = "the proof fails. This is a counterexample to induction: its first state satisfies the invariant, \
 but may not be reachable";
 
-/// Proves the theorems, or shows where that fails without an obligation.
+/// Proves the theorems. With `--without`, it leaves out one obligation, and shows where the proof then fails.
 pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> {
     let without = args.without.as_deref().map(obligation_named).transpose()?;
     let solver = Solver::find(args.solver.as_deref(), context.seed)?;
@@ -60,8 +60,9 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
         solver.version, context.seed
     ));
 
-    // Without an obligation, the proof is expected to fail. Then the search for a counterexample comes first, because it
-    // succeeds much sooner than the solver gives up on a proof.
+    // If an obligation is left out, the proof is expected to fail. Then the search for a counterexample comes first,
+    // because it succeeds much sooner than the solver gives up on a proof. Otherwise the proof comes first, and a
+    // counterexample is sought only if some query remains open.
     let mut broken = None;
     let mut open = None;
     if without.is_some() {
@@ -112,7 +113,7 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
         "without": without.map(|obligation| obligation.name),
         "broken": broken.map(|statement| &statement.name),
     });
-    context.finish(&dir, report, verdict, false)
+    context.finish(&dir, report, verdict)
 }
 
 /// Prints what a successful proof has shown, with `mark` before each line.
@@ -182,7 +183,8 @@ pub(super) fn unknown_name(
     ))
 }
 
-/// Tries all obligations. If the solver cannot prove one, saves its query, and describes it.
+/// Gives all queries of the proof to the solver. If it cannot prove one of them, saves that query in a file, and
+/// returns a description of it.
 fn first_open(
     proof: &Proof,
     solver: &Solver,
@@ -192,11 +194,11 @@ fn first_open(
     let all = proof.obligations().map_err(|error| mistake(&error))?;
     let done = AtomicUsize::new(0);
     let answers = all.par_iter().with_max_len(1).map(|obligation| {
-        let done = done.fetch_add(1, Ordering::Relaxed);
+        let count = done.fetch_add(1, Ordering::Relaxed);
         let name = &obligation.statement.name;
         context
             .console
-            .progress(|| format!("{done} of {} queries · {name}", all.len()));
+            .progress(|| format!("{count} of {} queries · {name}", all.len()));
         (obligation, solver.solve(&obligation.query))
     });
 
@@ -224,7 +226,8 @@ fn counterexample<'p>(
     say: &dyn Fn(String),
 ) -> Result<Option<&'p Statement>, Failure> {
     // One step rarely breaks a theorem, and it would take long to rule that out. So theorems get one short attempt.
-    for (keyword, attempts) in [(Keyword::Theorem, &[2][..]), (Keyword::Invariant, &[5, 15])] {
+    let seconds_per_attempt = [(Keyword::Theorem, &[2][..]), (Keyword::Invariant, &[5, 15])];
+    for (keyword, attempts) in seconds_per_attempt {
         // Ask for a step after which some statement is false. A name with a prime is its value after the step.
         let after: Vec<_> = proof
             .all(keyword)
@@ -240,7 +243,7 @@ fn counterexample<'p>(
             continue;
         };
 
-        // The first values are those of the statements.
+        // The values are in the order of `wanted`, so those of the statements come first. 0 means false.
         let broken = proof
             .all(keyword)
             .zip(&values)

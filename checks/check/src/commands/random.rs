@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 
 use super::Context;
 use crate::cli::RandomArgs;
-use crate::report::paint;
+use crate::report::{BOUNDS_COLUMN, paint};
 
 /// The result of all walks.
 struct Walks {
@@ -68,10 +68,11 @@ pub(super) fn random(args: &RandomArgs, context: &Context) -> Result<u8, Failure
     });
     let mut lines = vec![format!(
         "random  {check:13} {}",
-        wrap_list(&bounds.to_string(), 22)
+        wrap_list(&bounds.to_string(), BOUNDS_COLUMN)
     )];
     lines.extend(walks.lines(context));
 
+    // Random walks can miss states, so the verdict stays incomplete unless one of them has found a violation.
     let mut verdict = Verdict::Incomplete;
     let why = if let Some(failed) = &walks.failed
         && let Some(property) = failed.violated
@@ -105,7 +106,7 @@ pub(super) fn random(args: &RandomArgs, context: &Context) -> Result<u8, Failure
     if common.write_out != WriteOut::Json {
         console.print(&(fit(&lines.join("\n")) + &console::rerun(&rerun)));
     }
-    context.finish(&dir, report, verdict, args.allow_incomplete)
+    context.finish_allowing(&dir, report, verdict, args.allow_incomplete)
 }
 
 /// Saves the trace of a violation, draws it, and returns the path of the file.
@@ -191,11 +192,15 @@ fn walk_all(model: &RaftModel, args: &RandomArgs, context: &Context) -> Walks {
 
     let take_walk = |number| {
         let walk = walk::walk(model, context.seed, number, args.max_steps);
-        let steps = steps.fetch_add(walk.actions.len() as u64, Ordering::Relaxed);
-        let count = count.fetch_add(1, Ordering::Relaxed);
-        context
-            .console
-            .progress(|| format!("random {} walks · {} steps", grouped(count), grouped(steps)));
+        let steps_so_far = steps.fetch_add(walk.actions.len() as u64, Ordering::Relaxed);
+        let walks_so_far = count.fetch_add(1, Ordering::Relaxed);
+        context.console.progress(|| {
+            format!(
+                "random {} walks · {} steps",
+                grouped(walks_so_far),
+                grouped(steps_so_far)
+            )
+        });
         walk
     };
     let failed = (0..args.runs)

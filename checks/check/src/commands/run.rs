@@ -81,7 +81,8 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     }
     let plan = plan(args, context.seed, tasks.len())?;
 
-    // stateright's engines search several worlds at once, which would mix up the lines of a brief output.
+    // Only the explorer has a brief output: stateright's engines search several worlds at once, which would mix up its
+    // lines.
     let is_brief = tasks.len() > 1 && common.verbose == 0 && plan.engine == Engine::Explorer;
     let overlaps =
         is_brief && args.search.threads.is_none() && args.search.common.max_memory.is_none();
@@ -97,8 +98,8 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     // `check steps` has bounds of its own, so it joins only a run of everything with the default bounds.
     let is_whole =
         args.check == "all" && args.world.is_none() && args.bounds == BoundsArgs::default();
-    let has_rows = is_whole && args.tier != Tier::Long && run.plan.engine == Engine::Explorer;
-    let (worlds, rows) = if has_rows {
+    let includes_steps = is_whole && args.tier != Tier::Long && run.plan.engine == Engine::Explorer;
+    let (worlds, rows) = if includes_steps {
         run.explore_with_rows(&tasks, args.tier)?
     } else {
         (run.explore_all(&tasks)?, Vec::new())
@@ -119,7 +120,7 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
         context.print(WriteOut::Table, &(table + &suite.summary(console)));
     }
     console.note(&format!("report  {}", page.display()));
-    context.finish(
+    context.finish_allowing(
         &run.dir,
         suite.json(&run.plan),
         suite.verdict(),
@@ -136,7 +137,7 @@ fn plan(args: &RunArgs, seed: u64, worlds: usize) -> Result<Plan, Failure> {
     }
 
     let mut plan = args.search.plan(seed, worlds)?;
-    // With whole states, the largest deep world needs 4.5 GiB.
+    // Beyond the quick tier, fingerprints are the default: with whole states, the largest deep world needs 4.5 GiB.
     if args.tier != Tier::Quick && !args.search.common.exact && plan.mode == Mode::Exact {
         plan.mode = Mode::Fingerprints { seed: 0 };
     }
@@ -220,7 +221,8 @@ impl Run<'_> {
         Ok((worlds, rows))
     }
 
-    /// Explores the worlds while one more thread searches the default rows. Each world leaves a core idle for a while.
+    /// Explores the worlds while one more thread searches the quick rows of `check steps`. That saves time, because the
+    /// search of each world leaves a core idle for a while.
     fn explore_beside_rows(
         &self,
         tasks: &[Task],
@@ -245,7 +247,8 @@ impl Run<'_> {
     }
 
     fn explore_all(&self, tasks: &[Task]) -> Result<Vec<WorldReport>, Failure> {
-        // The explorer uses all cores for each world. stateright's engines gain little from a second thread.
+        // The explorer uses all cores for each world, so it takes the worlds in order. stateright's engines gain little
+        // from a second thread, so they search several worlds in parallel.
         if self.plan.engine == Engine::Explorer {
             return self.explore_in_order(tasks);
         }
@@ -268,7 +271,7 @@ impl Run<'_> {
             let Check { name, explores, .. } = worlds[0].check;
             let first_report = reports.len();
 
-            // Each search may use all memory, so only small ones overlap.
+            // Each search may use all memory, so several run at once only if they are known to be small.
             let at_once = if self.overlaps && worlds[0].is_small {
                 OVERLAP_MAX
             } else {
@@ -302,7 +305,8 @@ impl Run<'_> {
             self.show_progress(label, progress);
         });
 
-        // A bug is a verdict about this world. Any other failure would also end the next search.
+        // An internal error becomes the verdict of this world, and the run goes on. Any other failure would also end
+        // the next search, so it ends the run.
         if let Err(failure) = &result
             && failure.exit != exit::INTERNAL
         {

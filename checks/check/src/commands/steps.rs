@@ -131,7 +131,7 @@ pub(super) fn steps(args: &StepsArgs, context: &Context) -> Result<u8, Failure> 
     );
 
     let report = json!({"schema": "raftlab-steps/1", "rows": rows});
-    context.finish(&dir, report, verdict, false)
+    context.finish(&dir, report, verdict)
 }
 
 /// Returns the rule of the core with this name.
@@ -159,7 +159,7 @@ pub(super) fn search(
         }
     }
 
-    // A limit that has ended a row would end the walks, too.
+    // Skip the random walks if a limit has ended a row, because it would end them too.
     if RowReport::worst(&rows) != Verdict::Incomplete {
         let report = sample_bursts(tier, without, plan, output);
         output.row(&report);
@@ -168,6 +168,7 @@ pub(super) fn search(
     Ok(rows)
 }
 
+/// Searches all states of one server within the bounds of `row`, with the rule `without` disabled.
 fn search_row(
     row: &Row,
     without: Option<Rule>,
@@ -222,7 +223,8 @@ fn search_row(
     })
 }
 
-/// Takes the walks with long bursts, and returns their result as one more row. Its states are those that were checked.
+/// Takes random walks with long bursts of inputs, and returns their result as one more row. The row counts all states
+/// that the walks have checked.
 fn sample_bursts(tier: Tier, without: Option<Rule>, plan: &Plan, output: Output) -> RowReport {
     let bounds = format!(
         "sampled: {VOTERS_MAX} voters · bursts of {} inputs",

@@ -102,7 +102,7 @@ pub(super) fn weaken(args: &WeakenArgs, context: &Context) -> Result<u8, Failure
     console.note(rerun(&format!("check weaken {}{flags}", args.rule)).trim_end());
 
     let report = json!({"schema": "raftlab-weaken/1", "rules": rules});
-    context.finish(&dir, report, verdict, false)
+    context.finish(&dir, report, verdict)
 }
 
 /// Searches the world of each rule with and without that rule, and prints the results as they come.
@@ -112,26 +112,33 @@ fn run_experiments(
     dir: &RunDir,
     context: &Context,
 ) -> Result<Vec<RuleResult>, Failure> {
-    // Each thread searches the world of one rule. All threads share the memory.
+    // Each thread searches the world of one rule, so each search gets an equal share of the memory limit.
     let mut plan = args.engine.plan();
     if let Some(bytes) = &mut plan.max_memory {
         *bytes /= rayon::current_num_threads() as u64;
     }
 
+    // First search each world with all rules enabled, only once even if several entries have the same world.
     let worlds: BTreeMap<_, _> = entries
         .iter()
         .map(|entry| (WorldKey::of(entry), entry.with_rule()))
         .collect();
     let with_rules: BTreeMap<_, _> = worlds
         .into_par_iter()
-        .map(|(key, setup)| Ok((key, searched("all rules enabled", setup, &plan, context)?)))
+        .map(|(key, setup)| {
+            Ok((
+                key,
+                search_with_progress("all rules enabled", setup, &plan, context)?,
+            ))
+        })
         .collect::<Result<_, Failure>>()?;
 
+    // Then search the world of each entry without its rule.
     let has_details = entries.len() == 1;
     let run = |&entry: &&'static Counterexample| {
         let experiment = Experiment {
             entry,
-            without_rule: searched(entry.name, entry.setup(), &plan, context)?,
+            without_rule: search_with_progress(entry.name, entry.setup(), &plan, context)?,
             with_rule: &with_rules[&WorldKey::of(entry)],
         };
         Ok(RuleResult {
@@ -144,7 +151,7 @@ fn run_experiments(
 }
 
 /// Searches a world, and shows the progress under this name.
-fn searched(
+fn search_with_progress(
     name: &str,
     setup: Setup,
     plan: &Plan,
@@ -201,21 +208,21 @@ fn print_details(experiment: &Experiment, trace_path: Option<&str>, console: &Co
     let Counterexample { name, property, .. } = entry;
 
     let mark = mark(experiment.verdict(), console);
-    let without = match steps_to_violation(experiment) {
+    let outcome_without_rule = match steps_to_violation(experiment) {
         Some(steps) => format!("without this rule, {property} is violated after {steps} steps"),
         None => format!(
             "{property} holds without this rule, too ({})",
             without_rule.ending()
         ),
     };
-    let (with, ending) = if with_rule.is_complete() {
+    let (outcome_with_rule, ending) = if with_rule.is_complete() {
         ("holds", "explored completely")
     } else {
         ("was not shown to hold", with_rule.ending())
     };
     let states = grouped(with_rule.report.progress.states);
     console.print(&format!(
-        "{mark} {name}: {without}\n  With the rule, it {with} in the same world ({states} states, {ending}).\n"
+        "{mark} {name}: {outcome_without_rule}\n  With the rule, it {outcome_with_rule} in the same world ({states} states, {ending}).\n"
     ));
 
     if let Some(violation) = &without_rule.violation

@@ -7,6 +7,8 @@ use raftlab_cli::console::wrap_words;
 use raftlab_units::format::grouped;
 use raftlab_verdict::Verdict;
 
+use super::TEXT_COLUMN;
+
 /// Returns the lines for the common verdict of these searches. Only `VERIFIED` has any, because no other verdict
 /// depends on a premise.
 pub(super) fn lines(verdict: Verdict, results: &[&SearchResult]) -> Vec<String> {
@@ -24,23 +26,27 @@ pub(super) fn lines(verdict: Verdict, results: &[&SearchResult]) -> Vec<String> 
             "no dropped message changes its receiver ({} cases)",
             grouped(dropped)
         );
-        lines.push(format!("tested  {}", wrap_words(&text, 8)));
+        lines.push(format!("tested  {}", wrap_words(&text, TEXT_COLUMN)));
     }
 
-    let mut assuming = BTreeMap::<Assumption, Vec<&SearchResult>>::new();
+    // Each assumption gets one line, for all the searches that rely on it.
+    let mut by_assumption = BTreeMap::<Assumption, Vec<&SearchResult>>::new();
     for &result in results {
         for assumption in result.assumptions() {
-            assuming.entry(assumption).or_default().push(result);
+            by_assumption.entry(assumption).or_default().push(result);
         }
     }
-    for (assumption, worlds) in assuming {
+    for (assumption, worlds) in by_assumption {
         let (label, text) = describe(assumption, &worlds);
         let place = match worlds.len() {
             _ if results.len() == 1 => String::new(),
             1 => " (1 world)".to_string(),
             count => format!(" ({count} worlds)"),
         };
-        lines.push(format!("{label} {}", wrap_words(&(text + &place), 8)));
+        lines.push(format!(
+            "{label} {}",
+            wrap_words(&(text + &place), TEXT_COLUMN)
+        ));
     }
     lines
 }

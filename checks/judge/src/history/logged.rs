@@ -56,8 +56,8 @@ impl History {
     /// Adds the writes in `log` that the history cannot account for, and returns them. `log` must have every committed
     /// write to the history's keys.
     ///
-    /// `is_unique` says whether no other client would write the same value. If such a write failed and is in the log
-    /// nevertheless, it is not added: a read of its value remains a violation.
+    /// `is_unique` says whether an operation writes a value that no other client would write. If such an operation
+    /// failed and is in the log nevertheless, it is not added, so a read of its value remains a violation.
     pub fn complete(
         &mut self,
         log: &[LoggedWrite],
@@ -77,7 +77,7 @@ impl History {
         }
         surplus.retain(|_, count| *count > 0);
 
-        // Attribute them to a new client.
+        // Attribute these writes to a new client, except for those that are known to have had no effect.
         let clients = self.operations.iter().map(|operation| operation.client);
         let new_client = clients.max().map_or(0, |last| last.saturating_add(1));
         let added: Vec<_> = log
@@ -87,7 +87,8 @@ impl History {
             .map(|write| write.operation(new_client))
             .collect();
 
-        // A write with an unknown outcome is among the added ones if it took effect. It must not take effect twice.
+        // If a write with an unknown outcome took effect, it is in the log, and has just been added from there. Remove
+        // the original, so that it cannot take effect twice.
         let is_replaced = |operation: &Operation| {
             operation.outcome == Outcome::Unknown
                 && signature(operation).is_some_and(|written| surplus.contains_key(&written))

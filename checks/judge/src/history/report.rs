@@ -46,12 +46,13 @@ pub struct HistoryReport {
 
 /// Completes `operations` with the writes of other clients, and checks that the result is linearizable.
 pub fn judge(operations: Vec<Operation>, others: &OtherClients, limits: Limits) -> HistoryReport {
-    let is_write = |operation: &&Operation| operation.is_done() && operation.action != Action::Get;
+    let is_acknowledged_write =
+        |operation: &&Operation| operation.is_done() && operation.action != Action::Get;
     let mut report = HistoryReport {
         verdict: Verdict::Error,
         summary: String::new(),
         operations: operations.len() as u64,
-        writes: operations.iter().filter(is_write).count() as u64,
+        writes: operations.iter().filter(is_acknowledged_write).count() as u64,
         evidence: None,
         added: Vec::new(),
     };
@@ -71,6 +72,7 @@ pub fn judge(operations: Vec<Operation>, others: &OtherClients, limits: Limits) 
         report.added = history.complete(log, others.is_unique);
     }
 
+    // Without the servers' logs, a violation on a key that other clients use may be due to a write that is missing.
     let result = match linearizable::judge(&history, limits) {
         Linearizability::NotLinearizable { key, .. }
             if others.log.is_none() && others.keys.contains(&key) =>

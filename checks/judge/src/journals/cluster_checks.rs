@@ -15,6 +15,14 @@ use super::server::{ReplayedServer, StepResult};
 /// regular intervals and at the end.
 const COMPARED_MAX: u64 = 1000;
 
+/// The followers whose matchIndex is checked.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Followers {
+    All,
+    /// Those whose matchIndex the leader's last step has changed.
+    Changed,
+}
+
 impl Run {
     /// Adds the output of a server's driver to `result`, records its messages, and passes the rest to the state machine.
     pub(super) fn take_output(&mut self, id: NodeId, result: &mut StepResult) {
@@ -25,6 +33,7 @@ impl Run {
             self.sent.record(id, *to, message);
         }
 
+        // Consecutive entries are applied as one batch. A snapshot ends the batch before it is restored.
         let mut entries = Vec::new();
         for apply in &result.apply {
             match apply {
@@ -51,6 +60,8 @@ impl Run {
         let end_before = self.applied_log.end();
         let term = server.raft().term();
 
+        // An entry is out of order if it does not follow the last one that this server applied, or if it leaves a gap
+        // after all entries that any server has applied.
         let mut misapplied = None;
         for entry in entries {
             let index = entry.id.index;
@@ -118,7 +129,8 @@ impl Run {
             .restore(snapshot, &self.snapshots_taken, digest);
 
         if self.applied_log.id_at(last.index) != Some(last) {
-            // No server has applied the snapshot's last entry. The properties see that as an entry out of order.
+            // No server has applied the snapshot's last entry. Present that to the properties as an entry that was
+            // applied out of order. They compare two servers, so this server takes both places.
             let ghosts = Ghosts {
                 misapplied: Some(Entry {
                     id: last,
@@ -145,39 +157,42 @@ impl Run {
         let is = server.raft();
         let is_new_leader = is.is_leader() && (!was.is_leader() || was.term() != is.term());
         let may_change_match_index = is.is_leader() && matches!(input, Input::Receive { .. });
-        let has_changed = discriminant(was.role()) != discriminant(is.role())
+        let affects_cluster = discriminant(was.role()) != discriminant(is.role())
             || was.term() != is.term()
             || latest_configuration(was) != latest_configuration(is);
 
         // A leader that commits its own removal steps down in the same step, without a new term. It still
         // committed as leader.
         let acts_as_leader = is.is_leader() || (was.is_leader() && was.term() == is.term());
+        // A follower's commit needs a check only if it goes beyond the commitIndex of every server so far.
         let commits =
             is.commit() > was.commit() && (acts_as_leader || is.commit() > self.highest_commit);
         let committed_after = commits.then_some(was.commit());
         self.highest_commit = self.highest_commit.max(is.commit());
 
-        // Check the properties that depend on it.
+        // Check the properties that depend on these changes. The core has not panicked, or the replay would have ended.
         self.checks.record(When::Replay, &Ok(()));
+        let restarted = false;
         self.checks
-            .check_step(server, result.unchanged_to, false, &self.applied_log);
+            .check_step(server, result.unchanged_to, restarted, &self.applied_log);
         let affected = [committed_after, result.truncated_after];
         if let Some(after) = affected.into_iter().flatten().min() {
             self.check_committed(after);
         }
         if may_change_match_index {
-            self.check_match_index(id, true);
+            self.check_match_index(id, Followers::Changed);
         }
         if is_new_leader {
             self.check_leader(id, Index(0));
         }
-        if has_changed {
+        if affects_cluster {
             self.check_cluster(Some(id));
         }
 
         for snapshot in &result.snapshots {
             self.totals.snapshots += 1;
-            let checked = self.check_snapshot(id, snapshot, matches!(input, Input::Compact { .. }));
+            let is_own = matches!(input, Input::Compact { .. });
+            let checked = self.check_snapshot(id, snapshot, is_own);
             self.checks.record(When::Snapshot, &checked);
         }
     }
@@ -222,7 +237,7 @@ impl Run {
         self.check_cluster(None);
         for id in self.leaders(|_| true) {
             self.check_leader(id, Index(0));
-            self.check_match_index(id, false);
+            self.check_match_index(id, Followers::All);
         }
     }
 
@@ -235,8 +250,8 @@ impl Run {
             .collect()
     }
 
-    /// Checks a leader, from index `after` on: it has just been elected, or an entry committed in an earlier term was
-    /// applied during its leadership.
+    /// Checks the properties of a leader on the entries after `after`. This is needed when it has just been elected,
+    /// and when an entry that was committed in an earlier term is first applied during its leadership.
     fn check_leader(&mut self, id: NodeId, after: Index) {
         let leader = &self.servers[&id];
         let log = &self.applied_log;
@@ -244,23 +259,23 @@ impl Run {
             .max(leader.raft().log().base().index)
             .max(log.summarized_to());
 
-        // The server that applied most represents all of them, and may be the leader before a restart. Another property
-        // checks that all of them applied the same entries.
-        let most = self
+        // It suffices to compare the leader with the server that has applied the most entries, because another property
+        // checks that all servers apply the same ones. That server may be the leader itself, before a restart.
+        let furthest = self
             .servers
             .values()
             .max_by_key(|server| server.highest_applied)
             .unwrap_or(leader);
-        let (applied, committed_in) = log.window(after, most.highest_applied);
-        let ghosts = Ghosts {
+        let (applied, committed_in) = log.window(after, furthest.highest_applied);
+        let ghosts_of_furthest = Ghosts {
             applied,
             committed_in,
-            ..most.ghosts.clone()
+            ..furthest.ghosts.clone()
         };
 
         let all = self.servers.values().map(|server| {
-            let ghosts = if server.raft().id() == most.raft().id() {
-                &ghosts
+            let ghosts = if server.raft().id() == furthest.raft().id() {
+                &ghosts_of_furthest
             } else {
                 &server.ghosts
             };
@@ -269,6 +284,7 @@ impl Run {
                 ..server.observed(after, log)
             }
         });
+        // The leader comes first, because `check_servers` pairs the first server with each of the others.
         let servers: Vec<_> = once(leader.observed(after, log)).chain(all).collect();
         self.checks.check_servers(When::Leader, &servers);
     }
@@ -294,11 +310,11 @@ impl Run {
     }
 
     /// Checks the matchIndex values of a leader: all of them, or only what its last step changed.
-    fn check_match_index(&mut self, id: NodeId, only_changed: bool) {
+    fn check_match_index(&mut self, id: NodeId, followers: Followers) {
         let leader = &self.servers[&id];
         for peer in leader.raft().peers() {
             let matched = |raft: &Raft| raft.progress(peer).map(|progress| progress.match_index);
-            let was = matched(&leader.before).filter(|_| only_changed);
+            let was = matched(&leader.before).filter(|_| followers == Followers::Changed);
             let is = matched(leader.raft());
             if is.is_none() || is == was {
                 continue;

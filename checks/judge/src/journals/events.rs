@@ -152,13 +152,14 @@ impl Events {
         let is_commit = server.raft().commit() > self.commit;
         self.commit = self.commit.max(server.raft().commit());
 
-        // Before anything of interest, show what the steps that were left out have changed.
+        // Before a key step, the first step after a fault, or the end of the brief period, add an event that shows what
+        // the omitted steps have changed.
         let is_key = is_key(cause, server, done)
             || self.is_named_step(cause)
             || (self.keeps_changes && self.is_brief && changes_log(cause, server));
         let is_after_fault = self.pass_faults();
-        let is_first_of_all = self.end_brief_period();
-        if is_key || is_after_fault || is_first_of_all {
+        let ends_brief_period = self.end_brief_period();
+        if is_key || is_after_fault || ends_brief_period {
             let before = self.changed_states(servers, Some(id));
             self.catch_up(id, before);
         }
@@ -169,6 +170,8 @@ impl Events {
         };
         self.changed.insert(id);
 
+        // A key step is always kept. In the brief period, the only other steps that are kept are the first commits
+        // after a key step or a fault. A commit that is left out is remembered, so that `catch_up` can show it.
         let is_wanted = !self.is_brief || (is_commit && self.is_commit_due);
         let is_kept = is_key || (is_wanted && !is_idle(cause, done));
         if !is_kept {
@@ -184,6 +187,7 @@ impl Events {
         }
         self.is_commit_due = is_key;
 
+        // Turn the step into an event.
         let sent = self.send(id, &done.sent);
         let after = self.changed_states(servers, None);
         let mark = if server.raft().is_leader() && !server.before.is_leader() {
@@ -264,8 +268,8 @@ impl Events {
         is_named
     }
 
-    /// Adds an event with the states `after` the steps that were left out. Otherwise the next event would seem to have
-    /// changed them. Server `id` took the last step.
+    /// Adds one event that stands for the steps that were left out, and shows the server states `after` them. Without
+    /// it, the next event would seem to have caused all their changes. Server `id` took the last step.
     fn catch_up(&mut self, id: NodeId, after: BTreeMap<String, ServerState>) {
         let event = match self.last_commit.take() {
             Some(UnseenCommit { at, leader, index }) => {
@@ -285,10 +289,10 @@ impl Events {
         self.list.push(Event { after, ..event });
     }
 
-    /// Adds the messages that server `id` sent in `done` to the last event. They are from an output that did not follow
-    /// a step directly.
+    /// Adds the messages in `done` to the last event. Server `id` sent them in an output that did not directly follow a
+    /// step, so they have no event of their own.
     pub fn release(&mut self, id: NodeId, done: &StepResult) {
-        // A step that was not kept has changed the server since the last event.
+        // If the server's latest step was left out, its messages do not belong to the last event, and are left out too.
         if done.sent.is_empty() || self.changed.contains(&id) {
             return;
         }
@@ -513,14 +517,18 @@ fn describe(
     is: &model::Server,
     done: &StepResult,
 ) -> Event {
-    // The model has no events for a start, nor for the answers to an operator.
-    let told = |(kind, label, reason)| event(at, id, kind, label, &[reason]);
+    // The model has no events for a start, nor for the answers to an operator, so these are described directly.
+    let event_from = |(kind, label, reason)| event(at, id, kind, label, &[reason]);
     let input = match cause {
-        Cause::Start => return told((Kind::Restart, format!("{id} starts"), Reason::of_start())),
-        Cause::Input(Input::Reconfigure(change)) => {
-            return told(explain::change(id, change, done.answer));
+        Cause::Start => {
+            return event_from((Kind::Restart, format!("{id} starts"), Reason::of_start()));
         }
-        Cause::Input(Input::Transfer(to)) => return told(explain::transfer(id, *to, done.answer)),
+        Cause::Input(Input::Reconfigure(change)) => {
+            return event_from(explain::change(id, change, done.answer));
+        }
+        Cause::Input(Input::Transfer(to)) => {
+            return event_from(explain::transfer(id, *to, done.answer));
+        }
         Cause::Input(input) => model_event(input),
     };
 
@@ -535,12 +543,12 @@ fn describe(
     let because = explain::explain(&was, &input, is, &output);
     let (kind, label) = explain::describe(id, &input);
 
-    // A truncation matters more than the input that caused it.
+    // A truncation matters more than the input that caused it, so it replaces the kind and the label.
     let removed = match done.unchanged_to {
         Some(index) => was.raft().log().after(index, usize::MAX),
         None => &[],
     };
-    let label = match removed {
+    let truncation = match removed {
         [only] => format!("{id} deletes an uncommitted entry{}", entry_text(only)),
         [first, rest @ ..] => {
             format!(
@@ -551,7 +559,7 @@ fn describe(
         }
         [] => return event(at, id, kind, label, &because),
     };
-    event(at, id, Kind::Truncate, label, &because)
+    event(at, id, Kind::Truncate, truncation, &because)
 }
 
 /// Returns the text for an entry, such as `: x=1 (index 5, term 2)`. Only the index and term are shown for no-ops, new

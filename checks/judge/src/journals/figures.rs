@@ -172,6 +172,7 @@ impl Figures {
         if is_after_fault {
             self.faults = self.faults.split_off(&commit.at_us);
         }
+        // List the first advances of the run, and the two around each fault. Of the others, remember only the latest.
         if is_after_fault || self.commits.len() < FIRST_ADVANCES {
             self.keep_last_advance();
             self.commits.push(commit);
@@ -180,7 +181,7 @@ impl Figures {
         }
     }
 
-    /// Adds the last advance to `commits`, if it is not there.
+    /// Appends the latest advance of commitIndex to `commits`, if [`add`](Self::add) has only counted it.
     pub fn keep_last_advance(&mut self) {
         self.commits.extend(self.skipped.take());
     }

@@ -146,14 +146,14 @@ pub struct Violated {
 
 impl Default for PropertyChecks {
     fn default() -> PropertyChecks {
-        let checked = |property| CheckedProperty {
+        let unchecked = |property| CheckedProperty {
             property,
             when: when(property),
             times: 0,
             violation: None,
         };
         PropertyChecks {
-            all: Property::all().map(checked).collect(),
+            all: Property::all().map(unchecked).collect(),
             new_violations: Vec::new(),
             reported: BTreeSet::new(),
         }

@@ -139,16 +139,17 @@ fn in_directory(dir: &Path, options: &Options) -> Result<(Sources<'static>, u64)
     let mut steps = 0;
     for ((server, number), path) in files {
         let earlier = sources.entry(server).or_default();
-        let expected = earlier.len() as u64 + 1;
-        if number != expected {
+        let next_number = earlier.len() as u64 + 1;
+        if number != next_number {
             return Err(missing(
-                (server, expected),
+                (server, next_number),
                 "there is a journal of a later incarnation",
             ));
         }
 
         let reader = Reader::open(&path)?;
         let cluster = reader.identity().cluster;
+        // A process that is still running has written no end record yet, just like one that was killed.
         let is_killed = options.is_running || options.killed.contains(&(server, number));
         steps += check_file(reader, (server, number), is_killed)?;
 
@@ -238,8 +239,9 @@ fn no_start(file: &str) -> ReplayFinding {
     refused(format!("{file} does not begin with a startup record"))
 }
 
-/// Takes an incomplete record of a killed process for the end of its journal. A process flushes its journal before it
-/// sends anything, so no other server has seen the effects of that record.
+/// Passes on the result of reading a record, but treats an incomplete record of a killed process as the end of its
+/// journal. That is safe: a process flushes its journal before it sends anything, so no other server has seen the
+/// effects of that record.
 fn up_to_cut<T>(
     next: Result<Option<T>, ReadError>,
     is_killed: bool,
@@ -262,6 +264,7 @@ impl ServerJournals<'_> {
     /// Fails if that record cannot be read or contradicts earlier ones.
     pub fn advance(&mut self) -> Result<Option<Record>, ReplayFinding> {
         let next = self.read()?;
+        // Count the new record, check that it fits those before it, and find its time.
         let real = match &next {
             Some(Record::CoreStart(_)) if self.position.step > 0 => {
                 return Err(self.position.contradiction("the process starts twice"));

@@ -179,7 +179,7 @@ fn save(
             Record::Unfinished(step) => {
                 real.store(step.real_time, Ordering::Relaxed);
                 observer.before_step(step.now, &step.input);
-                // A journal that is dropped marks its last step as unfinished.
+                // Return without closing the journal: when it is dropped, it marks its last step as unfinished.
                 return Ok(());
             }
             Record::Output => observer.output_taken(),

@@ -179,7 +179,8 @@ impl Run {
 
         let mut model_servers = Vec::new();
         for (id, server) in &self.servers {
-            // The model keeps the applied entries in each server. A replay keeps them once for all.
+            // The model keeps the applied entries in each server, but a replay keeps one list for all servers. Copy the
+            // part of the list that this server has applied.
             let last_applied = self.applied_log.end().min(server.highest_applied);
             let entries: Vec<_> = (1..=last_applied.0)
                 .filter_map(|index| self.applied_log.entry(Index(index)))
@@ -252,7 +253,8 @@ impl Run {
         }
     }
 
-    /// Returns the journals whose next record is the earliest.
+    /// Returns the journals of the server whose next record is the earliest. Among records with the same time, the
+    /// [`Rank`] decides.
     fn earliest<'a, 'b>(
         &self,
         journals: &'a mut [ServerJournals<'b>],
@@ -320,12 +322,14 @@ impl Run {
             && let Input::Receive { from, message } = &step.input
             && !self.held_back.is_empty()
         {
+            // If the message is not known as sent, it may be among the sender's records that are held back.
             if !self.sent.has(*from, id, message) {
                 self.replay_held_back(*from)?;
             }
             self.replay_held_back(id)?;
         }
 
+        // An output record that directly follows a step or a start is replayed together with it.
         let has_output = matches!(record, Record::Step(..) | Record::CoreStart(_))
             && journal.next == Some(Record::Output);
         if has_output {
@@ -416,7 +420,8 @@ impl Run {
         let last_found = start.durable.log.last().index;
         let is_truncated = previous.is_some_and(|server| last_found < server.disk.log.last().index);
 
-        // The proof obligations assume that a server keeps its first configuration.
+        // Keep the core as it was at the crash, to check the restart against the proof obligations. They do not apply
+        // if a bug was planted, or if the server restarts with another initial configuration.
         let crashed = previous
             .filter(|_| self.has_no_planted_bug())
             .filter(|server| {
@@ -443,9 +448,16 @@ impl Run {
             shown.events.violate(id, &violated, &self.servers);
         }
 
+        // Check the properties that a start can violate.
         if !is_first {
-            self.checks
-                .check_step(&self.servers[&id], None, true, &self.applied_log);
+            let unchanged_to = None;
+            let restarted = true;
+            self.checks.check_step(
+                &self.servers[&id],
+                unchanged_to,
+                restarted,
+                &self.applied_log,
+            );
         }
         if let Some(crashed) = crashed {
             self.checks
@@ -463,7 +475,8 @@ impl Run {
         Ok(())
     }
 
-    /// Returns whether a disk holds only the backup from which the cluster was restored. The first such disk defines it.
+    /// Returns whether a disk holds only the backup from which the cluster was restored. The snapshot of the first
+    /// server that starts is taken to be that backup.
     fn accept_backup(&mut self, durable: &Durable) -> bool {
         let Some(snapshot) = durable.snapshot.as_deref() else {
             return false;
@@ -473,7 +486,8 @@ impl Run {
         }
 
         if self.servers.is_empty() {
-            // The entries behind the backup belong to another cluster. No-ops stand in for them.
+            // The entries that the backup covers were applied by another cluster, and are unknown. No-ops stand in for
+            // them, attributed to a server with the id 0.
             let LogId { term, index: last } = snapshot.last;
             for index in 1..=last.0 {
                 let entry = Entry {
@@ -535,8 +549,8 @@ impl Run {
         Ok(result)
     }
 
-    /// Checks that a restarted server found a disk that its previous process can have left behind. If not, returns what
-    /// is wrong, in a sentence.
+    /// Checks that a restarted server found a disk that its previous process can have left behind. If not, adds a
+    /// finding, and returns a sentence about it for the viewer.
     fn check_disk(&mut self, at: Position, start: &CoreStart) -> Option<String> {
         let found = &start.durable;
         let server = self.servers.get(&at.id)?;
@@ -549,11 +563,11 @@ impl Run {
         } else {
             "a changed disk"
         };
-        let found = describe_disk(found);
+        let contents = describe_disk(found);
         let confirmed = describe_disk(&server.disk);
 
         let message = format!(
-            "on start: the disk holds {found}, but in the previous incarnation it had confirmed {confirmed}"
+            "on start: the disk holds {contents}, but in the previous incarnation it had confirmed {confirmed}"
         );
         self.findings
             .push(at.finding(FindingKind::Diverged, message));
@@ -630,8 +644,8 @@ impl Run {
         }
     }
 
-    /// Returns the finding for a step that does not match the journal. If both core and process panicked, the core is
-    /// at fault.
+    /// Returns the finding for a step that does not match the journal. If both the replayed core and the process
+    /// panicked, the core is at fault, so the finding is a violation and not a divergence.
     fn diverged(
         &mut self,
         at: Position,

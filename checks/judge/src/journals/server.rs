@@ -151,10 +151,11 @@ impl ReplayedServer {
         self.driver.raft()
     }
 
-    /// Returns the core after its last step that counts, if a crash leaves `found` on the disk.
+    /// Returns the core with which a restart is compared, if the crash before it leaves `found` on the disk.
     ///
-    /// Steps that wait for the disk were seen by nobody unless they are a leader's, and do not count if their writes are
-    /// lost: see "The slow disk" in `checks/PROPERTIES.md`. A leader whose compaction is lost is judged in the same way.
+    /// Usually this is the core after its last step. But no other server has seen a step that still waits for the disk,
+    /// unless it is a leader's. Such steps do not count if their writes are lost, so the core is then recovered from
+    /// `found`: see "The slow disk" in `checks/PROPERTIES.md`. The same goes for a leader whose compaction is lost.
     pub(super) fn at_crash(&self, found: &Durable) -> Raft {
         let is_seen = self.raft().is_leader() && self.raft().log().base() == found.log.base();
         if is_seen || self.driver.unsynced().next().is_none() {
@@ -193,7 +194,7 @@ impl ReplayedServer {
         driver.raft_mut().clone_from(raft);
         model::Server {
             writing: self.writing.clone(),
-            // `raft` can be the core before the entries of the last step were applied.
+            // `raft` can be the core before the last step, which had not yet committed all that is applied now.
             applied: self.applied.min(raft.commit()),
             ..model::Server::new(driver, self.disk.clone())
         }
@@ -219,7 +220,7 @@ impl ReplayedServer {
 
         result.sent.extend(output.messages);
         for chunk in &output.chunks_to_send {
-            // Journals do not have the bytes of a snapshot.
+            // Journals do not have the bytes of a snapshot, so zeros stand in for them.
             let zeros = (0..chunk.length).map(|_| 0).collect();
             result.sent.push((chunk.to, chunk.message(zeros)));
         }
@@ -245,7 +246,8 @@ impl ReplayedServer {
         }
     }
 
-    /// Replays one step, and gives it to `checks`, if there are any.
+    /// Replays one step, and compares its outcome with the `recorded` one. With `checks`, it also checks the contract
+    /// between the core and its host. `scratch` is a buffer for computing the digest of the step.
     ///
     /// # Errors
     ///
@@ -267,14 +269,14 @@ impl ReplayedServer {
         let observer = |raft: &Raft, effects: &Effects| {
             result.record(effects);
             if let Some(checks) = checks {
-                let step = CoreStep {
+                let core_step = CoreStep {
                     scan: Some(&self.config_scan),
                     ..CoreStep::new(Some((&self.before, &step.input)), raft, effects)
                 };
-                checks.check_core_step(&step);
+                checks.check_core_step(&core_step);
                 self.produced
                     .get_or_insert_default()
-                    .extend(step.sent.into_iter().filter(is_never_joined));
+                    .extend(core_step.sent.into_iter().filter(is_never_joined));
             }
             compared = match recorded {
                 RecordedOutcome::Panic => Err("the process panicked, but the core does not".into()),
@@ -283,11 +285,11 @@ impl ReplayedServer {
             };
         };
 
-        let core = || {
+        let take_step = || {
             self.driver
                 .step_observed(step.now, step.input.clone(), observer)
         };
-        raftlab_model::catch_panic(core).map_err(|panic| Divergence {
+        raftlab_model::catch_panic(take_step).map_err(|panic| Divergence {
             why: format!("the core panics: {}", panic_message(&*panic)),
             core_panicked: true,
         })?;
@@ -435,9 +437,8 @@ fn compare(
 /// Describes how two outcomes differ, and what the core did instead.
 fn difference(found: &StepDigest, recorded: &StepDigest, raft: &Raft, effects: &Effects) -> String {
     let mut differing: Vec<String> = Vec::new();
-    let digests = found.parts.iter().zip(&recorded.parts);
-    for (part, (found, recorded)) in Part::ALL.into_iter().zip(digests) {
-        if found != recorded {
+    for (index, part) in Part::ALL.into_iter().enumerate() {
+        if found.parts[index] != recorded.parts[index] {
             differing.push(format!(
                 "the {} differ: the core produced {:?}",
                 part.name(),

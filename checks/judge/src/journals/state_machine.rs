@@ -97,15 +97,16 @@ impl StateMachine {
         snapshot: &Snapshot,
         in_force: &Membership,
     ) -> CheckResult {
-        let covered = self
+        // Apply the queued entries that the snapshot covers, and compare the resulting store with the snapshot.
+        let covered_count = self
             .pending
             .iter()
             .take_while(|entry| entry.id.index <= snapshot.last.index)
             .count();
-        let covered = self.pending.drain(..covered);
+        let covered = self.pending.drain(..covered_count);
 
         if let Some(store) = &mut self.store {
-            // An entry out of order was already reported as misapplied.
+            // Skip entries that are out of order: they were already reported as misapplied.
             for entry in covered {
                 if entry.id.index == store.applied().index.next() {
                     store.apply(&entry);

@@ -28,13 +28,15 @@ impl Writes {
         }
     }
 
-    /// Applies the next entry, which a server first applied at `at_us`. No read that ended before can have seen it, and
-    /// every read that starts later must.
+    /// Applies the next entry, and lists it if it writes one of the keys. `at_us` is the time at which a server first
+    /// applied it. That counts as the moment of the write: no read that ended earlier can have seen the write, and
+    /// every read that starts later must see it.
     pub fn apply(&mut self, entry: &Entry, at_us: u64) {
         if self.keys.is_empty() {
             return;
         }
 
+        // The store applies every entry, but only the first execution of a client operation is of interest here.
         let Applied::Done {
             response,
             is_repeated: false,

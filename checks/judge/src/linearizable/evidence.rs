@@ -160,13 +160,13 @@ impl Shrinker {
 /// Returns a likely counterexample if the times alone show that an operation read an impossible value: that operation,
 /// the closest write of the value, and a write between the two.
 fn timing_conflict(ops: &[Op]) -> Option<Vec<Op>> {
-    let failed = resolve(&mut ops.to_vec()).err()?;
-    let observer = *ops.iter().find(|op| op.id == failed)?;
+    let observer_id = resolve(&mut ops.to_vec()).err()?;
+    let observer = *ops.iter().find(|op| op.id == observer_id)?;
 
     // The closest write is the last one that started in time, or else the first one that started too late.
     let writes = || {
         ops.iter()
-            .filter(|op| op.writes == observer.observes && op.id != failed)
+            .filter(|op| op.writes == observer.observes && op.id != observer_id)
     };
     let in_time = writes().filter(|op| op.start <= observer.end);
     let closest = in_time
@@ -174,8 +174,8 @@ fn timing_conflict(ops: &[Op]) -> Option<Vec<Op>> {
         .or_else(|| writes().min_by_key(|op| op.start));
 
     let is_between = |op: &&Op| {
-        let is_behind = closest.is_none_or(|closest| op.start > closest.end);
-        op.is_required && !op.is_read() && is_behind && op.end < observer.start
+        let is_after_closest = closest.is_none_or(|closest| op.start > closest.end);
+        op.is_required && !op.is_read() && is_after_closest && op.end < observer.start
     };
     let between = ops.iter().filter(is_between).max_by_key(|op| op.end);
 
@@ -214,7 +214,8 @@ fn cut_after(ops: &[Op], moment: u64) -> Vec<Op> {
 fn without(ops: &[Op], chunk: Range<usize>) -> Option<Vec<Op>> {
     let mut is_removed: Vec<bool> = (0..ops.len()).map(|index| chunk.contains(&index)).collect();
 
-    // An operation that is put back can need further ones, so repeat until none is missing.
+    // Remove the whole chunk, and put back the writes that the remaining operations need. A cas that is put back can
+    // need further writes, so repeat until none is missing.
     loop {
         let kept_ops: Vec<Op> = ops
             .iter()
@@ -270,6 +271,8 @@ impl<'a> Kept<'a> {
             return false;
         };
         let others = self.writers.get(&value).map_or(&[][..], Vec::as_slice);
+        // If `write` started in time for the observer, `other` must also start in time, and must not end earlier. If
+        // `write` started too late, `other` must not start any later.
         let is_closer = |other: &Op, observer: &Op| {
             if write.start <= observer.end {
                 other.start <= observer.end && other.end >= write.end
@@ -293,15 +296,10 @@ fn explain(operations: &[&Operation], all: &[Op], minimal: &[Op]) -> (String, bo
     const STALE: &str = "the key no longer had this value when the operation started";
 
     // There is a specific explanation only if the times alone show that an operation observed an impossible value.
-    let failed = resolve(&mut minimal.to_vec()).err();
-    let observer = all.iter().find(|op| Some(op.id) == failed);
-    let Some(
-        observer @ &Op {
-            observes: Some(value),
-            ..
-        },
-    ) = observer
-    else {
+    let observer_id = resolve(&mut minimal.to_vec()).err();
+    let observer = all.iter().find(|op| Some(op.id) == observer_id);
+    let observed_value = observer.and_then(|op| op.observes);
+    let (Some(observer), Some(value)) = (observer, observed_value) else {
         let why = "no order of these operations explains all responses";
         return (why.into(), false);
     };

@@ -41,6 +41,7 @@ pub fn draw(operations: &[Operation]) -> String {
     let digits = lanes_by_client
         .keys()
         .map(|client| client.to_string().len());
+    // A client's name is `c` followed by its number.
     let name_width = digits.max().unwrap_or(0) + 1;
 
     let mut picture = String::new();
@@ -109,6 +110,7 @@ fn columns(operations: &[Operation]) -> Vec<Columns> {
                 next_free += 2;
             }
             Edge::End => {
+                // The bar is `|-`, the label, at least one `-`, and the closing character in the column `end`.
                 let length_min = label(&operations[index]).chars().count() + 3;
                 bar.end = next_free.max(bar.start + length_min);
                 next_free = bar.end + 1;

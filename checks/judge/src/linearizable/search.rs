@@ -117,6 +117,13 @@ struct Remaining {
     optional_swaps: usize,
 }
 
+/// The direction in which an operation changes the [`Remaining`] counts.
+#[derive(Clone, Copy)]
+enum CountUpdate {
+    Add,
+    Remove,
+}
+
 /// A search in progress.
 struct Search<'a> {
     ops: &'a [Op],
@@ -184,7 +191,7 @@ impl<'a> Search<'a> {
         // The seed depends on the number of operations, so that a shrunk history gets other random hash keys: see
         // "Memory" above.
         let mut rng = ChaCha8Rng::seed_from_u64(ops.len() as u64);
-        let mut key = || u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64());
+        let mut random_key = || u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64());
 
         let mut search = Search {
             ops,
@@ -196,8 +203,8 @@ impl<'a> Search<'a> {
             observers,
             value: ABSENT,
             key: 0,
-            op_keys: ops.iter().map(|_| key()).collect(),
-            value_keys: (0..values(ops)).map(|_| key()).collect(),
+            op_keys: ops.iter().map(|_| random_key()).collect(),
+            value_keys: (0..values(ops)).map(|_| random_key()).collect(),
             used: vec![0; optional.len().div_ceil(64)].into(),
             optional,
             dead_ends: DeadEnds::default(),
@@ -206,12 +213,12 @@ impl<'a> Search<'a> {
             block_number: 0,
         };
         for op in ops {
-            search.count(op, true);
+            search.count(op, CountUpdate::Add);
         }
         search
     }
 
-    /// Runs the search.
+    /// Searches depth first, until all required operations are in the order, no choice is left, or the budget is used.
     fn run(mut self, budget: Budget) -> Decision {
         let mut path: Vec<State> = Vec::new();
         let mut step = 0;
@@ -302,7 +309,7 @@ impl<'a> Search<'a> {
         if op.is_required {
             self.by_end.remove(index);
         }
-        self.count(op, false);
+        self.count(op, CountUpdate::Remove);
         self.toggle(index);
         self.value = op.writes.unwrap_or(self.value);
         self.taken.push(index);
@@ -316,7 +323,7 @@ impl<'a> Search<'a> {
             if op.is_required {
                 self.by_end.put_back(index);
             }
-            self.count(op, true);
+            self.count(op, CountUpdate::Add);
             self.toggle(index);
         }
         self.value = to.value;
@@ -333,13 +340,10 @@ impl<'a> Search<'a> {
     }
 
     /// Adds an operation to the counts of the remaining operations, or removes it from them.
-    fn count(&mut self, op: &Op, is_remaining: bool) {
-        let change = |number: &mut usize| {
-            if is_remaining {
-                *number += 1;
-            } else {
-                *number -= 1;
-            }
+    fn count(&mut self, op: &Op, update: CountUpdate) {
+        let change = |number: &mut usize| match update {
+            CountUpdate::Add => *number += 1,
+            CountUpdate::Remove => *number -= 1,
         };
 
         if op.is_required {
@@ -394,6 +398,7 @@ impl<'a> Search<'a> {
             if !block.is_possible {
                 continue;
             }
+            // Such a block can move to the front as a whole, so it is the only choice: see the top of this file.
             if block.is_complete && op.is_required && !is_swap_possible {
                 return vec![index];
             }
@@ -410,8 +415,8 @@ impl<'a> Search<'a> {
         choices.into_iter().map(|choice| choice.index).collect()
     }
 
-    /// Counts the remaining operations that use a value, as if `first` were taken. But `first` still counts as a
-    /// writer.
+    /// Returns the counts of the remaining operations that use `value`, without the operation `first` among its
+    /// observers. If `first` writes the value, it still counts as a writer.
     fn remaining_without(&self, first: usize, value: Value) -> Remaining {
         let op = &self.ops[first];
         let mut remaining = self.remaining[value.index()];
@@ -428,7 +433,9 @@ impl<'a> Search<'a> {
     fn examine_block(&mut self, first: usize) -> Block {
         self.block_number += 1;
 
-        // Follow the values of the block, from one cas to the next.
+        // Follow the values of the block, from one cas to the next. The block is complete if the chain ends in a value
+        // that no operation replaces. It is incomplete if a value has another writer, comes up twice, or may be
+        // replaced by an optional cas.
         let mut last = first;
         let mut latest_start = self.ops[first].start;
         let is_complete = loop {

@@ -60,9 +60,10 @@ impl Overwrites {
     }
 
     /// Returns the last moment at which an observation can start and still see something that took effect before `end`.
+    /// This is the earliest end among the required writes that start after `end`.
     pub fn visible_until(&self, end: u64) -> u64 {
-        let behind = self.starts.partition_point(|start| *start <= end);
-        self.ends.get(behind).copied().unwrap_or(NEVER)
+        let first_later = self.starts.partition_point(|start| *start <= end);
+        self.ends.get(first_later).copied().unwrap_or(NEVER)
     }
 
     /// Returns the last moment at which an observation can start and still see the initial state of the key.
@@ -145,6 +146,7 @@ pub fn resolve(ops: &mut Vec<Op>) -> Result<(), usize> {
                 continue;
             }
 
+            // Without a possible source, there is no valid order. With exactly one, the times can be narrowed.
             let first_two = {
                 let mut possible = sources.possible(ops, observer, value);
                 (possible.next(), possible.next())
@@ -191,7 +193,8 @@ fn split_values(ops: &mut Vec<Op>) {
         }
     }
 
-    // Each group gets a value of its own, when it is first asked for.
+    // Each group gets a new value when `number_of` first sees one of its members. The group of the initial state keeps
+    // `ABSENT`.
     let mut numbers = vec![None; initial + 1];
     numbers[groups.find(initial)] = Some(ABSENT);
     let mut next = ABSENT.0;
@@ -207,8 +210,8 @@ fn split_values(ops: &mut Vec<Op>) {
             op.writes = Some(number_of(index));
         }
 
-        // A cas with an unknown outcome did not take effect if it cannot have seen its expected value. An end time
-        // marks it for removal below.
+        // A cas with an unknown outcome did not take effect if it cannot have seen its expected value. Every other
+        // optional operation ends at `NEVER`, so an end of 0 marks this one for the `retain` below.
         if op.observes.is_some() && first_source[index].is_none() {
             debug_assert!(
                 !op.is_required,

@@ -14,10 +14,11 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
     match arguments.first().and_then(|command| command.to_str()) {
-        // The program starts itself with these two, so that it needs no other binary.
+        // To start a server or another child process, `raftlab` runs itself with `die-with` or `server`. That way it
+        // needs no second binary.
         Some(parent_death::VERB) => parent_death::exec(&arguments),
         Some("server") => raftlab_server::program::main(renamed(arguments)),
-        // These two have command lines of their own.
+        // `check` and `client` parse their own command lines.
         Some("check") => raftlab_check::main(renamed(arguments)),
         Some("client") => {
             raftlab_client::commands::run(renamed(arguments), commands::live::endpoints)

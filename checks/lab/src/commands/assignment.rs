@@ -61,7 +61,8 @@ pub fn assignment(
 
 /// Runs every scenario of the example on each system, and writes the page about them.
 fn write_example(args: &AssignmentArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    // Fail early if a program is not installed: `slow-disk` needs all that any scenario needs.
+    // Fail early if a program is not installed. It is enough to check `slow-disk`, because that scenario needs every
+    // program that any other one needs.
     let systems: BTreeSet<_> = args.on.iter().copied().collect();
     for &on in &systems {
         Variant::plain(on).named("slow-disk", None)?.check()?;
@@ -92,8 +93,8 @@ fn write_example(args: &AssignmentArgs, common: &Common, console: &Console) -> R
     })?;
 
     // Latencies are measured while nothing else runs.
-    for (on, runs) in &mut runs {
-        runs.extend(play(*on, [READS], dir, common.seed)?);
+    for (on, runs_of_system) in &mut runs {
+        runs_of_system.extend(play(*on, [READS], dir, common.seed)?);
     }
 
     fs::write(dir.join(PAGE), page(&runs))?;
@@ -138,7 +139,8 @@ fn play(
         let dir = dir.join(path(on, scenario));
         let report = start.run_in(&dir)?;
         let verdict = report.verdict.verdict;
-        // A failed run on a real system is shown on the page. Stop only if it was simulated or interrupted.
+        // If a run fails on a real system, the page shows that as its result. Only a failed simulation or an
+        // interrupted run ends the command.
         if !is_good(&report) && (on == BackendKind::Sim || verdict == Verdict::Incomplete) {
             return Err(Failure {
                 exit: verdict.exit(),
@@ -146,6 +148,7 @@ fn play(
             });
         }
 
+        // The journals of this scenario would take up most of the example's disk space.
         if on == BackendKind::Sim && scenario == READS {
             fs::remove_dir_all(dir.join(JOURNALS))?;
         }
@@ -221,7 +224,8 @@ fn describe_session(repeated: &hand_in::Repeated, is_of_course: bool) -> String 
     format!("{origin}{title} ({servers} servers): {guarantees}\n    {evidence}")
 }
 
-/// Repeats the simulated runs of the complete example, and compares their files. Its page may be changed.
+/// Repeats the simulated runs of the complete example in `dir`, and checks that they produce the same files. The
+/// example's overview page is not compared, so it may have been edited.
 fn check_example(dir: &Path, seed: Option<u64>, console: &Console) -> Result<u8, Failure> {
     let has_run = |scenario: &str| dir.join(scenario).exists();
     if !scenarios().into_iter().any(has_run) {

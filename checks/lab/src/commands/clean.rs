@@ -28,7 +28,7 @@ pub fn clean(args: &CleanArgs, console: &Console) -> Result<u8, Failure> {
     let mut runs: Vec<_> = paths
         .filter(|path| !path.is_symlink() && process(path).is_some())
         .collect();
-    // The names start with the time.
+    // The names start with a timestamp, so sorting puts the newest runs last. Those are kept.
     runs.sort();
     runs.truncate(runs.len().saturating_sub(args.keep));
     runs.retain(|run| has_ended(run));

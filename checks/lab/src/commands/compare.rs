@@ -57,7 +57,7 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
         ));
     }
 
-    // Mistakes are reported before a directory is created.
+    // Prepare both runs first, so that a mistake in the arguments is reported before a directory is created.
     let second_variant = Variant {
         on: args.variant.on,
         set: args.vs.clone(),
@@ -76,7 +76,8 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
             });
         }
         start.trim(&dir.join(name), &report);
-        Ok(Side::new(report, set, second == first))
+        let is_same_scenario = second == first;
+        Ok(Side::new(report, set, is_same_scenario))
     };
     let a = run(first_run, &args.variant.set, "a")?;
     let b = run(second_run, &args.vs, "b")?;

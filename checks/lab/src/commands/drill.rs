@@ -110,7 +110,7 @@ pub fn drill(args: &DrillArgs, common: &Common, console: &Console) -> Result<u8,
         console.print(&format!("begin   raftlab drill 1{}\n", on.option()));
         return Ok(exit::OK);
     };
-    let Some(drill) = drills.get(number.wrapping_sub(1)) else {
+    let Some(drill) = number.checked_sub(1).and_then(|index| drills.get(index)) else {
         return Err(Failure::usage(format!(
             "there is no drill {number}: they are numbered from 1 to {}",
             drills.len()
@@ -159,7 +159,8 @@ fn simulated_incident(
         .scenario
         .as_ref()
         .map_or("", |scenario| &scenario.about);
-    let about = wrap_paragraphs(about, 8);
+    let label_width = "was     ".len();
+    let about = wrap_paragraphs(about, label_width);
     Ok(Incident {
         files: format!("{MONITORING}: metrics and client results"),
         answer: format!(
@@ -258,7 +259,8 @@ fn capture(mut start: Start, dir: &Path) -> Result<(), Failure> {
     start.setup.is_recorded = false;
     let answer = dir.join(ANSWER);
     let record = start.run_in(&answer)?.record;
-    directory::tidy(&answer, false);
+    let keeps_data = false;
+    directory::tidy(&answer, keeps_data);
 
     // The verdict needs journals, which a drill does not record. Check only that the incident happened as scripted.
     let all_fired = record.fired.iter().flatten().all(|count| count.fired > 0);
@@ -283,8 +285,8 @@ fn capture(mut start: Start, dir: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Replaces each `{1..9}` by a random number, and each `{a|b}` by one alternative. One random choice holds for all
-/// lists: `{a|b} {c|d}` becomes `a c` or `b d`.
+/// Fills in a template: a range such as `{1..9}` becomes a random number, and a list such as `{a|b}` becomes one of its
+/// alternatives. All lists use the same random position, so `{a|b} {c|d}` becomes either `a c` or `b d`.
 fn fill(template: &str, seed: u64) -> String {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let position = rng.next_u32() as usize;

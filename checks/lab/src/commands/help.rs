@@ -53,7 +53,8 @@ const HINTS: [(&[&str], &str); 10] = [
     (&["web", "ui"], "serve"),
 ];
 
-/// Lists the commands in [`GROUPS`]: clap has only one heading for them.
+/// Gives the program a help text that lists its commands under the headings of [`GROUPS`]. By itself, clap would put
+/// all of them under one heading.
 pub fn grouped(program: clap::Command) -> clap::Command {
     let mut groups = String::new();
     for (heading, names) in GROUPS {

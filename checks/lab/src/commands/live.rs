@@ -113,7 +113,7 @@ pub(super) fn execute(words: &[String], common: &Common, console: &Console) -> R
     }
 
     let line = &words.join(" ");
-    // A mistake is reported even if no cluster is running.
+    // The cluster parses the line too. Parsing it here first reports a mistake even if no cluster is running.
     if let Err(mistake) = Command::parse_line(line) {
         let has_option = words
             .iter()
@@ -166,7 +166,8 @@ pub fn text(reply: &Reply) -> String {
     }
 }
 
-/// Describes what a command has done, such as "killed n2 (the leader)".
+/// Describes what a command has done, such as "killed n2 (the leader)". If the user wrote `leader` in the command,
+/// `leader` is the server that the word stood for.
 fn describe(command: &Command, leader: Option<NodeId>) -> String {
     let role = if leader.is_some() {
         " (the leader)"

@@ -38,7 +38,7 @@ pub fn report(ReportArgs { dir, killed }: ReportArgs, console: &Console) -> Resu
     directory::save_report(&dir, &report)?;
 
     if !is_good(&report) {
-        // The text is long, and what is wrong must not hide at its end.
+        // The report is long, so print the problem first, where it cannot be overlooked.
         console.print(&format!(
             "✗ {}\n\n",
             wrap_words(&report.verdict.headline, 2)

@@ -74,7 +74,7 @@ pub fn run(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Fai
 
 /// Runs all scenarios, and prints a line for each when it ends. The exit code is that of the worst verdict.
 fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    // Mistakes are reported before a directory is created.
+    // Prepare all runs first, so that a mistake in the arguments is reported before a directory is created.
     let mut together = Vec::new();
     let mut alone = Vec::new();
     for (name, _) in SCENARIOS.iter().copied() {
@@ -98,6 +98,7 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
 
     let run =
         |(name, start): &(&str, Start)| run_one_of_all(name, start, &parent, &interrupted, console);
+    // `with_max_len(1)` makes each scenario a job of its own, which any idle thread can take.
     let mut parts: Vec<_> = pool.install(|| {
         together
             .par_iter()
@@ -130,6 +131,7 @@ fn run_one_of_all(
 ) -> Option<Part> {
     let padded = padded(name);
     let print = |mark, text: &str| {
+        // The text starts after the mark, a space, the name and two more spaces.
         let text = wrap_words(text, padded.len() + 4);
         console.print(&format!("{mark} {padded}  {text}\n"));
     };
@@ -193,7 +195,7 @@ impl Variant {
         self.start(library::find(name)?, command, seed)
     }
 
-    /// Prepares the run of a scenario. `command` repeats it.
+    /// Prepares the run of a scenario with this variant's settings. `command` is the command line that repeats the run.
     pub fn start(
         &self,
         mut scenario: Scenario,
@@ -224,7 +226,7 @@ pub fn options(option: &str, values: &[String]) -> String {
         .collect()
 }
 
-/// Applies a value of `--set` to the line `up` of a scenario.
+/// Applies one `--set KEY=VALUE` to a scenario. `servers` and `flags` are the two parts of the scenario's `up` line.
 fn apply(setting: &str, servers: &mut u64, flags: &mut Vec<String>) -> Result<(), Failure> {
     let Some((key, value)) = setting.split_once('=') else {
         return Err(Failure::usage(format!(

@@ -203,6 +203,8 @@ impl Start {
         self.carry_out(dir, Box::new(|_| {}), &|_| {})
     }
 
+    /// Carries out the run in `dir`, and tidies the directory afterwards. `listener` gets each entry of the record as
+    /// it happens. On real processes, `on_leader` is called as soon as the cluster is working.
     fn carry_out(
         &self,
         dir: &Path,
@@ -228,7 +230,7 @@ impl Start {
             && report.verdict.verdict == Verdict::Verified
             && size(dir) > RUN_BYTES_MAX
         {
-            // After an error, the files only take more disk space.
+            // An error is ignored, because its only consequence is that the files take more disk space.
             let _ = directory::trim(dir, &report.record);
         }
     }
@@ -267,7 +269,7 @@ fn printer(common: &Common) -> fn(&str) {
     match common.write_out {
         _ if common.quiet => |_| {},
         WriteOut::Json => |text| eprintln!("{}", for_terminal(text)),
-        // A closed pipe must not end the program while it has servers.
+        // `println!` would panic if stdout is a closed pipe, and end the program while its servers are running.
         _ => |text| {
             let line = format!("{text}\n");
             let _ = stdout().write_all(for_terminal(&line).as_bytes());

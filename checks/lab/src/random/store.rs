@@ -56,6 +56,8 @@ pub fn check_with(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result
     })
 }
 
+/// Applies the log of a seed to a store and to the model. Compares their responses after every entry, and their states
+/// from time to time.
 fn play(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Mismatch> {
     let mut load = Load::new(seed);
     let mut store = Store::new(load.sessions_max, Peers::default());
@@ -75,6 +77,7 @@ fn play(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Misma
             format!("entry {index}, {contents}")
         })?;
 
+        // During a pause, the log has only no-ops. The model needs just the last one, to advance its index.
         if let Some(length) = load.pause() {
             for _ in 0..length {
                 let noop = Entry {
@@ -96,6 +99,8 @@ fn play(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Misma
                 &load,
             )?;
 
+            // Continue with a store that is restored from a snapshot. It shares the memory of equal values with
+            // `similar`, so try both an empty store and an earlier state of this one.
             let similar = if load.one_in(3) {
                 &Store::default()
             } else {
@@ -137,7 +142,8 @@ fn round_trip(
         .map_err(|error| mismatch(&error.to_string()))?;
     compare_state(MESSAGE, &restored, model, load)?;
 
-    // Kept responses and a prepared change cannot be read from outside.
+    // `compare_state` cannot see the responses that sessions keep, or a prepared membership change. To cover those too,
+    // compare the two stores directly.
     if restored != *store {
         return Err(mismatch(
             "the restored store differs from the original in its sessions or its next member",

@@ -48,7 +48,7 @@ pub struct Trial {
 }
 
 impl Trial {
-    /// Plays a plan, and judges the run. If `is_repeated`, a second run must have the same record.
+    /// Plays a plan, and judges the run. If `is_repeated`, plays it a second time to check that the record is the same.
     pub fn of(plan: &Plan, is_repeated: bool) -> Trial {
         let setup = Setup {
             samples: Samples::None,
@@ -76,7 +76,8 @@ impl Trial {
         let passed_us = record.end_us;
         let operations = record.history.len() as u64;
 
-        // Each step of the plan belongs to a property. A run that has stopped early has not tested the later ones.
+        // Each step of the plan tests a property. If the run stopped early, count only the steps that it completed and
+        // the step at which it stopped.
         let mut played = plan.properties();
         played.truncate(record.steps.len() + usize::from(record.stopped.is_some()));
         let last_property = played.last().unwrap_or(&LIVENESS);
@@ -138,10 +139,13 @@ fn violation(property: &str, message: impl Into<String>) -> Problem {
     }
 }
 
-/// Returns the first check of the verdict that fails. `expected` is the property that the last step played belongs to.
+/// Judges a run, and returns its first problem. If a line of the scenario has failed, that counts as a violation of
+/// `last_property`, the property that the last played step tests.
+///
 /// A vacuous check is no problem: in a single run, a random fault may come too late to have an effect.
-fn problem(record: Record, journals: &Journals, expected: &str) -> Option<Problem> {
-    // A bug in a procedure counts as found only by its outcome: what clients read, and which servers run.
+fn problem(record: Record, journals: &Journals, last_property: &str) -> Option<Problem> {
+    // A planted bug in an operator's procedure counts as found only by its outcome: what clients read, and which
+    // servers run. So in that case the journals are not replayed, and the checks of properties are ignored.
     let is_by_outcome = spec::procedure_bug(&record.setup.flags).is_some();
     let options = Options {
         is_verdict_only: true,
@@ -153,7 +157,7 @@ fn problem(record: Record, journals: &Journals, expected: &str) -> Option<Proble
         replay::judge(&record, journals, &options)
     };
 
-    // The first violation is the cause of the others.
+    // If the replay has findings, report only the first, because the later ones are its consequences.
     for replayed in &reports {
         let Some(finding) = replayed.findings.first() else {
             continue;
@@ -169,6 +173,7 @@ fn problem(record: Record, journals: &Journals, expected: &str) -> Option<Proble
         });
     }
 
+    // The replay has found nothing, so go on to the clients' history and the other checks of a report.
     let history = replay::history(&record, None);
     let contradiction = history
         .evidence
@@ -187,7 +192,7 @@ fn problem(record: Record, journals: &Journals, expected: &str) -> Option<Proble
     } = checks.find(|result| !result.is_good() && result.verdict != Verdict::Vacuous)?;
 
     Some(match check {
-        Check::Scenario => violation(expected, message),
+        Check::Scenario => violation(last_property, message),
         Check::Panics => violation("no panic", message),
         Check::Processes => violation("a server fails only because of a fault", message),
         Check::Linearizability => Problem {
@@ -205,8 +210,8 @@ fn problem(record: Record, journals: &Journals, expected: &str) -> Option<Proble
     })
 }
 
-/// Returns a smaller plan that violates the same property, and its problem: it is shorter, and has fewer faults and
-/// tasks.
+/// Makes a failing plan as short as possible, with as few faults and tasks as possible, while it still violates the
+/// same property. Returns the smaller plan and its problem.
 pub fn shrink(plan: Plan, problem: Problem) -> (Plan, Problem) {
     let mut shrinker = Shrinker {
         plan,
@@ -239,7 +244,8 @@ impl Shrinker {
             return false;
         }
 
-        match Trial::of(&smaller, false).problem {
+        let is_repeated = false;
+        match Trial::of(&smaller, is_repeated).problem {
             Some(problem) if problem.property == self.problem.property => {
                 self.plan = smaller;
                 self.problem = problem;

@@ -36,7 +36,7 @@ pub fn list(dir: &Path) -> Vec<(String, Option<Summary>)> {
     let mut names: Vec<_> = directory::entries(dir)
         .filter_map(|entry| entry.file_name().into_string().ok())
         .collect();
-    // The names start with the time.
+    // The names start with a timestamp, so this sorts the runs from oldest to newest.
     names.sort();
     let runs = names
         .into_iter()
@@ -49,7 +49,7 @@ pub fn list(dir: &Path) -> Vec<(String, Option<Summary>)> {
 
 /// Responds with the events of a run. If its journals were deleted, only its saved page has them.
 pub fn open(dir: &Path, name: &str) -> Result<Response, Refused> {
-    // The name must not lead out of the directory.
+    // The name comes from a URL. Only its last component is used, so that it cannot lead out of the directory.
     let run = if is_run(dir) {
         dir.into()
     } else {

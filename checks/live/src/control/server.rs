@@ -47,7 +47,7 @@ pub async fn serve(listener: UnixListener, context: ControlContext) {
                 // A temporary problem, such as too many open files.
                 Err(_) => tokio::time::sleep(std::time::Duration::from_millis(50)).await,
             },
-            // The only change is the end of the run.
+            // The value of `ended` changes only once, when the run ends.
             _ = ended.changed() => break,
         }
     }
@@ -84,6 +84,7 @@ async fn reply_to(
     let mut command = parsed.ok_or_else(|| Failure::usage("the line is empty"))?;
     let leader = resolve_targets(cluster, &mut command).await?;
 
+    // The first three commands have replies of their own. Any other command that succeeds is answered with `Done`.
     match &command {
         Command::Operate(operate) => {
             let answer = act::request(cluster, operate).await?;
@@ -170,7 +171,8 @@ fn targets(command: &mut Command) -> Vec<&mut Target> {
     }
 }
 
-/// Starts clients, and reports every second until they have stopped. They stop when the connection closes.
+/// Starts the clients of a load, and sends their results to `socket` once a second. Returns the totals when the load
+/// has ended. If the other side closes the socket, the load is stopped early.
 async fn report_load(
     cluster: &Arc<Cluster>,
     load: &Load,
@@ -193,7 +195,7 @@ async fn report_load(
                 total.unknown += second.unknown;
                 send(socket, &Reply::Second(second)).await;
             }
-            // The client sends nothing more, so this read ends only when the connection closes.
+            // The other side sends nothing after its request, so this read ends only when the connection closes.
             _ = socket.read_u8() => {
                 cluster.backend.stop_load().await;
                 return Ok(Reply::Total(total));

@@ -21,6 +21,9 @@ use raftlab_scenario::Load;
 /// Time that a client waits for one server's response before it tries the next server.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(700);
 
+/// Seed of a client that is not part of a load.
+pub const DEFAULT_SEED: u64 = 0;
+
 /// Timeout of a membership change.
 pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -58,6 +61,9 @@ pub fn options(in_session: bool, seed: u64) -> Options {
 }
 
 /// Creates a client that sends its requests to the leader, or only to the server `to`.
+///
+/// With `in_session`, the client may retry a write, if the system has sessions. `is_write` says whether its request may
+/// change anything, which matters for how long it waits for each server.
 pub fn client<S: System>(
     processes: &Processes<S>,
     to: Option<NodeId>,
@@ -69,10 +75,12 @@ pub fn client<S: System>(
         None => processes.endpoints(),
     };
 
-    // A write without a session cannot be repeated, so giving up early would only make its outcome unknown.
-    let is_final = processes.is_foreign() && is_write && !(in_session && S::HAS_SESSIONS);
+    // Normally a client soon gives up on a silent server, and tries the next. But a write without a session cannot be
+    // retried, so giving up early would only make its outcome unknown.
+    let has_session = in_session && S::HAS_SESSIONS;
+    let is_only_attempt = processes.is_foreign() && is_write && !has_session;
     let has_single_server = processes.endpoints().len() == 1;
-    let attempt_timeout = if is_final || has_single_server {
+    let attempt_timeout = if is_only_attempt || has_single_server {
         REQUEST_TIMEOUT
     } else {
         ATTEMPT_TIMEOUT
@@ -81,7 +89,7 @@ pub fn client<S: System>(
     let options = Options {
         attempt_timeout,
         on_failure: reply_check(processes),
-        ..options(in_session, 0)
+        ..options(in_session, DEFAULT_SEED)
     };
     S::client(&endpoints, options)
 }
@@ -96,14 +104,13 @@ pub fn submit<S: System>(
         Request::Operation { to, .. } => *to,
         Request::Backup | Request::Change(_) => None,
     };
-    let is_write = !matches!(
-        request,
-        Request::Operation {
-            action: Action::Get,
-            ..
-        }
-    );
-    // A request to one server is not repeated: it may have been executed.
+    // Only a `get` counts as a read. Backups and membership changes are treated like writes.
+    let is_write = match &request {
+        Request::Operation { action, .. } => !matches!(action, Action::Get),
+        Request::Backup | Request::Change(_) => true,
+    };
+    // A session lets the client retry a write that may already have been executed. A request that is addressed to one
+    // particular server is not to be retried, so it gets no session.
     let in_session = to.is_none();
     let mut client = client(processes, to, in_session, is_write)?;
 
@@ -138,10 +145,11 @@ pub fn start<S: System>(processes: &Processes<S>, load: &Load) -> Result<(), Fai
     let plan = processes.run.plan(load);
     let tally = Arc::<Mutex<Tally>>::default();
 
+    let in_session = true;
     let connect = |id| {
         let options = Options {
             on_failure: reply_check(processes),
-            ..options(true, plan.seed.wrapping_add(id))
+            ..options(in_session, plan.seed.wrapping_add(id))
         };
         S::client(&processes.endpoints(), options)
     };

@@ -53,14 +53,20 @@ pub fn heal(log: &Path) -> Result<(), Failure> {
 /// If there is no log or no copy, or a file cannot be read or written.
 pub fn inject(fault: DataFault, data_dir: &Path, log: &Path) -> Result<Option<String>, Failure> {
     let copy = data_dir.with_extension("copy");
-    let result = match fault {
+    match fault {
         DataFault::Rot(damage) => return rot(damage, log).map(Some),
-        DataFault::Wipe => empty(log).and_then(|()| empty(data_dir)),
-        DataFault::Copy => replace_files(log, &copy),
-        DataFault::Restore if copy.is_dir() => replace_files(&copy, log),
-        DataFault::Restore => return Err(Failure::data("there is no copy: `copy-disk` first")),
-    };
-    result.map_err(|error| Failure::at(log, &error))?;
+        DataFault::Wipe => {
+            empty(log).map_err(failed_at(log))?;
+            empty(data_dir).map_err(failed_at(log))?;
+        }
+        DataFault::Copy => replace_files(log, &copy).map_err(failed_at(log))?,
+        DataFault::Restore => {
+            if !copy.is_dir() {
+                return Err(Failure::data("there is no copy: `copy-disk` first"));
+            }
+            replace_files(&copy, log).map_err(failed_at(log))?;
+        }
+    }
     Ok(None)
 }
 
@@ -107,8 +113,10 @@ fn replace_files(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Flips the lowest bit of the middle one of the bytes that are not 0, in the log of another system. Damage at the end
-/// would pass for an interrupted write. Returns the file and the offset, or `None` if there is no such byte.
+/// Flips one bit in the log of another system. Returns the file and the offset, or `None` if the file has only zeros.
+///
+/// The bit is in the middle of the bytes that are not 0, because the server would take damage at the end of its log for
+/// an interrupted write.
 ///
 /// # Errors
 ///

@@ -32,7 +32,7 @@ pub use self::client::EtcdClient;
 use self::client::read_error;
 pub use self::flags::{PROGRAM, last_value, pairs, program};
 use self::log::LogReader;
-use super::clients::{CHANGE_TIMEOUT, options, written};
+use super::clients::{CHANGE_TIMEOUT, DEFAULT_SEED, options, written};
 use super::system::System;
 use super::{LOOKS_EVERY, ManagedServer, Processes, follow, nemesis, parent_death};
 use crate::clock::Moment;
@@ -299,6 +299,7 @@ impl System for Etcd {
         let started_us = processes
             .process_of(name)
             .map_or(now.at_us, |process| process.started_us);
+        // The fields that are 0 or `None` here are not read from etcd.
         Some(StatusDocument {
             founding_id: None,
             server: name.to_string(),
@@ -365,8 +366,10 @@ impl System for Etcd {
 
     async fn read(processes: &Processes<Etcd>, name: NodeId, key: &str) -> Option<Option<String>> {
         let server = processes.server(name).ok()?;
-        let mut client = Etcd::client(&[server.http], options(false, 0)).ok()?;
-        client.get(key, true).await.ok()
+        let in_session = false;
+        let mut client = Etcd::client(&[server.http], options(in_session, DEFAULT_SEED)).ok()?;
+        let is_local = true;
+        client.get(key, is_local).await.ok()
     }
 
     async fn change(processes: &Processes<Etcd>, proposal: Proposal) -> Answer {
@@ -374,16 +377,18 @@ impl System for Etcd {
             return (Outcome::Failed, Some(NO_DEMOTION.into()));
         }
 
+        let in_session = false;
         let options = Options {
             timeout: CHANGE_TIMEOUT,
-            ..options(false, 0)
+            ..options(in_session, DEFAULT_SEED)
         };
         let mut client = match Etcd::client(&processes.endpoints(), options) {
             Ok(client) => client,
             Err(failure) => return (Outcome::Failed, Some(failure.message)),
         };
 
-        // A leader that ignores a request does not answer it, but its log says so.
+        // While another change is in progress, an etcd leader ignores a request to add a server, and never answers it.
+        // It only writes a log line, which `LogReader` notes in `system.refused`. So wait for that note as well.
         let refused = async {
             let Proposal::Add(server) = proposal else {
                 return std::future::pending().await;
@@ -406,12 +411,14 @@ impl System for Etcd {
         let others = servers.into_iter().filter(|(name, _)| *name != server);
         let others: Vec<_> = others.filter_map(|(_, other)| other.incarnation).collect();
 
-        // Stop the leader last: it would try to transfer leadership, and wait for servers that are stopping.
+        // At the end of the run, stop the leader last. Otherwise it would try to transfer its leadership, and wait for
+        // servers that are stopping themselves.
         if is_ending && processes.last_leader() == Some(server) {
             for other in &others {
                 other.ended().await;
             }
         }
+        // If this is the last running server, give it time to notice that the others have stopped.
         if !others.is_empty() && others.iter().all(|other| other.exit_status().is_some()) {
             tokio::time::sleep(NOTICES_WITHIN).await;
         }
@@ -427,8 +434,8 @@ impl System for Etcd {
 }
 
 impl Etcd {
-    /// Returns the members for a server that did not list them. A learner never does, so it gets the last list of another
-    /// server. For any other server, returns `None`.
+    /// Returns the last member list that any server has given, if that list has `name` as a learner. A learner never
+    /// answers a request for the members, so this list stands in for its answer.
     fn members_known_to_learner(&self, name: NodeId) -> Option<Members> {
         let known = self.members.lock().clone();
         let name = name.to_string();
@@ -493,7 +500,7 @@ impl Bucket {
 }
 
 impl EtcdMember {
-    /// Returns the name of the server with this member's address. A new member has no name yet.
+    /// Returns the server that this member is. It is found by its address, because etcd knows no name for a new member.
     fn name(&self, processes: &Processes<Etcd>) -> Option<NodeId> {
         processes.find_by_peer(|peer| self.peer_urls.contains(&url(peer)))
     }
@@ -543,7 +550,7 @@ fn url(address: SocketAddr) -> String {
 }
 
 fn members_of(processes: &Processes<Etcd>, members: &[EtcdMember]) -> Members {
-    let member = |member: &EtcdMember| {
+    let convert = |member: &EtcdMember| {
         let standing = if member.is_learner {
             Standing::Learner
         } else {
@@ -557,7 +564,7 @@ fn members_of(processes: &Processes<Etcd>, members: &[EtcdMember]) -> Members {
             http: None,
         })
     };
-    let mut members: Vec<_> = members.iter().filter_map(member).collect();
+    let mut members: Vec<_> = members.iter().filter_map(convert).collect();
     members.sort_by(|a, b| a.server.cmp(&b.server));
 
     let voters = members
@@ -588,10 +595,14 @@ fn report_members(
             .filter_map(|member| server_name(&member.server).ok())
     };
     let voters = Voters::new(with_standing(Standing::Voter));
-    let members = Membership::of(voters).with_learners(with_standing(Standing::Learner));
+    let membership = Membership::of(voters).with_learners(with_standing(Standing::Learner));
 
-    let previous = processes.system.listed.lock().insert(name, members.clone());
-    if previous.as_ref() == Some(&members) {
+    let previous = processes
+        .system
+        .listed
+        .lock()
+        .insert(name, membership.clone());
+    if previous.as_ref() == Some(&membership) {
         return;
     }
 
@@ -600,7 +611,7 @@ fn report_members(
         server: name.to_string(),
         term,
         kind: EventKind::Members {
-            members,
+            members: membership,
             since: None,
         },
     };
@@ -623,7 +634,8 @@ async fn change(
     | Proposal::MoveLeader(name)) = proposal;
     let peer = processes.server(name).ok().map(|server| url(server.peer));
 
-    // Adding needs no id, and the extra request would let a later change overtake this one.
+    // etcd names an existing member by its id, which takes a request to look up. Skip that when adding a server: it
+    // needs no id, and the extra request would let a later change overtake this one.
     let id = match proposal {
         Proposal::Add(_) => None,
         _ => member_id(client, peer.as_deref()).await?,
@@ -642,7 +654,7 @@ async fn change(
             json!({"targetID": id}),
         ),
     };
-    client.send::<Value>(path, &body, true).await?;
+    client.write::<Value>(path, &body).await?;
     Ok(())
 }
 
@@ -651,9 +663,7 @@ async fn member_id(
     client: &mut EtcdClient,
     peer_url: Option<&str>,
 ) -> Result<Option<String>, RequestError> {
-    let list: MemberList = client
-        .send("/v3/cluster/member/list", &json!({}), false)
-        .await?;
+    let list: MemberList = client.query("/v3/cluster/member/list", &json!({})).await?;
     let has_url = |member: &EtcdMember| {
         member
             .peer_urls

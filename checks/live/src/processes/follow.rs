@@ -49,15 +49,15 @@ pub async fn read_log<S: System>(
     let Ok(mut file) = File::open(processes.dir.join(format!("{name}.log"))) else {
         return;
     };
-    // All times are converted in the same way, so that events stay in order.
+    // Log lines have wall-clock times. Convert all of them with one reading of the clocks, so that they stay in order.
     let clock = Moment::now();
 
     let mut unread = Vec::new();
     loop {
-        // What cannot be read now is read the next time.
+        // A read error is ignored, because the next round reads on from the same place.
         let _ = file.read_to_end(&mut unread);
 
-        // The server may still be writing the last line.
+        // The server may still be writing the last line, so take only the lines that end with a line break.
         let last_break = unread.iter().rposition(|byte| *byte == b'\n');
         let complete = last_break.map_or(0, |index| index + 1);
         for line in unread[..complete].split(|byte| *byte == b'\n') {
@@ -154,7 +154,7 @@ async fn sample<S: System>(processes: Processes<S>, server: NodeId) {
         if !is_scraped {
             take_sample(&processes, server, &mut connection).await;
         } else if run.has_load() {
-            // If a file cannot be written, the diagnosis says what is missing.
+            // An error is ignored here. If a file cannot be written, the diagnosis later says what is missing.
             let _ = scrape(&processes, server, &mut connection).await;
         }
     }
@@ -184,10 +184,10 @@ pub async fn take_sample<S: System>(
     server: NodeId,
     connection: &mut ServerHandle,
 ) {
-    let Ok(process) = processes.server(server) else {
+    let Ok(managed) = processes.server(server) else {
         return;
     };
-    let _turn = process.sampling.lock().await;
+    let _turn = managed.sampling.lock().await;
 
     let answer = if processes.is_up(server) {
         let status = processes.observe(server, connection).await;

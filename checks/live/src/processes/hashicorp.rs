@@ -159,7 +159,7 @@ impl System for Hashicorp {
 fn why_flag_unsupported(flags: &[String]) -> Option<String> {
     let pairs = pairs(flags);
     let has_pre_vote = pairs.contains(&("--pre-vote", "true"));
-    // A chosen program may be newer than 1.7.0, which added pre-vote.
+    // hashicorp/raft has had pre-vote since 1.7.0. A program that the user has chosen may be that new, so allow it.
     let is_chosen = pairs.iter().any(|(flag, _)| *flag == PROGRAM);
     (has_pre_vote && !is_chosen).then(|| {
         "`--pre-vote=true` is not applicable to hashicorp/raft, because Debian's version has no pre-vote"
@@ -174,6 +174,7 @@ struct Translation {
     notes: Vec<String>,
 }
 
+/// Translates the flags of `raftlab-server` for the Go server. A flag that has no counterpart there is an error.
 fn translate(flags: &[String]) -> Result<Translation, Failure> {
     let mut arguments = Vec::new();
     let mut notes = Vec::new();
@@ -185,10 +186,12 @@ fn translate(flags: &[String]) -> Result<Translation, Failure> {
         };
 
         match (flag, value) {
+            // The first two flags are handled elsewhere, and the others ask for what the Go server does anyway.
             (PROGRAM | "--pre-vote", _)
             | ("--check-quorum", "true")
             | ("--read-mode", "index")
             | ("--fsync", "always") => {}
+            // The Go server has these flags under the same names.
             (
                 "--election-timeout"
                 | "--fast-heartbeats"

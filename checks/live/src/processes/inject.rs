@@ -27,7 +27,7 @@ pub async fn inject<S: System>(
             process.ended().await;
         }
         Injection::MoveLog(name, to) => return move_log(processes, name, to.as_deref()),
-        // Only raftlab's own log has a known format.
+        // The lab does not know the log format of other systems, so it flips a bit without parsing the file.
         Injection::Data(name, DataFault::Rot(Damage::Bit)) if S::NAME != Node::NAME => {
             return flip_bit(processes, name).map(Some);
         }

@@ -84,8 +84,9 @@ impl Injector {
     /// Waits until a segment to another server gets through, and returns its delay. TCP sends a lost segment again, so
     /// every loss is a delay.
     async fn pass(&self, to: NodeId) -> Duration {
+        let goes_out = true;
         loop {
-            match self.links.delivery(to, true, &self.fired) {
+            match self.links.delivery(to, goes_out, &self.fired) {
                 Delivery::Immediate => return Duration::ZERO,
                 Delivery::Delayed(delays) => return delays.into_iter().min().unwrap_or_default(),
                 Delivery::Lost => tokio::time::sleep(RETRANSMITS_AFTER).await,
@@ -94,8 +95,8 @@ impl Injector {
     }
 }
 
-/// Returns the first fault of a scenario that cannot be injected into `system` from outside, or the first expectation
-/// that cannot be seen there, and why.
+/// Returns a message about the first line of a scenario that cannot be carried out on another system, such as etcd: a
+/// fault that cannot be injected from outside, or a line that needs raftlab's own API. `system` is the system's name.
 pub fn why_unsupported(scenario: &Scenario, system: &str) -> Option<String> {
     scenario.statements.iter().find_map(|statement| {
         let (what, why) = match &statement.command {
@@ -133,7 +134,8 @@ fn needs_own_api(command: &Command) -> bool {
     }
 }
 
-/// Returns why a fault is impossible for a server that does not inject it itself.
+/// Returns why a fault cannot be injected into a server's process from outside, or `None` if it can. In the reasons,
+/// "it" is the server.
 fn why_impossible(fault: &Fault) -> Option<&'static str> {
     match fault {
         Fault::CutPower(_) => {
@@ -144,6 +146,7 @@ fn why_impossible(fault: &Fault) -> Option<&'static str> {
             Some("its messages are bytes in a TCP connection")
         }
         Fault::Timeout(_) => Some("its election timer cannot be reached from outside"),
+        // To propose a new member, the lab starts that server first, while it is not a member yet.
         Fault::Propose(_) => Some("a server must be a member before its first start"),
 
         Fault::Link { fault, .. } => (fault.duplicate > 0.0).then_some("TCP removes duplicates"),
@@ -156,8 +159,9 @@ fn why_impossible(fault: &Fault) -> Option<&'static str> {
             has_other_voters.then_some("after its first start, it ignores --initial-cluster")
         }
         Fault::Data(_, fault) => {
-            let needs_format = *fault != DataFault::Rot(Damage::Bit);
-            needs_format.then_some("the lab knows only raftlab's own files")
+            // Flipping one bit is the only fault that works without any knowledge of the server's files.
+            let needs_known_files = *fault != DataFault::Rot(Damage::Bit);
+            needs_known_files.then_some("the lab knows only raftlab's own files")
         }
 
         Fault::Kill(_)
@@ -219,6 +223,7 @@ pub async fn inject<S: System>(
         Injection::Link(from, to, fault) => nemesis.of(from).links.set(to, Direction::Out, fault),
         Injection::Disk(server, fault) => {
             *nemesis.of(server).disk.lock() = fault;
+            // As after a restart, `repeat` attaches a tracer for the fault that was just stored.
             repeat(processes, server).await?;
         }
         Injection::FailWrite(server) => {

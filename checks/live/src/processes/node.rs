@@ -82,13 +82,13 @@ impl System for Node {
     ) -> Result<Vec<String>, Failure> {
         let run = &processes.run;
         let mut peers = Peers::default();
-        for (name, other) in processes.servers().iter() {
-            if server.knows.contains(name) {
+        for (other_name, other) in processes.servers().iter() {
+            if server.knows.contains(other_name) {
                 let address = Address {
                     peer: other.peer.into(),
                     http: Some(other.http.into()),
                 };
-                peers.insert(*name, address);
+                peers.insert(*other_name, address);
             }
         }
         let state = if server.is_initial_voter {
@@ -231,7 +231,8 @@ impl System for Node {
                 tell(processes, from, &request).await
             }
             Injection::CutPower(server) if processes.is_up(server) => {
-                // A server that does not answer is still starting, and has acknowledged nothing.
+                // An error is ignored: a server that does not answer is still starting and has acknowledged nothing, so
+                // it is enough to kill it.
                 let _ = tell(processes, server, &ChaosRequest::Power).await;
                 processes.inject(Injection::Kill(server)).await.map(drop)
             }
@@ -287,7 +288,9 @@ pub async fn read<S: System<Client = Client>>(
     name: NodeId,
     key: &str,
 ) -> Option<Option<String>> {
-    let mut client = client(processes, Some(name), false, false).ok()?;
+    let in_session = false;
+    let is_write = false;
+    let mut client = client(processes, Some(name), in_session, is_write).ok()?;
     let read = client.get(key, Consistency::Stale).await.ok()?;
     Some(read.value)
 }
@@ -411,7 +414,8 @@ async fn heal(processes: &Processes<Node>) -> Result<(), Failure> {
         } else {
             Ok(())
         };
-        // A server whose disk stalls during its start does not answer yet.
+        // If the server could not be told, remove the file with its disk faults instead. This is also needed for a
+        // running server whose disk stalls during its start, because it does not answer yet.
         if healed.is_err() || !is_up {
             disks::heal(&processes.server(server)?.log_dir(Node::LOG_DIR))?;
         }

@@ -32,7 +32,8 @@ pub fn exec(arguments: &[OsString]) -> ExitCode {
         return ExitCode::from(exit::IO);
     }
 
-    // The parent may have ended before the kernel was asked.
+    // If the parent ended before the call above, the kernel will never send the signal. So check that it is still
+    // there.
     let is_orphan = getppid().is_none_or(|pid| *parent != *pid.as_raw_nonzero().to_string());
     if is_orphan {
         return ExitCode::from(exit::IO);

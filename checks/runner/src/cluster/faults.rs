@@ -25,7 +25,8 @@ pub enum Insistence {
     BestEffort,
 }
 
-/// Injects a fault, or repairs one. Otherwise the run fails only if no fault of this kind ever takes effect.
+/// Injects a fault or repairs one, and records the change. `insistence` decides whether to wait for a leader, and
+/// whether the run fails if this fault never takes effect.
 ///
 /// # Errors
 ///
@@ -198,8 +199,9 @@ async fn carry_out(
     } else {
         fault.servers()
     };
-    // The links of an isolated server are cut at both ends, so any server may count that.
-    let counting = if matches!(fault, Fault::Isolate(_)) {
+    // Find the servers whose counters can show the fault. The links of an isolated server are cut at both ends, so
+    // every server can count the datagrams that are lost.
+    let witnesses = if matches!(fault, Fault::Isolate(_)) {
         &all
     } else {
         &targets
@@ -208,13 +210,14 @@ async fn carry_out(
     // Only what fires from now on counts for this fault, so bring the counts up to date first.
     let evidence = Evidence::of(fault);
     if evidence != Evidence::None {
-        for server in counting {
+        for server in witnesses {
             backend.read_metrics(*server).await;
         }
     }
     let counts_before = run.fault_counts().clone();
-    expect_to_fire(cluster, fault, counting, insistence);
+    expect_to_fire(cluster, fault, witnesses, insistence);
 
+    // Note which processes the fault will end, while they are still running.
     let mut crashed = Vec::new();
     if matches!(fault, Fault::Kill(_) | Fault::CutPower(_)) {
         crashed.extend(targets.iter().filter(|server| backend.is_up(**server)));
@@ -224,9 +227,10 @@ async fn carry_out(
     let mut details = None;
     for injection in fault.injections(&all) {
         match backend.inject(injection).await {
-            Ok(more) => details = details.or(more),
+            Ok(new_details) => details = details.or(new_details),
             Err(failure) => {
-                // Stop expecting the fault to fire. No counts are lost: servers report them again.
+                // The fault was not injected, so stop expecting it to fire. Going back to the earlier counts loses
+                // nothing, because the servers report their counts again.
                 *run.fault_counts() = counts_before;
                 return Err(failure);
             }

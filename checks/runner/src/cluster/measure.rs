@@ -79,9 +79,10 @@ pub async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure
         });
     }
 
-    let status = view.of_leader();
-    let followers = status.map_or(0, |leader| leader.members.members.len() as u64 - 1);
-    // If the leader has changed, its work is not comparable.
+    let leader_status = view.of_leader();
+    let followers = leader_status.map_or(0, |status| status.members.members.len() as u64 - 1);
+    // The cost of a read is known only if the same server led both windows, because the work of that server was
+    // counted.
     let costs = match (busy, idle) {
         (Some(busy), Some(idle)) if view.leader() == leader => {
             Some(costs(busy, idle, reads, followers))
@@ -92,7 +93,7 @@ pub async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure
         operations_per_second: report.per_second(),
         read_p50_ms: report.reads.percentile_ms(50.0),
         read_p99_ms: report.reads.percentile_ms(99.0),
-        fsync_p50_ms: float(status.map_or(0, |leader| leader.fsync_p50_us)) / 1000.0,
+        fsync_p50_ms: float(leader_status.map_or(0, |status| status.fsync_p50_us)) / 1000.0,
         costs,
         failed,
     };
@@ -109,7 +110,8 @@ async fn write_missing_keys(cluster: &Cluster, load: &Load) -> Result<(), Failur
             reads: (0, 1),
             ..load.clone()
         };
-        window(cluster, &only_writes, || None).await?;
+        let no_work_count = || None;
+        window(cluster, &only_writes, no_work_count).await?;
     }
     Ok(())
 }
@@ -133,6 +135,7 @@ async fn window(
     let duration = load.duration.unwrap_or_default();
     let warm_up = duration / WARM_UP_PARTS;
 
+    // Open the window. Its report starts to count when the warm-up is over.
     run.swap_window(Some(Report::new(run.now() + micros(warm_up))));
     let load = Load {
         duration: Some(warm_up + duration),
@@ -146,6 +149,7 @@ async fn window(
     backend.sleep(warm_up).await;
     let work_before = work();
     backend.sleep(duration).await;
+    // Wait for the requests that are still in progress, and then close the window.
     while run.has_load() {
         backend.sleep(POLL).await;
     }

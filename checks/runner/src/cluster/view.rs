@@ -28,8 +28,8 @@ impl View {
         server_name(&leader.server).ok()
     }
 
-    /// Returns the status of the leader, if it heard from a majority of its voters during the last `period`. An
-    /// isolated leader did not, although its followers believe in it until their election timeout.
+    /// Returns the status of the leader, if it has heard from a majority of its voters during the last `period`. This
+    /// rules out an isolated leader, which its followers still name as their leader until their election timeout.
     pub fn leader_heard_within(&self, period: Duration) -> Option<&StatusDocument> {
         let leader = self.of_leader()?;
         hears_majority(leader, period).then_some(leader)
@@ -50,7 +50,8 @@ impl View {
             .any(|(name, status)| self.may_lead(*name, status.as_ref()))
     }
 
-    /// Returns whether one server may have a majority behind it. A silent server may be the leader, or may follow it.
+    /// Returns whether the server `name` may be a leader with a majority behind it. `claim` is its status, or `None` if
+    /// it does not answer. A server that does not answer may be that leader, or one of its followers.
     fn may_lead(&self, name: NodeId, claim: Option<&StatusDocument>) -> bool {
         if claim.is_some_and(|claim| claim.role != Role::Leader) {
             return false;

@@ -109,9 +109,9 @@ pub async fn request(cluster: &Cluster, operate: &Operate) -> Result<Answer, Fai
 
 /// Restarts all servers with other flags.
 ///
-/// Every server stops before the first one starts, so all running servers have the same settings. What is measured then
-/// belongs to these settings alone. A rolling restart would be safe too, but a leader has no lease while its followers
-/// promise nothing.
+/// Every server stops before the first one starts, so all running servers have the same settings, and a measurement
+/// shows the effect of these settings alone. A rolling restart would be safe too, but during it a leader would have no
+/// lease as long as its followers run with flags that promise none.
 async fn restart(cluster: &Cluster, flags: &[String]) -> Result<(), Failure> {
     let _turn = cluster.backend.take_turn().await;
     let running = cluster.running();

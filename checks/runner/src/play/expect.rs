@@ -153,8 +153,8 @@ impl Watch {
         Duration::from_micros(self.looked_us.saturating_sub(at_us))
     }
 
-    /// Returns an index that covers the leader's configuration, and everything that was committed when the waiting began.
-    /// commitIndex alone does not: a server forgets it when it restarts.
+    /// Returns an index that covers the leader's configuration, and everything that was committed when the waiting
+    /// began. commitIndex alone may be too low for that, because a server forgets it when it restarts.
     fn required_index(&self) -> u64 {
         let configuration = self.configuration.as_ref();
         configuration
@@ -175,7 +175,8 @@ pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
     let mut view = cluster.look().await;
     let mut watch = Watch::new(run, &view, began_us);
 
-    // A lasting condition, such as `same leader`, must be true all the time. Any other must be true only once.
+    // A lasting condition, such as `same leader`, must be true all the time, so it is decided as soon as it is false.
+    // Any other condition is decided as soon as it is true.
     let is_lasting = expect.what.is_lasting();
     let (holds, waited) = loop {
         watch.see(run, &view);
@@ -192,7 +193,8 @@ pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
             .await;
         watch.looked_us = run.now();
 
-        // If polling the servers timed out early, no leader would be seen, and `same leader` would wrongly fail.
+        // For a lasting condition, let the servers answer even after the deadline. If the poll timed out there, no
+        // leader would be seen, and `same leader` would wrongly fail.
         let timeout = if is_lasting {
             expect.within
         } else {
@@ -216,14 +218,14 @@ pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
     }
 }
 
-/// Returns the time between two looks at the cluster. It can be longer if a violation of the condition leaves a trace,
-/// as a change of leader leaves a higher term.
+/// Returns the time between two looks at the cluster. Looks can be rarer if a violation of the condition is still
+/// visible later: after a change of leader, for example, the term stays higher.
 fn poll_interval(what: &Expected) -> Duration {
-    let leaves_trace = what.is_lasting()
-        && !matches!(
-            what,
-            Expected::RequestsSucceedEvery(_) | Expected::FewSnapshots(..)
-        );
+    let needs_every_look = matches!(
+        what,
+        Expected::RequestsSucceedEvery(_) | Expected::FewSnapshots(..)
+    );
+    let leaves_trace = what.is_lasting() && !needs_every_look;
     if leaves_trace {
         10 * LOOKS_EVERY
     } else {
@@ -293,7 +295,8 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, watch: &Watch)
             let Some(since_us) = watch.rivals_since_us else {
                 return false;
             };
-            // Only contact since then counts: a deposed leader, too, heard its majority a moment ago.
+            // Count only contact since both servers have called themselves leaders. Shortly before that, a leader that
+            // is now deposed also heard from its majority.
             view.leaders_heard_within(watch.until_looked(since_us)) >= 2
         }
 
@@ -308,7 +311,8 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, watch: &Watch)
 
         // Clients and their data.
         Expected::RequestSucceeds => {
-            // A response that was already on its way says nothing about the cluster after the fault.
+            // The request must have started after the last change. A response that was already on its way says nothing
+            // about the cluster after the fault.
             run.done() > watch.first_done && Some(run.last_done_start_us()) >= run.last_change_us()
         }
         Expected::RequestsSucceedEvery(pause) => run.since(watch.progress_us) <= *pause,
@@ -325,10 +329,13 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, watch: &Watch)
             .is_some_and(|status| watch.first_sent.get(&status.server) == Some(&status.sent)),
         Expected::FewSnapshots(server, count) => {
             let seen = status_of(server).and_then(|status| watch.snapshots.get(&status.server));
-            // The server had the first one when the waiting began.
+            // One of the snapshots that were seen is not new: the server had it when the waiting began.
             seen.is_some_and(|seen| seen.len() as u64 <= count + 1)
         }
-        Expected::Down(server) => backend.incarnation(*server) > Some(0) && !backend.is_up(*server),
+        Expected::Down(server) => {
+            let was_started = backend.incarnation(*server) > Some(0);
+            was_started && !backend.is_up(*server)
+        }
         Expected::Truncated(server) => backend.has_repaired(*server, LogRepair::Truncated).await,
         Expected::Installed(server) => backend.has_repaired(*server, LogRepair::Installed).await,
     }

@@ -183,16 +183,19 @@ enum Next {
     Done,
 }
 
-/// Repeats the next step until the leader's status shows that the change is complete.
+/// Drives a change to its end: shows the leader's status to `next` again and again, and takes the step that `next`
+/// returns. `what` names the change in the error message if it takes too long.
 async fn repeat_until_done(
     cluster: &Cluster,
     what: &str,
     next: impl Fn(&StatusDocument) -> Next,
 ) -> Result<(), Failure> {
     let began = cluster.run.now();
+    // The latest reason why the change is not complete, for the error message.
     let mut obstacle = "there is no leader".to_string();
-    let mut is_confirmed = false;
-    // The leader's term, and its last index when it first showed the change. That index covers the change's entry.
+    let mut has_request_succeeded = false;
+    // The leader's term and last index when it first showed the change. The change's entry is at or before that index,
+    // so it is committed once commitIndex reaches the index. A leader of another term needs a new index.
     let mut shown: Option<(u64, u64)> = None;
 
     loop {
@@ -204,7 +207,7 @@ async fn repeat_until_done(
                         Some((term, index)) if term == leader.term => index,
                         _ => leader.last,
                     };
-                    if is_confirmed || leader.commit >= index {
+                    if has_request_succeeded || leader.commit >= index {
                         return Ok(());
                     }
                     shown = Some((leader.term, index));
@@ -213,7 +216,7 @@ async fn repeat_until_done(
                 Next::Wait => obstacle = "the server has not caught up".into(),
                 Next::Request(proposal) => match cluster.backend.change(proposal).await {
                     Ok(()) => {
-                        is_confirmed = true;
+                        has_request_succeeded = true;
                         obstacle = "the leader does not show the change yet".into();
                     }
                     Err(reason) => obstacle = reason,

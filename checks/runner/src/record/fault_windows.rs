@@ -92,6 +92,7 @@ pub fn fault_windows(record: &Record) -> Vec<FaultWindow> {
     let mut open: Vec<usize> = Vec::new();
 
     for (index, change) in record.changes.iter().enumerate() {
+        // Close the windows that this change ends.
         let (ended, still_open): (Vec<usize>, Vec<usize>) = open
             .iter()
             .partition(|position| windows[**position].is_ended_by(change));
@@ -100,6 +101,8 @@ pub fn fault_windows(record: &Record) -> Vec<FaultWindow> {
             windows[position].span.until_us = change.at_us;
         }
 
+        // If the change is a fault, open its window. A fault without a fixed duration lasts until the end of the run,
+        // unless a later change ends it.
         let Some(kind) = change.fault_kind() else {
             continue;
         };

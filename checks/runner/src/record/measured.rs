@@ -19,7 +19,8 @@ const T_95: [f64; 30] = [
 /// Cell of a figure that no window has.
 const NONE: &str = "–";
 
-/// Columns that a narrow table lacks after its empty ones, the least important first: n, fsync p50, read p99, and read p50.
+/// Columns to drop if a table is still too wide without its empty columns, the least important first: n, fsync p50,
+/// read p99, and read p50.
 const LEAST_IMPORTANT: [usize; 4] = [3, 7, 6, 5];
 
 /// Result of one measurement window.
@@ -114,6 +115,7 @@ impl Measured {
         dispensable.retain(|column| rows[1..].iter().all(|row| row[*column] == NONE));
         dispensable.extend(LEAST_IMPORTANT);
         for dropped in dispensable {
+            // Each column of figures has two spaces before it.
             let figures_width: usize = columns.iter().map(|column| width_of(*column) + 2).sum();
             if width_of(0) + figures_width > width {
                 columns.retain(|column| *column != dropped);
@@ -123,9 +125,11 @@ impl Measured {
         // Names are aligned to the left, and figures to the right.
         let mut lines = Vec::new();
         for row in &rows {
-            let mut cells = vec![format!("{:1$}", row[0], width_of(0))];
+            let name_width = width_of(0);
+            let mut cells = vec![format!("{:name_width$}", row[0])];
             for column in &columns {
-                cells.push(format!("{:>1$}", row[*column], width_of(*column)));
+                let column_width = width_of(*column);
+                cells.push(format!("{:>column_width$}", row[*column]));
             }
             lines.push(cells.join("  "));
         }
@@ -149,7 +153,7 @@ impl Row {
             Some(Interval { mean, half: None }) => write(mean),
             None => NONE.into(),
         };
-        // Adding 0 turns -0 into 0.
+        // A tiny negative value rounds to -0, which would be printed with its sign. Adding 0 turns it into 0.
         let fraction = |value: f64| format!("{:.3}", (value * 1000.0).round() / 1000.0 + 0.0);
 
         let (reads, writes) = self.load.reads;

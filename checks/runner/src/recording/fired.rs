@@ -59,7 +59,7 @@ impl FaultCounts {
         }
         for FaultCount { fault, fired } in counts {
             let count = tally.last.entry(fault.clone()).or_default();
-            // Two answers of a server may arrive in the wrong order.
+            // Keep the higher count, because two answers of a server may arrive in the wrong order.
             *count = (*count).max(*fired);
         }
     }
@@ -110,7 +110,8 @@ impl FaultCounts {
             return self.declare(None, servers.to_vec(), fault);
         };
 
-        // The kind is expected already. Let these servers count for it too, from now on.
+        // A fault of this kind is expected already. Add these servers to its list, but do not count what has fired at
+        // them so far.
         for server in servers {
             let fired_before = self.fired(*server, fault);
             let expected = &mut self.declared[position];

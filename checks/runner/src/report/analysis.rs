@@ -160,7 +160,8 @@ impl Analysis {
     }
 }
 
-/// Returns the roles of a server over time. Unlike a diagnosis, a report knows when its process was down.
+/// Returns the roles of a server over time. Besides events and samples, which are all that a diagnosis has, it uses the
+/// recorded starts and ends of the server's process.
 fn timeline(record: &Record, server: &str) -> Timeline {
     let mut observations = Vec::new();
     for change in record.changes.iter().filter(|change| change.is_at(server)) {
@@ -189,7 +190,7 @@ fn server_figures(
     let (answers, unanswered): (Vec<&Sample>, Vec<&Sample>) = record
         .samples_of(server)
         .partition(|sample| sample.reachable);
-    let led: Vec<_> = leaderships
+    let own_leaderships: Vec<_> = leaderships
         .iter()
         .filter(|led| led.server == *server)
         .collect();
@@ -204,8 +205,8 @@ fn server_figures(
     ServerFigures {
         server: server.clone(),
         restarts: timeline.starts.len(),
-        terms_led: led.iter().map(|led| led.term).collect(),
-        led_us: led.iter().map(|led| led.span.us()).sum(),
+        terms_led: own_leaderships.iter().map(|led| led.term).collect(),
+        led_us: own_leaderships.iter().map(|led| led.span.us()).sum(),
         fsync_p50_us: median_latency(&fsync_p50s),
         fsync_p99_us: median_latency(&fsync_p99s),
         fsync_max_us: fsync_p99s.into_iter().max(),
@@ -235,7 +236,8 @@ fn memory_growth_per_hour(
             points.push((record.seconds(sample.at_us), float(bytes)));
         }
     }
-    Some(slope(&points)? * 3600.0)
+    let bytes_per_second = slope(&points)?;
+    Some(bytes_per_second * 3600.0)
 }
 
 /// Returns the total of a counter that starts again from 0 with each incarnation.

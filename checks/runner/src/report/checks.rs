@@ -21,7 +21,7 @@ pub fn all(
     replay: Option<&Replay>,
     history: Option<&HistoryReport>,
 ) -> Vec<CheckResult> {
-    // A session of the web lab may have no clients.
+    // The checks of the clients' history are left out if there are no clients, as in some sessions of the web lab.
     let has_clients = record.has_clients();
     let mut results = vec![shutdown(record)];
 
@@ -104,10 +104,12 @@ fn sightings(record: &Record) -> Vec<Sighting<'_>> {
     let mut sightings = Vec::new();
     for line in &record.monitoring.events {
         let server = line.event.server.as_str();
-        let (leader, witness) = match line.leader() {
-            _ if line.role() == Some(Role::Leader) => (server, None),
-            Some(leader) => (leader, Some(server)),
-            None => continue,
+        let (leader, witness) = if line.role() == Some(Role::Leader) {
+            (server, None)
+        } else if let Some(leader) = line.leader() {
+            (leader, Some(server))
+        } else {
+            continue;
         };
         sightings.push(Sighting {
             term: line.event.term,
@@ -134,7 +136,8 @@ fn sightings(record: &Record) -> Vec<Sighting<'_>> {
 fn leaders(record: &Record) -> CheckResult {
     let check = Check::Property("one leader per term");
 
-    // Keep the first sighting of each leader. Every cluster of a run counts its own terms.
+    // Keep the first sighting of each leader, by cluster and term. Each cluster of a run counts its own terms, so two
+    // clusters may well have different leaders for the same term.
     let clusters = record.clusters();
     let mut terms: BTreeMap<_, BTreeMap<&str, Sighting<'_>>> = BTreeMap::new();
     for sighting in sightings(record) {
@@ -208,7 +211,8 @@ fn terms(record: &Record) -> CheckResult {
     check.passed(format!("in {events} events and {samples} samples"))
 }
 
-/// Describes the first reading that is lower than its server's previous one, although no change between them explains it.
+/// Looks for a server whose term decreases from one reading to the next, and describes the first case. A decrease is
+/// allowed across a change that [may lose the term](may_lose_term).
 fn term_decrease<'a>(
     record: &Record,
     readings: impl Iterator<Item = TermReading<'a>>,
@@ -230,7 +234,7 @@ fn term_decrease<'a>(
             .iter()
             .filter(|loss| loss.at_us <= at_us && (loss.is_at(server) || loss.begins_cluster()));
         let loss_count = earlier_losses.clone().count();
-        // A reading at the very moment of a loss may be from either side of it.
+        // Skip a reading from the very moment of a loss: it may have been taken before the loss or after it.
         if earlier_losses.any(|loss| loss.at_us == at_us) {
             continue;
         }
@@ -250,8 +254,9 @@ fn term_decrease<'a>(
 
 /// Returns whether a server may have a lower term after this change than it has reported before.
 fn may_lose_term(record: &Record, change: &Change) -> bool {
-    // Our servers report a term before it is durable, so the end of a process may take it back. The replay of the journals
-    // knows which term was durable, and without journals the run is incomplete.
+    // Our servers report a term before it is durable, so they may return with a lower one after their process ends.
+    // Allowing that here hides nothing: the replay of the journals knows which term was durable, and a run without
+    // journals is incomplete anyway.
     let ends_our_server =
         record.setup.system.is_none() && (change.crashed.is_some() || change.is_stop());
     ends_our_server || change.replaces_disk() || change.begins_cluster()
@@ -280,7 +285,8 @@ fn commits(record: &Record) -> CheckResult {
     check.passed("in the samples of every incarnation")
 }
 
-/// Returns each sample that `counts` together with the previous one of its server.
+/// Returns all pairs of consecutive samples of one server, the earlier sample first. Only samples for which `counts`
+/// holds are considered.
 fn successive(record: &Record, counts: fn(&Sample) -> bool) -> Vec<(&Sample, &Sample)> {
     let mut previous = BTreeMap::new();
     let mut pairs = Vec::new();
@@ -366,7 +372,8 @@ fn faults(record: &Record) -> CheckResult {
 
 /// Checks that a write was acknowledged. Otherwise there was nothing to lose.
 fn acknowledged(analysis: &Analysis, history: Option<&HistoryReport>) -> CheckResult {
-    // Single operations of a scenario are in the history, but not in the seconds of a load.
+    // Count the writes in the history, because the counts of a load lack the single operations of a scenario. If the
+    // run's own clients have no acknowledged write, take those of other clients, from the servers' logs.
     let writes = history.map(|history| match history.writes {
         0 => history.added.iter().filter(|write| write.is_done()).count() as u64,
         writes => writes,
@@ -379,16 +386,16 @@ fn acknowledged(analysis: &Analysis, history: Option<&HistoryReport>) -> CheckRe
         return Check::Acknowledged.result(Verdict::Vacuous, message);
     }
 
-    let writes = writes.map_or(String::new(), |writes| {
+    let share_of_writes = writes.map_or(String::new(), |writes| {
         format!(", {} of them writes", grouped(writes))
     });
-    Check::Acknowledged.passed(format!("{} operations{writes}", grouped(done)))
+    Check::Acknowledged.passed(format!("{} operations{share_of_writes}", grouped(done)))
 }
 
-/// Returns a result only if a write timed out before anything was done to the cluster. The history allows any outcome for
-/// such a write, but nothing explains it.
+/// Checks that no write timed out before anything was done to the cluster. Such a write does not violate
+/// linearizability, which allows any outcome for it, but no fault explains it. Returns `None` if there is none.
 fn answers(record: &Record) -> Option<CheckResult> {
-    // Clients stop retrying a little before their timeout.
+    // Clients stop retrying a little before their timeout, so nine tenths of it already count as a timeout.
     let patience_us = micros(REQUEST_TIMEOUT) * 9 / 10;
     let timeouts = record.history.iter().filter_map(|operation| {
         let gave_up_us = operation.gave_up_us?;

@@ -26,7 +26,8 @@ pub fn options(record: &Record, cluster: &ClusterLife, of_run: &Options) -> Opti
         is_restored: cluster.backup.is_some(),
         never_started: record.servers.keys().copied().collect(),
         replaced_disks: BTreeSet::new(),
-        // These count the incarnations of the whole run. Simulated journals are complete anyway.
+        // `killed` and `starts` count incarnations over the whole run, so they do not fit one cluster. They are not
+        // needed either: only simulated runs have several clusters, and their journals are complete.
         killed: BTreeSet::new(),
         starts: BTreeMap::new(),
         keys: BTreeSet::new(),
@@ -50,7 +51,8 @@ pub fn options(record: &Record, cluster: &ClusterLife, of_run: &Options) -> Opti
     options
 }
 
-/// Joins the replays of all clusters. Figures and events are those of the first one that fails, or of the last.
+/// Joins the replays of all clusters into one, with a single result for each check. The figures and events are those of
+/// the first cluster that fails a check, or else those of the last cluster.
 pub fn join_replays(replays: Vec<Replay>) -> Replay {
     let mut checks: Vec<CheckResult> = Vec::new();
     let mut details = Vec::new();
@@ -100,7 +102,8 @@ pub fn judge_histories(
         }
     }
 
-    // The values of backups are not the clients' work.
+    // Count operations and writes in the record. The reports of the clusters also count the puts that stand for the
+    // values of a backup, which no client has sent.
     let is_write = |operation: &&Operation| operation.is_done() && operation.action != Action::Get;
     let writes = record.history.iter().filter(is_write).count() as u64;
     joined.map(|report| HistoryReport {
@@ -134,22 +137,27 @@ pub fn backups(record: &Record) -> Option<CheckResult> {
     (count > 0).then(|| Check::Backups.passed(format!("{count} saved, {restores} restored")))
 }
 
-/// Describes the first key whose value in a backup from `taken_us` the history of its cluster does not admit.
+/// Compares a backup that was saved at `taken_us` with the history of its cluster. Describes the first key whose value
+/// in the backup the history cannot explain, if there is one.
 fn first_wrong_value(backup: &Backup, taken_us: u64, history: &[Operation]) -> Option<String> {
-    // Check every key that the backup has, and every key that was written. The history has no writes of measurements.
-    let mut writes: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
+    // Check every key that the backup has, and every key that was written. Skip the keys of measurements, because their
+    // writes are not in the history.
+    let mut writes_by_key: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
     for key in backup.values.keys() {
         if !key.starts_with(measure::KEY_PREFIX) {
-            writes.insert(key, Vec::new());
+            writes_by_key.insert(key, Vec::new());
         }
     }
     for operation in history {
         if operation.action != Action::Get && operation.start_us <= taken_us {
-            writes.entry(&operation.key).or_default().push(operation);
+            writes_by_key
+                .entry(&operation.key)
+                .or_default()
+                .push(operation);
         }
     }
 
-    for (key, writes) in writes {
+    for (key, writes) in writes_by_key {
         let found = backup.values.get(key);
 
         // The backup must have the last write that was acknowledged while its server was up to date, or a later one.
@@ -165,7 +173,8 @@ fn first_wrong_value(backup: &Backup, taken_us: u64, history: &[Operation]) -> O
             .filter(is_required)
             .max_by_key(|write| write.start_us);
 
-        // A stopped server's log may have entries that were never committed, so even a failed write can be in a backup.
+        // The value may come from any write, except a successful one that ended before the required write began. Even a
+        // failed write is possible, because the log of a stopped server may have entries that were never committed.
         let is_overwritten = |write: &Operation| {
             write.is_done()
                 && last_required.is_some_and(|required| write.end_us < Some(required.start_us))
@@ -198,14 +207,15 @@ fn value_written(write: &Operation) -> Option<&String> {
     }
 }
 
-/// Returns the operations that may have reached a cluster, after a put for each value of its backup.
+/// Returns the history of one cluster: a put for each value of the backup that it was restored from, and then the
+/// clients' operations that may have reached it.
 fn history_of(record: &Record, cluster: &ClusterLife) -> Vec<Operation> {
     let from_us = cluster.period_us.start;
     let until_us = cluster.period_us.end;
     let is_first_cluster = from_us == 0;
 
     // The values of the backup count as the writes of one more client.
-    let operator = record
+    let unused_client = record
         .history
         .iter()
         .map(|operation| operation.client + 1)
@@ -215,7 +225,7 @@ fn history_of(record: &Record, cluster: &ClusterLife) -> Vec<Operation> {
     for (key, value) in cluster.backup.iter().flat_map(|backup| &backup.values) {
         let put = Action::Put(value.clone());
         history.push(Operation::new(
-            operator,
+            unused_client,
             key.clone(),
             put,
             (from_us, from_us),
@@ -224,7 +234,8 @@ fn history_of(record: &Record, cluster: &ClusterLife) -> Vec<Operation> {
     }
 
     for operation in &record.history {
-        // A client whose load was stopped records an unknown outcome at once, but may go on until the longest timeout.
+        // Skip operations outside the cluster's period. A client whose load was stopped records an unknown outcome at
+        // once, but may go on retrying, so such an operation counts as in progress until the longest timeout.
         let timeout_us = operation.start_us + PATIENT_TIMEOUT.0;
         let last_attempt_us = operation
             .gave_up_us
@@ -241,7 +252,8 @@ fn history_of(record: &Record, cluster: &ClusterLife) -> Vec<Operation> {
             operation.gave_up_us = last_attempt_us;
         }
 
-        // A later cluster gave the response. An earlier attempt may have taken effect in this one, too.
+        // If the response came from a later cluster, it says nothing about this one. An earlier attempt at a write may
+        // have taken effect here too, so its outcome is unknown. A read counts as failed.
         if end_us > until_us && operation.is_done() {
             let outcome = if operation.action == Action::Get {
                 Outcome::Failed

@@ -36,7 +36,8 @@ pub fn has_faults(record: &Record, at_us: u64) -> bool {
     is_injected || is_reported || spec::weakening(&record.setup.flags).is_some()
 }
 
-/// Returns whether a fault explains the failure with this index among the changes.
+/// Returns whether an injected fault explains the failure of a server. `index` is the position of that failure in
+/// [`Record::changes`], and `how` its kind.
 fn is_explained(record: &Record, analysis: &Analysis, index: usize, how: ServerFailure) -> bool {
     let failure = &record.changes[index];
     let is_simulated = record.setup.is_simulated();
@@ -57,14 +58,16 @@ fn is_explained(record: &Record, analysis: &Analysis, index: usize, how: ServerF
 
     match how {
         ServerFailure::NoStart => {
-            // A real server may not answer in time if its disk is slow. If it exits instead, that is another change.
+            // A stalled disk keeps any server from starting. A real server may also fail to answer in time if its disk
+            // is only slow. (If it exits instead, that is recorded as a failure of its own.)
             let blocks_start = |window: &FaultWindow| {
                 is_here(window, FaultKind::Disk) && (!is_simulated || is_stall(&window.change))
             };
             has_bad_disk || in_force.any(blocks_start)
         }
         ServerFailure::NoStop => in_force.any(|window| {
-            // Another system's leader first tries to transfer leadership, and waits for servers that it cannot reach.
+            // Before it stops, a leader of another system tries to transfer leadership, and waits for servers that it
+            // cannot reach. So a fault at any server can delay it, unless that fault is in a clock.
             let blocks_transfer = is_foreign && window.kind != FaultKind::Clock;
             is_here(window, FaultKind::Disk) || is_here(window, FaultKind::Pause) || blocks_transfer
         }),
@@ -77,8 +80,8 @@ fn is_stall(change: &Change) -> bool {
     matches!(change.fault(), Some(Fault::Disk { fault, .. }) if fault.stall)
 }
 
-/// Returns whether a `fail-write` is waiting for the server. It ends one process. Only a simulated disk keeps it over a
-/// restart.
+/// Returns whether a `fail-write` was still pending at the server when it failed. The fault is used up once it has
+/// ended a process. A restart also clears it, except on a simulated disk.
 fn has_failed_write(before: &[Change], failure: &Change, is_simulated: bool) -> bool {
     for change in before.iter().rev() {
         if change.fault() == Some(&Fault::Heal) {
@@ -99,8 +102,8 @@ fn has_failed_write(before: &[Change], failure: &Change, is_simulated: bool) -> 
     false
 }
 
-/// Returns whether the server's log was damaged and the server has not run since, or its disk was replaced and it has
-/// not followed a leader since. A server need not notice a damaged snapshot before its next start.
+/// Returns whether a fault in the server's data explains its failure. That is the case if its log was damaged and the
+/// server has not run since, or if its disk was replaced and it has not followed a leader since.
 fn has_damaged_log(record: &Record, before: &[Change], failure: &Change) -> bool {
     let is_rot =
         |change: &Change| matches!(change.fault(), Some(Fault::Data(_, DataFault::Rot(_))));
@@ -113,6 +116,7 @@ fn has_damaged_log(record: &Record, before: &[Change], failure: &Change) -> bool
         return false;
     };
 
+    // A running server need not notice a damaged snapshot, so that damage counts only from its next start.
     let is_in_snapshot = matches!(
         damage.fault(),
         Some(Fault::Data(_, DataFault::Rot(Damage::Snapshot)))
@@ -125,7 +129,8 @@ fn has_damaged_log(record: &Record, before: &[Change], failure: &Change) -> bool
         damage.at_us
     };
 
-    // If the server has worked since then, the damage is no excuse. A run without samples still has the events.
+    // If the server has worked between then and its failure, the damage is no excuse. Look in the events too, because a
+    // run may have no samples.
     let is_since = |at_us| noticeable_from_us < at_us && at_us < failure.at_us;
     let shows_recovery = |sample: &Sample| {
         let has_answered =

@@ -118,6 +118,8 @@ enum Explains {
 }
 
 impl<'a> Election<'a> {
+    /// Finds in the servers' events how the leadership `leader` ended, and which election ended it. `next` is the
+    /// following leadership, and `timeout_us` the minimum election timeout.
     fn new(
         record: &'a Record,
         leader: &'a Leadership,
@@ -125,6 +127,7 @@ impl<'a> Election<'a> {
         timeout_us: u64,
     ) -> Election<'a> {
         let elected_us = next.span.from_us;
+        // The old leader's first change of role after its own election is its resignation.
         let resignation = record.events_of(&leader.server).find(|line| {
             line.role().is_some() && leader.span.from_us < line.at_us && line.at_us <= elected_us
         });
@@ -142,6 +145,7 @@ impl<'a> Election<'a> {
             _ => next.term,
         };
 
+        // Find the first candidate of that term. If `next` won the term, only its own candidacy counts.
         let candidacy = record.monitoring.events.iter().find(|line| {
             line.event.term == term
                 && (term != next.term || line.event.server == next.server)
@@ -159,13 +163,15 @@ impl<'a> Election<'a> {
         }
     }
 
+    /// Returns the failover that this election stands for. Its cause is the fault that explains it best, or else the
+    /// reason that the servers gave.
     fn failover(
         &self,
         next: &Leadership,
         windows: &[FaultWindow],
         configurations: &[Configuration],
     ) -> Failover {
-        // Without a fault, the servers' own reason is the cause.
+        // Start with the servers' own reason, which remains the cause if no fault explains the election.
         let reason = match self.resigned {
             _ if self.is_transfer => format!("it transfers leadership to {}", self.candidate),
             Some(reason) => reason.to_string(),
@@ -190,6 +196,7 @@ impl<'a> Election<'a> {
         } else {
             failover.is_direct = true;
             failover.cause = format!("`{}`", window.change);
+            // A fault that is older than the leadership cannot tell when the leader lost its followers.
             if window.span.from_us >= self.leader.span.from_us {
                 failover.at_us = self.lost_us(how, window);
             }
@@ -217,9 +224,9 @@ impl<'a> Election<'a> {
     fn lost_us(&self, how: Explains, window: &FaultWindow) -> u64 {
         match self.resigned {
             _ if how == Explains::Silence => window.span.from_us,
-            // A leader with a slow disk can lead for a long time.
+            // A leader with a slow disk can go on leading for a long time, so take the moment at which it resigned.
             Some(_) => self.ended_us,
-            // The candidate has waited for at most two election timeouts.
+            // The candidate waited for at most two election timeouts, so it still heard from the leader before that.
             None => window
                 .span
                 .from_us
@@ -256,7 +263,8 @@ impl<'a> Election<'a> {
         let change = &window.change;
         let leader = &self.leader.server;
 
-        // A server that is down or paused.
+        // A server that is down or paused explains the election only if it is the leader, or if it is the candidate and
+        // was paused.
         match window.kind {
             FaultKind::Down | FaultKind::Pause if change.is_at(leader) => {
                 return Some(Explains::Silence);
@@ -267,7 +275,8 @@ impl<'a> Election<'a> {
         }
         let fault = change.fault()?;
 
-        // Links that are cut: more of the leader's than its majority can spare, or the one to the candidate.
+        // Cut links explain it if the leader has lost more of them than its majority can spare, or its link to the
+        // candidate.
         let cut = window.cut_links(self.record);
         let cut_from_leader = cut.iter().filter(|(from, _)| from == leader).count();
         let cut_to_leader = cut.iter().filter(|(_, to)| to == leader).count();
@@ -285,18 +294,19 @@ impl<'a> Election<'a> {
             return Some(Explains::Candidate);
         }
 
-        // Delays. Two late heartbeats in a row can be enough.
+        // Any other fault can only delay messages. Two late heartbeats in a row can be enough for an election, so a
+        // delay counts from half an election timeout on.
         if 2.0 * self.delay_us(fault) < float(self.timeout_us) {
             return None;
         }
-        let affects_candidate = if matches!(fault, Fault::Link { .. }) {
-            change.names(leader) && change.names(self.candidate)
+        if matches!(fault, Fault::Link { .. }) {
+            let is_their_link = change.names(leader) && change.names(self.candidate);
+            is_their_link.then_some(Explains::Candidate)
         } else if change.is_at(leader) {
-            return Some(Explains::Delay);
+            Some(Explains::Delay)
         } else {
-            change.is_at(self.candidate)
-        };
-        affects_candidate.then_some(Explains::Candidate)
+            change.is_at(self.candidate).then_some(Explains::Candidate)
+        }
     }
 
     /// Returns by how much a fault can delay the leader's messages, or the candidate that waits for them, in
@@ -309,13 +319,15 @@ impl<'a> Election<'a> {
             Fault::Disk { fault, .. } => fault.sync_delay_ms + fault.sync_jitter_ms,
             Fault::Jump { ms, .. } => float(ms.unsigned_abs()),
             Fault::Skew { server, percent } => {
+                // A slow clock stretches the leader's pauses between heartbeats, and a fast clock makes them seem
+                // longer to a follower.
                 let is_leader = server.to_string() == self.leader.server;
                 let factor = if is_leader {
                     100.0 / percent
                 } else {
                     percent / 100.0
                 };
-                // There are ten heartbeats in an election timeout.
+                // Scale the heartbeat interval, which is taken to be a tenth of the election timeout.
                 return factor * float(self.timeout_us) / 10.0;
             }
             Fault::Kill(_)

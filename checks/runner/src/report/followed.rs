@@ -214,9 +214,11 @@ fn halted(record: &Record, analysis: &Analysis) -> Option<String> {
     })
 }
 
-/// Describes a value that the scenario expected on all servers. If the leader crashed after the write was confirmed, the
-/// value has survived that. A single read can show only the survival.
+/// Describes the last value that the scenario expected, on all servers or as the result of a read. If a leader crashed
+/// after the write of that value was confirmed, the text says that the value survived the crash. Otherwise there is a
+/// text only for a value that was expected on all servers.
 fn value(record: &Record, analysis: &Analysis) -> Option<String> {
+    // Each item is a key, its value, and whether the value was expected on all servers.
     let values = expected(record).filter_map(|(_, expect)| match &expect.what {
         Expected::Value {
             key,
@@ -382,7 +384,7 @@ fn after_start(record: &Record, start: &Change) -> String {
     let before = samples.iter().filter(|sample| sample.at_us <= start.at_us);
     let committed = before.filter_map(|sample| sample.commit).max().unwrap_or(0);
 
-    // Only this incarnation counts.
+    // Count the server as caught up only if that happens before this process ends.
     let end = record.changes.iter().find(|change| {
         change.at_us > start.at_us && change.server == start.server && change.is_down()
     });
@@ -412,7 +414,8 @@ fn after_transfer(analysis: &Analysis, transfer: &Change) -> String {
     format!("{} leads term {} after {took}", led.server, led.term)
 }
 
-/// Describes the configuration that a server reported shortly before a membership change was recorded, or else after it.
+/// Describes the configuration that results from a membership change. That is the last one that a server reported
+/// shortly before the change was recorded, or else the first one shortly after.
 fn after_membership_change(record: &Record, change: &Change) -> String {
     let reports = || {
         record.monitoring.events.iter().filter(|line| {

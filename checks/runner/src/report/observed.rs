@@ -24,7 +24,8 @@ use crate::record::disk_log::{DiskWrite, Logs};
 /// The log of each server at the end of the run.
 type FinalLogs<'a> = BTreeMap<&'a String, Log<'a>>;
 
-/// Checks the logs of all servers, and derives the figures and events of the report. Lists the writes to `keys`.
+/// Checks the logs of all servers, and derives the figures and events of the report. The result also lists the writes
+/// to `keys`, which other clients may have written, for the check of the history.
 pub fn check(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Replay {
     let final_logs: FinalLogs<'_> = logs
         .iter()
@@ -142,7 +143,8 @@ fn double_vote(logs: &Logs) -> Option<String> {
     None
 }
 
-/// Names two servers whose logs have the same entry with another content or after another entry, if there are any.
+/// Checks Log Matching on every entry that a server ever wrote. Returns a message if two servers have entries with the
+/// same index and term, but with different contents or different predecessors.
 fn mismatch(logs: &Logs) -> Option<String> {
     let mut held = Vec::new();
     for (server, writes) in logs {
@@ -226,19 +228,23 @@ fn unfounded_commit(figures: &Figures) -> Option<String> {
 }
 
 /// Returns the terms and committed entries of each server, and the advances of commitIndex that the samples show.
+/// `logs` has every write of each server to its disk, and `final_logs` the log that these writes leave at the end.
 fn figures(record: &Record, logs: &Logs, final_logs: &FinalLogs<'_>) -> Figures {
     let change_times = record.changes.iter().map(|change| change.at_us).collect();
     let mut figures = Figures::new(change_times);
 
-    let committed = final_logs.values().flat_map(Log::committed);
-    let committed: BTreeMap<_, _> = committed.map(|entry| (entry.id.index, entry)).collect();
+    let committed_anywhere = final_logs.values().flat_map(Log::committed);
+    let committed_by_index: BTreeMap<_, _> = committed_anywhere
+        .map(|entry| (entry.id.index, entry))
+        .collect();
     for (server, log) in final_logs {
         let terms = terms(&logs[*server]);
+        let term_decreases = terms.windows(2).filter(|pair| pair[0] > pair[1]).count();
         let server_figures = ServerFigures {
             applied: log.commit,
-            falls: terms.windows(2).filter(|pair| pair[0] > pair[1]).count() as u64,
+            falls: term_decreases as u64,
             terms,
-            digest: digest(log, &committed),
+            digest: digest(log, &committed_by_index),
         };
         figures.servers.insert((*server).clone(), server_figures);
     }
@@ -255,6 +261,7 @@ fn figures(record: &Record, logs: &Logs, final_logs: &FinalLogs<'_>) -> Figures 
             figures.add(commit);
         }
     }
+    // `add` counts every advance, but lists only some of them. The last one is always to be listed.
     figures.keep_last_advance();
     figures
 }
@@ -289,7 +296,8 @@ fn digest(log: &Log<'_>, committed: &BTreeMap<u64, &Entry<'_>>) -> String {
     format!("{:016x}", hasher.finish())
 }
 
-/// Returns how a leader advanced commitIndex since the server's previous sample, in which it may have had any role.
+/// Returns the advance of commitIndex between two samples of a server, if the server made it as leader and the samples
+/// show the quorum behind it. `log` is the server's log at the end of the run.
 fn advance(previous: Option<&Sample>, sample: &Sample, log: &Log<'_>) -> Option<Commit> {
     let term = sample.term?;
     let last = sample.last?;
@@ -299,11 +307,13 @@ fn advance(previous: Option<&Sample>, sample: &Sample, log: &Log<'_>) -> Option<
         return None;
     }
 
-    // A sample reads the voters after commitIndex. If the voters have changed, the two may not match.
+    // A sample reads commitIndex first and the voters later. If the voters have just changed, they may not be the ones
+    // that committed the entry, so the advance cannot be checked.
     if previous.is_some_and(|previous| previous.voters != sample.voters) {
         return None;
     }
-    // A new leader may have learned its commitIndex from its predecessor.
+    // A new leader may have learned its commitIndex from its predecessor. The advance is certainly its own only if it
+    // reaches an entry of its own term.
     let is_new_leader =
         previous.is_none_or(|previous| !previous.is_leader() || previous.term != sample.term);
     if is_new_leader && log.term_at(to) < Some(term) {

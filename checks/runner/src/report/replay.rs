@@ -109,7 +109,8 @@ fn overall_checks(report: &journals::Report, summary: &str) -> Vec<CheckResult> 
         checks.push(Check::Replay.result(report.verdict, summary));
     }
 
-    // These have a check of their own, so that an expected violation does not excuse them.
+    // Report a journal that diverges or was refused under a check of its own, so that a violation which the scenario
+    // expects does not excuse it.
     if let Some(finding) = first_finding(FindingKind::Diverged) {
         checks.push(Check::Journals.result(Verdict::Violated, finding.to_string()));
     }
@@ -226,7 +227,8 @@ fn shared_keys(record: &Record) -> BTreeSet<String> {
 
 /// Checks the history of a run's clients. The replay knows the writes of other clients.
 pub fn history(record: &Record, replay: Option<&Replay>) -> HistoryReport {
-    // A person may repeat a failed write with another program, but does not guess the values of a scenario or a load.
+    // A write is unique if no other client can have written the same value. A person may repeat a failed write by hand
+    // with another program, but will not guess the values of a scenario or a load.
     let is_unique = |operation: &Operation| {
         let writes_value = matches!(
             operation.action,

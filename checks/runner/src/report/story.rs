@@ -33,8 +33,9 @@ const LINES_MAX: usize = 1000;
 impl Report {
     /// Returns the events of the run as the viewer shows them. The run need not be finished.
     pub fn stream(&self) -> Stream {
-        // A server that was proposed, but never started, is not part of the story.
         let mut events = events(self);
+
+        // A server that was proposed, but never started, is not part of the story.
         let mut servers = self.record.server_names();
         servers.retain(|server| events.iter().any(|event| event.after.contains_key(server)));
         let initial = take_initial_states(&servers, &mut events);
@@ -121,7 +122,7 @@ impl Heading {
             headline = title.to_string();
         }
 
-        // The badge of a good run names the results already.
+        // Add the results only if the run is not verified, because the badge of a verified run names them already.
         let mut summary = vec![headline];
         if verdict.verdict != Verdict::Verified {
             for result in results(record, analysis, replay.as_ref()) {
@@ -169,6 +170,7 @@ fn events(report: &Report) -> Vec<Event> {
     let replayed = report.replay.as_ref().map(|replay| &replay.events);
 
     // Faults come first in the list, so that at equal times they precede their effects. Starts have events already.
+    // Until the list is sorted and explained, each event is paired with the fault that it shows, if any.
     let mut events = Vec::new();
     for (index, change) in record.changes.iter().enumerate() {
         if !change.is_start() {
@@ -204,7 +206,8 @@ fn events(report: &Report) -> Vec<Event> {
         event.at = record.since_start(event.at);
     }
 
-    // Faults and requests continue after a replay that has ended early, but the servers would stay in their old states.
+    // If the replay has ended early, drop the events after its last step. Faults and requests would go on, while the
+    // servers seemed to stay in their old states.
     if report.replay.as_ref().is_some_and(Replay::is_cut_short) {
         let last_step = events.iter().rfind(|event| !event.after.is_empty());
         let replayed_us = last_step.map_or(0, |event| event.at);
@@ -377,7 +380,8 @@ fn request_events(report: &Report, request: &Operation) -> Vec<Event> {
         Action::Cas { .. } => format!("compare-and-swap {key}"),
     };
 
-    // Clients get their numbers in the order of the scenario's lines. Names would not do, because they can repeat.
+    // Find the scenario's line for this request, to learn which server it was sent to. Clients are numbered in the
+    // order of those lines. The request's name cannot identify the line, because names can repeat.
     let position = report.record.request_names.range(..request.client).count();
     let line = report.record.setup.requests().nth(position);
     let server = line.and_then(|line| line.to);
@@ -423,7 +427,8 @@ fn stale_read(report: &Report, read: &Operation) -> Option<stream::Violation> {
     let Outcome::Read(value) = &read.outcome else {
         return None;
     };
-    // The requests on the page are only a part of the history. So the check of the whole one has the last word.
+    // The search below sees only the single requests, which are a part of the history. So report nothing if the check
+    // of the whole history has found no violation.
     let judged = report.history.as_ref();
     if judged.is_some_and(|judged| judged.verdict != Verdict::Violated) {
         return None;
@@ -435,16 +440,14 @@ fn stale_read(report: &Report, read: &Operation) -> Option<stream::Violation> {
         *written == value.as_ref() && Some(write.start_us) <= read.end_us
     });
     let source_ends = possible_sources.map(|(_, write)| write.end_us.unwrap_or(u64::MAX));
-    let written_by_us = match source_ends.max() {
-        Some(end_us) => end_us,
-        None if value.is_none() => 0,
-        None => return None,
-    };
+    let initial_state_us = value.is_none().then_some(0);
+    let last_source_end_us = source_ends.max().or(initial_state_us)?;
 
-    // The value is stale if another write began after all of those, and was confirmed before the read.
+    // The value is stale if another write began after all possible sources had ended, and was confirmed before the
+    // read.
     let (newer, _) = writes.iter().find(|(_, write)| {
         let ends_before_read = write.end_us.is_some_and(|end_us| end_us < read.start_us);
-        write.is_done() && write.start_us >= written_by_us && ends_before_read
+        write.is_done() && write.start_us >= last_source_end_us && ends_before_read
     })?;
 
     let key = &read.key;
@@ -464,7 +467,8 @@ fn stale_read(report: &Report, read: &Operation) -> Option<stream::Violation> {
     })
 }
 
-/// Returns the single requests that may have written a key, and the writes of other clients. Each comes after its value.
+/// Returns the single requests and the writes of other clients that may have written `key`. Each is paired with the
+/// value that it writes, which is `None` for a delete.
 fn writes_to<'a>(report: &'a Report, key: &str) -> Vec<(Option<&'a String>, &'a Operation)> {
     let requests = report.analysis.requests.iter().map(|(_, request)| request);
     let of_others = report.history.iter().flat_map(|judged| &judged.added);
@@ -579,7 +583,8 @@ fn mark_crashed_servers(stream: &mut Stream) {
     }
 }
 
-/// Says why a timer fires right after `timeout n1`. Each event comes after the fault that it shows, if any.
+/// Explains a timer that fires right after the fault `timeout n1` by that fault, in place of its usual reason. Each
+/// event is paired with the fault that it shows, if any.
 fn explain_forced_timeouts(events: &mut [(Option<&Fault>, Event)]) {
     let mut forced_server = None;
     for (fault, event) in events {
@@ -596,7 +601,8 @@ fn explain_forced_timeouts(events: &mut [(Option<&Fault>, Event)]) {
     }
 }
 
-/// Finds the message that a fault such as `drop n1 n2 2` drops: the second one on its way from n1 to n2.
+/// Notes in the event of each `drop` fault which message it drops. For `drop n1 n2 2`, that is the second oldest
+/// message on its way from n1 to n2, without those that an outage has lost already.
 fn find_dropped_messages(events: &mut [(Option<&Fault>, Event)], outages: &Outages) {
     let has_drops = events
         .iter()

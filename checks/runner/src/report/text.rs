@@ -115,6 +115,7 @@ impl Report {
         lines
     }
 
+    /// Returns the log of each server before the turning point of the run, and at its end.
     fn logs(&self, events: &Events) -> Vec<String> {
         // The turning point is the first truncation, or else the first fault.
         let mut lines = Vec::new();

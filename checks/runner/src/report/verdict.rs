@@ -231,7 +231,7 @@ fn after_faults(analysis: &Analysis) -> String {
 fn add_scenario(record: &Record, expected: &[Violation], checks: &mut Vec<CheckResult>) {
     let result = scenario(record, expected, checks);
     if result.verdict == Verdict::Incomplete {
-        // An interrupted run is not `VACUOUS` for what it had no time to reach.
+        // The run was interrupted. Drop the checks that are `VACUOUS`, because it may have had no time to reach them.
         checks.retain(|result| result.verdict != Verdict::Vacuous);
     }
     checks.push(result);
@@ -266,7 +266,8 @@ fn scenario(record: &Record, expected: &[Violation], checks: &[CheckResult]) -> 
             "`{}` was not true after {} ms",
             failed.expect, failed.after_ms
         );
-        // The details of other expectations are the state of every server, which is not a reason.
+        // For `members idle`, the first detail says what a server still has to do, so it opens the message. The details
+        // of other expectations only list the state of every server.
         if failed.expect.what == Expected::MembersIdle
             && let Some(reason) = failed.details.first()
         {

@@ -77,7 +77,7 @@ impl Inner {
                 return awaited.map(|_| ClientResponse::Unknown(reason.into()));
             }
 
-            // The simulation runs until something is due here, or until a request ends.
+            // Run the simulation until a sample or a request of the load is due, or until a request ends.
             let finished = self.simulation.run(self.next_stop(until));
             self.record_events(run);
             if let Some(finished) = finished {
@@ -143,7 +143,10 @@ impl Inner {
                     self.last_metrics.insert(name, metrics);
                     sample
                 }
-                Some(metrics) => Sample::of(run.now(), metrics.document(), ""),
+                Some(metrics) => {
+                    let no_metrics_page = "";
+                    Sample::of(run.now(), metrics.document(), no_metrics_page)
+                }
             };
             run.add(Fact::Sample(Box::new(sample)));
         }
@@ -154,6 +157,7 @@ impl Inner {
         let Some(server) = self.simulation.server(name) else {
             return;
         };
+        // The counters of a simulated server outlast its restarts, so they all count as those of incarnation 1.
         run.fault_counts().update(name, 1, &server.fired.counts());
         if let Some(metrics) = server.metrics(self.simulation.now()) {
             self.last_metrics.insert(name, metrics);

@@ -37,7 +37,7 @@ pub fn inject(
 
         Injection::Disk(server, fault) => simulation.set_disk(server, fault),
         Injection::FailWrite(server) => simulation.fail_write(server),
-        // The new disk has no faults. That the files move makes no difference here.
+        // The only effect of a move in the simulator is that the new disk has no faults. The files stay where they are.
         Injection::MoveLog(server, _) => simulation.set_disk(server, DiskFault::default()),
         Injection::Data(server, DataFault::Rot(damage)) => {
             match simulation.damage_log(server, damage) {

@@ -27,7 +27,8 @@ impl Operator for Simulated {
             }
             Procedure::NewCluster { servers, absent } => simulation.new_cluster(servers, absent),
             Procedure::Relocate(servers) => simulation.relocate(servers),
-            // The simulator itself reports a start that fails without a reason.
+            // An old machine may have good reasons not to start, so a failure is only noted. If no fault explains it,
+            // the simulator reports that by itself.
             Procedure::Boot(server) => {
                 if let Err(error) = simulation.start(*server) {
                     self.run.add(Fact::Note(format!("skipped: {error}")));
@@ -44,8 +45,11 @@ impl Operator for Simulated {
     }
 }
 
+/// Takes a backup of a server, and returns it as the record keeps it, with keys and values as text.
 fn save_backup(simulation: &mut Simulation, server: NodeId) -> Result<Backup, Failure> {
-    // A log does not record this limit, so its entries would be applied with another one.
+    // The backup of a stopped server is made by applying the entries in its log. A log does not record the maximum
+    // number of sessions, so that uses the default, and could give another store than the servers have if their maximum
+    // differs.
     if simulation.spec().sessions_max != SESSIONS_MAX {
         return Err(Failure::usage(
             "a backup needs the sessions of real servers: leave out `--max-sessions`",

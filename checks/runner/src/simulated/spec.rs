@@ -227,9 +227,11 @@ impl FlagValues {
 
     /// Returns the settings of the servers, or fails if the flags do not fit together.
     fn spec(&self) -> Result<Spec, Failure> {
+        // The seed is not used: the simulation draws one for each start of a server.
+        let unused_seed = 0;
         let node = self
             .protocol
-            .settings(0)
+            .settings(unused_seed)
             .map_err(|error| Failure::usage(error.to_string()))?;
 
         let chunk_bytes_max = wire::limits(u16::MAX).chunk_bytes;

@@ -52,6 +52,7 @@ impl Workers {
             }
         }
 
+        // Pin all clients but the last to the servers in `only`, in turn. If `only` is empty, no client is pinned.
         let pinned_count = plan.clients.clone().count().saturating_sub(1);
         let mut servers = only.iter().copied().cycle().take(pinned_count);
         for (index, worker) in workers.into_iter().enumerate() {
@@ -60,6 +61,7 @@ impl Workers {
                 only: pinned_to,
                 // During a backoff, a pinned client would miss the moment in which its server leads.
                 never_retries: pinned_to.is_some(),
+                // Of every four clients, one is patient and another swaps its commands.
                 is_patient: is_buggified && index % 4 == 3,
                 swaps_commands: is_buggified && index % 4 == 2,
             };

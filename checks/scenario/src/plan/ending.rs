@@ -172,12 +172,13 @@ impl Plan {
 
         let removals = each("remove", &gone);
         let repair = format!("\n# The repair.\nheal\ntry start all\n{removals}{RECOVERS}");
-        // Earlier requests may still change the leader or the membership.
+        // Wait a while, because earlier requests may still change the leader or the membership.
         let settle = format!("wait {}\nwait 1s\n{RECOVERS}", self.timeouts(4));
         let mut parts = vec![Part::liveness(repair + &settle)];
-        // This comes before the next change of leader, which would reset the leader's counts.
+        // Check for leaked work now, because the next change of leader would reset the leader's counts.
         parts.extend(become_idle());
         parts.push(Part::liveness(write("recovered")));
+        // The remaining checks need a leader and two followers.
         if members.len() < 3 {
             return parts;
         }
@@ -220,7 +221,8 @@ impl Plan {
         let other = members[2];
 
         let quiet = "stop-load\nwait 1s\nexpect all caught up within 20s\n";
-        let stays = |timeouts| {
+        // This expects the leader to stay for a number of election timeouts.
+        let stays_leader_for = |timeouts| {
             format!(
                 "expect {leader} stays leader for {}\n",
                 self.timeouts(timeouts)
@@ -232,14 +234,14 @@ impl Plan {
         match check {
             Check::RejoiningFollower => Part::new(
                 "a rejoining server does not disrupt the leader",
-                format!("isolate {follower}\n{0}heal\n{0}", stays(5)),
+                format!("isolate {follower}\n{0}heal\n{0}", stays_leader_for(5)),
             ),
             // Stop the writes: otherwise the follower's log falls behind, and it could not win an election anyway.
             Check::CutLink => Part::new(
                 "one cut link cannot depose the leader",
                 format!(
                     "stop-load\nwait 1s\npartition {leader} | {follower}\n{}",
-                    stays(8)
+                    stays_leader_for(8)
                 ),
             ),
             Check::DeafFollower => Part::new(
@@ -247,10 +249,10 @@ impl Plan {
                 format!(
                     "partition {leader},{} | {follower} one-way\n{}",
                     list(&members[2..]),
-                    stays(8)
+                    stays_leader_for(8)
                 ),
             ),
-            // A leader without anything to write cannot notice the stall.
+            // Send a write, because a leader that has nothing to write cannot notice the stall.
             Check::StalledDisk => Part::new(
                 "a leader with a stalled disk is replaced",
                 format!("stall-disk {leader}\nput stalled yes\n{is_replaced}"),
@@ -277,7 +279,7 @@ impl Plan {
                      expect leader {other} within 250ms\n"
                 ),
             ),
-            // With a window of one entry, the load can be more than a new server ever catches up with.
+            // Stop the load first: with a window of one entry, a new server might never catch up with it.
             Check::RemovedServer => Part::new(
                 "a removed server falls silent",
                 format!(
@@ -286,7 +288,8 @@ impl Plan {
                     self.timeouts(5)
                 ),
             ),
-            // A heartbeat may come just in time for one of the writes, but hardly for all.
+            // Use three writes. A heartbeat may happen to bring the news of one commit in time, but hardly of all
+            // three.
             Check::SingleWrite => {
                 let write_and_see =
                     |key| format!("{}expect {key} = yes within 60ms\nwait 70ms\n", write(key));
@@ -310,14 +313,16 @@ impl Plan {
     fn lose_data(&self, loss: DataFault, members: &[NodeId], unused: NodeId) -> Vec<Part> {
         let leader = members[0];
         let victim = members[1];
+        // The `informed` servers complete a bare majority with the leader and the victim. Those `behind` miss the
+        // write.
         let (informed, behind) = members[2..].split_at(members.len() / 2 - 1);
 
         // Copy the victim's disk, let a bare majority commit a write, and then lose the victim's data.
         let prepare = format!(
-            "\n# {victim} loses data that a commit depends on, and is replaced.\nstop-load\nwait {0}\n\
-             expect all caught up within 20s\ncopy-disk {victim}\n{1}wait {0}\n",
-            self.timeouts(4),
-            write("copied"),
+            "\n# {victim} loses data that a commit depends on, and is replaced.\nstop-load\nwait {pause}\n\
+             expect all caught up within 20s\ncopy-disk {victim}\n{write_after_copy}wait {pause}\n",
+            pause = self.timeouts(4),
+            write_after_copy = write("copied"),
         );
         let commit = lead(leader) + &each("kill", behind) + &write("kept");
         let outage = format!(
@@ -325,7 +330,7 @@ impl Plan {
             Fault::Data(Target::Server(victim), loss)
         );
 
-        // The victim returns with those who lack the write, and must refuse to run.
+        // The victim returns together with the servers that lack the write, and must refuse to run.
         let refuses = format!(
             "try start {victim}\nwait {}\nexpect {victim} down within 0s\n",
             self.timeouts(6)
@@ -337,7 +342,7 @@ impl Plan {
         );
         let read = "get kept as read\nexpect read reads yes within 20s\n";
         let add_again = format!("propose-add {victim} as again\nexpect again failed within 20s\n");
-        // With one entry per message, a long log takes longer than a recovery may.
+        // Allow five minutes: with one entry per message, sending a long log takes longer than the usual 20 s.
         let replace = format!("propose add {unused}\nexpect all caught up within 5m\n");
 
         vec![

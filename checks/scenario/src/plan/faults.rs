@@ -52,7 +52,8 @@ impl Faults {
     /// Creates a generator for a cluster with the servers from n1 to n`initial_voters`. If they read by lease,
     /// `lease_drift_percent` is their `--max-clock-drift`, and clocks drift almost that far apart.
     pub fn new(random: Random, initial_voters: u64, lease_drift_percent: Option<u64>) -> Faults {
-        // Clocks with the rates 1 - x and 1 + x differ by the share d if x = d / (2 - d). Stay 7 % below that.
+        // Find how far each clock may drift. Clocks with the rates 1 - x and 1 + x differ by the share d if x = d / (2
+        // - d). To stay 7 % below that limit, the factor for parts per million is 930,000 instead of a million.
         let lease_drift_ppm =
             lease_drift_percent.map(|percent| 930_000 * percent / (200 - percent));
         Faults {
@@ -95,6 +96,7 @@ impl Faults {
             return self.attack_lease(drift_ppm);
         }
 
+        // Kinds of episodes with several numbers are drawn that much more often. Membership changes get the last three.
         match self.random.below(18) {
             0 | 1 => self.crash(),
             2 => self.pause(),
@@ -284,8 +286,9 @@ impl Faults {
         self.add(Fault::Start(None));
     }
 
-    /// Gives up a server by a removal, a demotion, or damage to its log, unless the cluster might lose its majority for good.
-    /// Returns whether it did.
+    /// Decides whether the cluster can afford to lose `server` as a voter, by a removal, a demotion or damage to its
+    /// log. If so, no longer counts it as intact, and returns true. Returns false if the cluster might lose its
+    /// majority for good.
     fn give_up(&mut self, server: NodeId, loss: Loss) -> bool {
         // A server with a damaged log remains a voter, so it takes two others to outvote it.
         let has_rotted = self.has_rotted || loss == Loss::Damage;
@@ -441,7 +444,8 @@ impl Faults {
                 self.wait(50, 1000);
                 self.add(Fault::Propose(Proposal::Promote(learner)));
             }
-            // The leader must refuse these if the server is already a voter, or is still a learner.
+            // The leader must refuse to promote a server that is a voter already, and to transfer leadership to a
+            // learner.
             4 => {
                 let server = self.any_server();
                 let proposal = self
@@ -489,7 +493,8 @@ impl Faults {
             1 if self.give_up(voter, Loss::Membership) => Proposal::Demote(voter),
             _ => Proposal::Promote(present),
         };
-        // Under load, a learner often lacks the latest entry, and the leader refuses to promote it.
+        // Propose the change twice. Under load, a learner often lacks the latest entry, and then the leader refuses to
+        // promote it.
         for _ in 0..2 {
             self.add(Fault::Propose(change));
             self.wait(300, 1200);

@@ -104,9 +104,10 @@ impl Plan {
         let mut random = Random::new(seed ^ STREAM);
         let servers = random.choose(&[3, 3, 4, 5, 5]);
         let election_ms = random.between(300, 800);
-        let reads = random.choose(&["log", "lease", "index"]);
-        let lease_drift = (reads == "lease").then_some(10);
-        let flags = draw_flags(&mut random, election_ms, reads, duration);
+        let read_mode = random.choose(&["log", "lease", "index"]);
+        // `draw_flags` sets `--max-clock-drift 10%`.
+        let lease_drift = (read_mode == "lease").then_some(10);
+        let flags = draw_flags(&mut random, election_ms, read_mode, duration);
         let load = Load {
             keys: 12,
             rate: Some(random.choose(&[5, 20, 50])),
@@ -116,14 +117,15 @@ impl Plan {
             .map(|_| Task::draw(&mut random, lease_drift))
             .collect();
 
-        let duration = duration / 5;
+        let fault_phase = duration / 5;
+        let pause_ms = 1500;
         let generator = Faults::new(random, servers, lease_drift);
-        let mut faults = generator.draw(duration, 1500, Repairs::Sometimes);
-        faults.retain(|(time, fault)| *time < duration && lost_by(fault).is_none());
+        let mut faults = generator.draw(fault_phase, pause_ms, Repairs::Sometimes);
+        faults.retain(|(time, fault)| *time < fault_phase && lost_by(fault).is_none());
         Plan {
             seed,
             flags,
-            duration,
+            duration: fault_phase,
             faults,
             requests: Vec::new(),
             check: None,
@@ -143,6 +145,7 @@ impl Plan {
         }
         let mut operator = Operator {
             plan: self,
+            // Each task replaces this generator with one from its own seed.
             random: Random::new(0),
             members: members.to_vec(),
             founders: members.to_vec(),
@@ -203,9 +206,11 @@ impl Task {
         let fault_seed = random.below(u64::MAX);
         let servers = random.choose(&[3, 5]);
         let generator = Faults::new(Random::new(fault_seed), servers, lease_drift);
-        let mut faults = generator.draw(duration, 600, Repairs::Sometimes);
+        let pause_ms = 600;
+        let mut faults = generator.draw(duration, pause_ms, Repairs::Sometimes);
 
-        // The operator must know the members, and which disks are intact.
+        // Drop the faults that change the membership or a disk, because the operator must know who the members are, and
+        // which disks are intact.
         faults.retain(|(time, fault)| {
             *time < duration && !matches!(fault, Fault::Propose(_) | Fault::Data(..))
         });
@@ -218,6 +223,8 @@ impl Task {
 }
 
 impl Operator<'_> {
+    /// Writes the lines of a task: its faults, its job, and then a repair or a pause. A job that needs more members
+    /// than the cluster has becomes a backup.
     fn carry_out(&mut self, task: &Task) {
         self.random = Random::new(task.seed);
         self.add("\n");
@@ -237,7 +244,8 @@ impl Operator<'_> {
             _ => self.save_backup(),
         }
 
-        // Otherwise the next task finds the cluster as it is, perhaps still without a leader.
+        // Repair the cluster in half of the cases. In the others, the next task finds it as it is, perhaps still
+        // without a leader.
         if self.random.one_in(2) {
             self.repair(LIVENESS);
         } else {
@@ -260,7 +268,8 @@ impl Operator<'_> {
         }
         self.has_backup = true;
 
-        // New clients open sessions of which the backup knows nothing, and keep them over a restore.
+        // In most cases, restart the load. Its new clients open sessions that the backup does not have, and go on using
+        // them after a restore.
         if !self.random.one_in(4) {
             self.add(format!(
                 "stop-load\n{}\n",
@@ -355,8 +364,9 @@ impl Operator<'_> {
         self.replace(server);
     }
 
-    /// Lets only a bare majority commit a write. One of them returns from an old copy, and is refused. It is started
-    /// again when all servers that could refuse it are down.
+    /// Lets only a bare majority commit a write. One server of that majority then returns with an old copy of its disk,
+    /// and is refused. It is started once more while all servers that could refuse it are down, and is finally
+    /// replaced.
     fn replace_old_copy(&mut self) {
         self.settle();
         let members = self.shuffled_members();
@@ -403,7 +413,8 @@ impl Operator<'_> {
 
     /// Lets the empty majority become a cluster of its own, which nothing can prevent. The survivor must keep its data.
     fn recover_majority_late(&mut self) {
-        // Restored servers do not start with empty disks, and servers that have joined found no cluster.
+        // This needs servers that form a cluster when their disks are empty. Restored servers refuse to start then, and
+        // servers that joined later are not initial voters. So fall back to the plain recovery if there are any.
         if self.is_restored || self.members != self.founders {
             return self.recover_majority();
         }
@@ -419,7 +430,8 @@ impl Operator<'_> {
         self.add("start all\n");
         self.settle();
 
-        // Each transfer begins a term. In a later term than that of the survivors, a leader could erase their logs.
+        // Raise the new cluster's term by transfers, each of which begins a term. A leader in a later term than that of
+        // the survivors could erase their logs.
         let transfers = self.random.choose(&[0, 20, 20]);
         for leader in lost.iter().cycle().take(transfers) {
             self.add(format!("move-leader {leader}\n"));

@@ -68,8 +68,8 @@ impl Settings {
             settings.size_flags = LARGE_FLAGS.to_string();
         } else if settings.servers >= 3 && settings.reads_by_lease() && random.one_in(2) {
             settings.stress_leases(random);
-            // No small limits: a leader at its limit refuses reads, and a short lease ends early. Both would hide a wrong
-            // lease.
+            // Do not draw small limits here. A leader at its limit refuses reads, and a short lease ends early, and
+            // both would hide a wrong lease.
             settings.size_flags = small_sizes(random, duration);
         } else {
             let limits = small_limits(random);
@@ -146,7 +146,8 @@ fn small_sizes(random: &mut Random, duration: Duration) -> String {
     ]);
     let message_entries = random.choose(&[1, 4, 1024]);
 
-    // If a thousand messages overtake each other, a window that cannot shrink is sent again and again.
+    // Keep the window small if messages are small. If a thousand messages were in flight and overtook each other, a
+    // window that cannot shrink would be sent again and again.
     let large_window = 64_000.min(2000 * message_entries);
     let (window_min, window_max) = random.choose(&[
         (1, 1),

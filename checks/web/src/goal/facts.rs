@@ -155,7 +155,8 @@ fn write_is_stuck(now: &Moment<'_>) -> Option<String> {
             .count();
         let copies = 1 + on_followers;
         let voters = leader.voters.len();
-        if copies == voters / 2 && now.reachable_voters(name) <= copies {
+        let is_one_short_of_majority = copies == voters / 2;
+        if is_one_short_of_majority && now.reachable_voters(name) <= copies {
             return Some(format!("{} is on {copies} of {voters}", entry.value));
         }
     }

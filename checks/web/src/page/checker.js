@@ -52,13 +52,9 @@ async function search(lab, scenario, rule) {
   };
 
   const differences = differencesFromStage(lab.viewer);
+  const intro = [...differences, "Searching for the shortest way to break it:"].join(" ");
   const progress = html("output");
-  const status = html(
-    "p",
-    {},
-    `${differences}Searching for the shortest way to break it: `,
-    progress,
-  );
+  const status = html("p", {}, `${intro} `, progress);
   screen.showBanner(status, button("Stop", goBack));
 
   let result;
@@ -73,13 +69,16 @@ async function search(lab, scenario, rule) {
 
   // Without a path, the search found nothing, and the execution is the rule's usual counterexample.
   const { stream, path } = result.execution;
-  let outcome = `This is the shortest way to a violation from your cluster. ${differences}`;
-  if (!path) {
+  const sentences = [conclusion(stream)];
+  if (path) {
+    sentences.push("This is the shortest way to a violation from your cluster.", ...differences);
+  } else {
     const reason = whyNotFound(result, lab.ruleNamed(rule));
-    outcome = `${differences}${reason}, so this execution starts with a new cluster. `;
+    sentences.push(...differences, `${reason}, so this execution starts with a new cluster.`);
   }
-  const text = `${conclusion(stream)} ${outcome}The search explored ${effort(result.states)}.`;
-  const banner = [html("p", {}, plainText(text)), backButton];
+  sentences.push(`The search explored ${effort(result.states)}.`);
+
+  const banner = [html("p", {}, plainText(sentences.join(" "))), backButton];
   lab.openRecording(stream, { banner, origin: { scenario, rule, path } });
 }
 
@@ -93,19 +92,24 @@ function conclusion(stream) {
   return stream.summary.slice(1).join(" ");
 }
 
-/** Says how the model's first state differs from the stage. Each sentence ends with a space. */
+/**
+ * Returns sentences that say how the model's first state differs from the cluster on the stage,
+ * which is the animated picture that the user sees.
+ */
 function differencesFromStage({ state, faults }) {
-  let text = "";
+  const sentences = [];
   const crashed = Object.keys(state).filter((name) => state[name].status === "down");
   if (crashed.length > 0) {
-    text += `The checker first restarts ${crashed.join(" and ")}, which had crashed. `;
+    sentences.push(`The checker first restarts ${crashed.join(" and ")}, which had crashed.`);
   }
-  if (repairLines(faults).includes("heal")) text += "Links, disks and clocks work again. ";
-  return text;
+  if (repairLines(faults).includes("heal")) sentences.push("Links, disks and clocks work again.");
+  return sentences;
 }
 
 /**
- * Opens a counterexample. With a `path`, opens the steps that the user has chosen, at the last one.
+ * Opens an execution of the model checker. Without a `path` in the address, that is a rule's usual
+ * counterexample. With one, it consists of the steps that the user has chosen, and opens at its
+ * end.
  * @param {Lab} lab
  * @param {Record<string, string>} parts The parts of the address.
  */
@@ -135,8 +139,8 @@ export async function openExecution(lab, parts) {
 }
 
 /**
- * Opens a menu with the steps that the model can take next, at one server or at any. Each of them
- * starts another execution.
+ * Opens a menu with the steps that the model can take next: those at `server`, or all of them if it
+ * is `null`. Choosing a step opens the execution that continues with it.
  * @param {Lab} lab
  */
 export async function offerNextSteps(lab, event, server = null) {
@@ -167,8 +171,11 @@ export async function offerNextSteps(lab, event, server = null) {
 
   let note = "";
   if (lab.session.run) {
-    note = "The model checker continues from this state, but without the messages in flight. ";
-    note += differencesFromStage(lab.viewer);
+    const sentences = [
+      "The model checker continues from this state, but without the messages in flight.",
+      ...differencesFromStage(lab.viewer),
+    ];
+    note = `${sentences.join(" ")} `;
   } else if (execution.next.length === 0) {
     note = "No further step is possible within the bounds of this model.";
   }
@@ -188,6 +195,7 @@ function stateOnStage({ session, viewer }) {
   }
 
   const origin = session.modelOrigin;
+  // Keep the start of the path, and one segment for each step up to the moment that is shown.
   const segments = START_PATH.split("/").length + viewer.moment;
   return { ...origin, path: origin.path.split("/").slice(0, segments).join("/") };
 }

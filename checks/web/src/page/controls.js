@@ -109,7 +109,8 @@ function offerChoices(lab, event, title, content) {
 
   lab.inTurn(() => {
     const { keepsPlaying } = lab;
-    // Without a choice, playback goes on as before. With one, the action decides.
+    // If the menu is closed without a choice, playback goes on as before. If the user chooses
+    // something, `lab.act` decides whether playback goes on.
     let resumesOnClose = lab.viewer.isPlaying;
     lab.viewer.pause();
 

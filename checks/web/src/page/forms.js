@@ -40,7 +40,8 @@ const SETTINGS = [
 const GROUPS = { A: "A", B: "B", C: "C" };
 
 /**
- * Returns the fields of the settings at a time, and the choice that applies them.
+ * Returns the form for the servers' settings: a field for each setting, filled in with its value at
+ * `time`, and a button that restarts the servers with the chosen values.
  * @param {Run} run
  */
 export function settingsForm(run, time) {
@@ -58,7 +59,8 @@ export function settingsForm(run, time) {
 }
 
 /**
- * Returns a field for the group of each server, and the choice that separates the groups.
+ * Returns the form for partitioning the network. It has a field for each server, in which the user
+ * assigns it to a group, and a button that cuts all links between the groups.
  * @param {string[]} names
  * @param {string | undefined} leader
  * @param {Fault[]} faults
@@ -72,7 +74,8 @@ export function partitionForm(names, leader, faults) {
     listField(`Group of ${name}`, GROUPS, minority.includes(name) ? "A" : "B"),
   );
 
-  // `heal` ends an older partition, but it must not repair disks and clocks on the way.
+  // An older partition should end first, which takes the line `heal`. But `heal` also repairs disks
+  // and clocks, so it is used only if all the faults that it would repair are cut links.
   const isPartitioned = faults.some((fault) => fault.cut);
   const hasOtherFaults = faults.some((fault) => fault.repair === "heal" && !fault.cut);
   const healing = isPartitioned && !hasOtherFaults ? "heal\n" : "";

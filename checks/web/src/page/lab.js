@@ -161,6 +161,7 @@ export class Lab {
     if (!lesson) {
       viewer.seek(viewer.opening);
       viewer.play();
+      // The scenario of a new cluster has only the lines `up` and `wait`.
       const isNewCluster = run.lines.length === 2;
       if (isNewCluster) {
         notify(
@@ -168,8 +169,10 @@ export class Lab {
         );
       }
     } else if (parts.scenario || this.session.slideStart === null) {
+      // This is the learner's own attempt, or a slide that adds no commands, so show its end.
       viewer.seek(viewer.length);
     } else {
+      // Play what this slide adds, starting just before its first command.
       viewer.seek(viewer.momentAt(this.session.slideStart - 1));
       viewer.play();
     }
@@ -208,7 +211,8 @@ export class Lab {
     await session.addLine(line);
     this.#showRun(this.viewer.momentAt(actionTime - 1));
 
-    // While the cluster starts, an action is delayed, so it may be later than was asked for.
+    // Go to the action. It may have happened after `actionTime`, because an action has to wait
+    // while the cluster is still starting.
     const { viewer } = this;
     viewer.seek(viewer.eventAt(Math.max(actionTime, lastActionTime(session.run))));
     if (keepsPlaying && !viewer.isAtEnd) viewer.play();
@@ -356,8 +360,9 @@ export class Lab {
   }
 
   /**
-   * Shows the session's run. If it continues the one on the stage, `commonEvents` is the number of
-   * events that both have, and the viewer stays if it can. Returns whether those events stay too.
+   * Shows the session's run. If it continues the run on the stage, pass the number of events that
+   * both runs share as `commonEvents`: the viewer is then updated instead of replaced, if possible.
+   * Returns true if the viewer has also kept those shared events.
    */
   #showRun(commonEvents = null) {
     const { run, lesson, isScripted } = this.session;
@@ -398,7 +403,7 @@ export class Lab {
 
   /** Updates everything around the viewer for the moment that it shows. */
   #drawMoment() {
-    // A viewer also draws while it is being created or removed.
+    // A viewer also calls this while it is being created or removed, when `this.viewer` is not set.
     const { viewer, session } = this;
     if (!viewer) return;
 

@@ -70,7 +70,8 @@ export function lastActionTime(run) {
  * @param {Run} run
  */
 export function upTo(run, time) {
-  // Expectations become waits: they may no longer hold, and waiting is faster to simulate.
+  // Replace each expectation by a wait of the same length. After the user's changes it may no
+  // longer hold, and a wait is faster to simulate.
   const rows = run.text.split("\n");
   for (const expectation of run.lines.filter((line) => isKind(line, "expect"))) {
     const duration = expectation.until_us - expectation.from_us;

@@ -119,7 +119,7 @@ export class Session {
     this.#lesson = lesson;
     this.#modelOrigin = null;
 
-    // Slides count from 1, so this is the next one.
+    // Simulate the next slide in advance. Slide numbers count from 1, so `number` is its index.
     const nextSlide = lesson?.slides[lesson.number];
     if (nextSlide) this.#prepare(nextSlide.scenario);
   }
@@ -136,7 +136,8 @@ export class Session {
 
   /** @returns {Promise<Lesson>} */
   async #lessonAt(source, slideNumber) {
-    // In an address, the slide follows the text of the lesson, and so shows that it is complete.
+    // An address can contain the whole text of a lesson, followed by the slide number. If that
+    // number is missing, the link was cut off, and the text may be incomplete.
     if (source.includes("\n") && !slideNumber) {
       throw new Error("Its end is cut off. Ask the sender for the whole link.");
     }
@@ -158,7 +159,8 @@ export class Session {
 
   /** Replaces the scenario, with `time` in the new address. If that fails, nothing changes. */
   async replace(text, time) {
-    // Older calls would only delay this one. A search ends in any case.
+    // Abandon older calls, which would only delay this one, unless one of them is preparing this
+    // very result. A running search must end in either case.
     const prepared = this.#preparedResult(text);
     if (!prepared || this.#isSearching) this.#engine.abandon();
 
@@ -207,7 +209,8 @@ export class Session {
 
   /** Returns how long the cluster runs after a line, so that its consequences can be seen. */
   #waitAfter(line) {
-    // A wrong clock matters only together with a second fault, so a lesson stops for that.
+    // A wrong clock matters only together with a second fault. So a lesson stops right after
+    // `skew`, to let the learner add that fault.
     if (this.#lesson && line.startsWith("skew")) return "1us";
 
     // With a longer election timeout, an election must still fit in.

@@ -22,7 +22,8 @@ class Host {
     this.#isPanicking = false;
     this.#engine ??= new WebAssembly.Instance(this.#module, { page: this.#imports() }).exports;
 
-    // After any trap, even one that was caught, the memory of the instance may be in any state.
+    // After any trap, even one that was caught, the memory of the instance may be in any state. So
+    // the instance is dropped, and the next request creates a new one.
     try {
       this.#engine.answer(this.#request.bytes.length);
       if (this.#panic) this.#engine = null;

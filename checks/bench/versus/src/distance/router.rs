@@ -104,11 +104,12 @@ fn forward(
         .collect();
     let is_ready = |file: &PollFd| file.any() == Some(true);
 
-    // All delayed links have the same delay, so one queue is in the order of delivery.
+    // All delayed links have the same delay, so a single queue keeps their packets in the order in which they are due.
     let mut delayed = VecDeque::<Delayed>::new();
     let mut buffer = [0; MTU as usize];
     let mut rng = fastrand::Rng::with_seed(1);
-    while !is_ready(&files[devices.len()]) {
+    let stop_index = devices.len();
+    while !is_ready(&files[stop_index]) {
         // Sleep until a packet arrives, or a delayed one is due.
         let timeout = delayed
             .front()
@@ -118,6 +119,7 @@ fn forward(
             result => result?,
         };
 
+        // Read the packets that have arrived, and delay, drop or forward each one.
         for from in (0..devices.len()).filter(|&from| is_ready(&files[from])) {
             for _ in 0..BATCH_PACKETS_MAX {
                 let packet = match devices[from].recv(&mut buffer) {
@@ -142,6 +144,7 @@ fn forward(
             }
         }
 
+        // Deliver the delayed packets that are due.
         let now = Instant::now();
         let due_count = delayed.partition_point(|packet| packet.due <= now);
         for Delayed { to, packet, .. } in delayed.drain(..due_count) {

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
-use raftlab_workload::load::Plan;
 use raftlab_units::format::float;
+use raftlab_workload::load::Plan;
 use tokio::time::{sleep, timeout};
 
 use super::Flags;
@@ -71,13 +71,14 @@ impl Run<'_> {
         }
     }
 
+    /// Measures the throughput of three loads while all servers are far apart.
     async fn distance(&mut self) -> Result<()> {
         let shared = self
             .throughput(Links::Distant, plan(512, SMALL), SHARED_CONNECTIONS)
             .await?;
         let mut best = shared.per_second;
         if self.system == System::Etcd {
-            // etcd's clients may also have a connection each. The better result counts.
+            // Measure etcd again with a connection for each of the 512 clients, and count its better result.
             let separate = self
                 .throughput(Links::Distant, plan(512, SMALL), 512)
                 .await?;
@@ -98,6 +99,8 @@ impl Run<'_> {
         Ok(())
     }
 
+    /// Measures how far a distant follower lags behind. Then kills the near follower, so that every commit needs the
+    /// distant one, and measures how long writes stop.
     async fn far(&mut self) -> Result<()> {
         let (mut cluster, leader) = self.cluster_with_distant_follower().await?;
         let plan = Plan {
@@ -125,9 +128,11 @@ impl Run<'_> {
             "the leader changed before its follower was killed"
         );
         writes.reset();
-        // The near servers have the indexes 0 and 1.
-        cluster.kill(1 - leader);
+        // The two near servers have the indexes 0 and 1, and one of them is the leader.
+        let near_follower = 1 - leader;
+        cluster.kill(near_follower);
         sleep(self.duration().min(OUTAGE_MAX)).await;
+        // If writes have not resumed yet, keep waiting, but not beyond the longest outage that is measured.
         while writes.current_gap() > POLL_INTERVAL && writes.longest_gap() < OUTAGE_MAX {
             sleep(POLL_INTERVAL).await;
         }
@@ -160,8 +165,11 @@ impl Run<'_> {
         Ok(())
     }
 
+    /// Fills a large store on loopback, and measures gaps, disk writes, memory and elections while it is overwritten.
+    /// Then measures how long a new server takes to join.
     async fn store(&mut self) -> Result<()> {
-        let mut cluster = Cluster::start(self.flags, self.system, None)?;
+        let links = None;
+        let mut cluster = Cluster::start(self.flags, self.system, links)?;
         let plan = Plan {
             keys: (self.flags.store_mb << 20) / LARGE as u64,
             rate: Some(1000),
@@ -269,7 +277,7 @@ impl Run<'_> {
 async fn has_caught_up(cluster: &Cluster) -> bool {
     let leader = async { cluster.status(cluster.leader().await?).await }.await;
     sleep(LEARNER_LAG).await;
-    // A late response would be compared with an old commit index.
+    // Accept only a prompt response. A late one would be compared with a commit index that is outdated by then.
     let learner = timeout(LEARNER_LAG, cluster.status(VOTERS)).await;
     matches!((leader, learner), (Ok(leader), Ok(Ok(learner))) if learner.applied >= leader.commit)
 }

@@ -57,7 +57,7 @@ pub async fn fill(cluster: &Cluster, plan: &Plan, value_bytes: usize) -> Result<
         .connect(&leader, plan, SHARED_CONNECTIONS)
         .await?;
 
-    // The clients take turns with the keys.
+    // The keys are divided among the clients: with n clients, each writes every n-th key.
     let step = clients.len();
     let mut tasks = JoinSet::new();
     for (first, mut client) in (0..).zip(clients) {

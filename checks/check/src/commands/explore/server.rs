@@ -73,7 +73,7 @@ struct Status {
 impl Status {
     /// Returns the status before any search.
     fn new(model: &RaftModel) -> Status {
-        // A line for each property would fill the screen. Those that are violated get their own.
+        // A line for each property would fill the screen, so all share one line until a search finds a violation.
         let properties: Vec<_> = model.setup().judged().collect();
         let name = match properties[..] {
             [only] => only.name.to_string(),
@@ -118,7 +118,8 @@ impl Explorer {
         self.address
     }
 
-    /// Answers requests until `stop` is set. Without requests, it notices that after [`Limits::absence`].
+    /// Answers requests until `stop` is set. The flag is read when a request arrives, or after [`Limits::absence`]
+    /// without any request.
     pub fn serve(&self, model: &RaftModel, limits: Limits, stop: &AtomicBool) {
         let status = &Mutex::new(Status::new(model));
         let is_closed = &AtomicBool::new(false);
@@ -126,9 +127,9 @@ impl Explorer {
         std::thread::scope(|scope| {
             while let Ok(request) = self.server.recv_timeout(limits.absence) {
                 // A search that is running ends when no page waits for it any more.
-                let stops = stop.load(Ordering::Relaxed);
-                is_closed.store(stops || request.is_none(), Ordering::Relaxed);
-                if stops {
+                let must_stop = stop.load(Ordering::Relaxed);
+                is_closed.store(must_stop || request.is_none(), Ordering::Relaxed);
+                if must_stop {
                     break;
                 }
                 let Some(request) = request else { continue };
@@ -152,7 +153,7 @@ impl Explorer {
                     },
                 };
 
-                // The client may have gone.
+                // Ignore errors, because the client may have closed the connection.
                 let _ = request.respond(Response::from_data(body).with_status_code(code));
             }
         });
@@ -170,7 +171,8 @@ impl Explorer {
     /// Returns whether a request may come from another web site.
     fn is_foreign(&self, request: &Request) -> bool {
         let header = |name: &str| {
-            // The web lab opens the page from another port. The page alone reveals nothing, and starts nothing.
+            // The web lab opens the page from another port, so this header is ignored for the page itself. That is
+            // harmless: the page alone reveals nothing, and starts nothing.
             if request.url() == "/" && name == "sec-fetch-site" {
                 return None;
             }
@@ -230,7 +232,7 @@ fn steps(
 
 /// Searches until the first violation or a limit, and keeps `status` up to date.
 fn search(model: &RaftModel, limits: Limits, is_closed: &AtomicBool, status: &Mutex<Status>) {
-    let show = |progress: &Progress| {
+    let show_progress = |progress: &Progress| {
         let mut status = status.lock();
         status.state_count = progress.generated;
         status.unique_state_count = progress.states;
@@ -241,12 +243,12 @@ fn search(model: &RaftModel, limits: Limits, is_closed: &AtomicBool, status: &Mu
         .threads(1)
         .symmetry(false)
         .interrupt(is_closed)
-        .on_progress(show)
+        .on_progress(show_progress)
         .timeout(limits.time)
         .max_memory(limits.bytes.try_into().unwrap_or(usize::MAX))
         .run();
     if let Ok(report) = &result {
-        show(&report.progress);
+        show_progress(&report.progress);
     }
 
     let mut status = status.lock();
@@ -259,14 +261,14 @@ fn search(model: &RaftModel, limits: Limits, is_closed: &AtomicBool, status: &Mu
         }
     };
 
-    let line = |violation: &Discovery<RaftModel>| {
+    let property_status = |violation: &Discovery<RaftModel>| {
         let path = browse::path(model, violation.path.iter().map(label)).ok();
         let path = path.map(|path| path.trim_start_matches('/').to_string());
         (Expectation::Always, violation.property.to_string(), path)
     };
     let is_violated = report.violations().next().is_some();
     if is_violated {
-        status.properties = report.violations().map(line).collect();
+        status.properties = report.violations().map(property_status).collect();
     }
 
     status.done = report.is_complete() && !is_violated;

@@ -52,7 +52,7 @@ impl Process {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
-        // Otherwise Ctrl-C would reach the program, and look like a crash.
+        // Give the program a process group of its own. Otherwise Ctrl-C would reach it, and look like a crash.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
         let mut child = command.spawn()?;
@@ -85,7 +85,7 @@ impl Process {
                 Ok(Line::Answer(line)) => return Ok(line),
                 Ok(Line::Debug(line)) => self.printed.push_back(format!("\n  | {line}")),
                 Err(RecvTimeoutError::Timeout) => {}
-                // The pipes close a moment before the exit status is known.
+                // The pipes close a moment before the exit status is known, so poll until it is.
                 Err(RecvTimeoutError::Disconnected) => match self.child.try_wait() {
                     Ok(Some(status)) => {
                         return Err(Fault::Exit(format!("ended ({status}){}", self.printed())));
@@ -98,7 +98,8 @@ impl Process {
             }
         }
 
-        // The code that hangs may run in a child of the program, as with `go run`.
+        // The time is up. Kill the whole process group, because the code that hangs may run in a child of the program,
+        // as with `go run`.
         let _ = Command::new("kill")
             .args(["-KILL", "--", &format!("-{}", self.child.id())])
             .output();

@@ -72,7 +72,8 @@ impl Sent {
     /// Parses an answer in a cluster of `count` nodes.
     pub fn parse(line: &str, count: u64) -> Result<Sent, String> {
         let mut sent: Sent = serde_json::from_str(line).map_err(|error| error.to_string())?;
-        // A loop over a hash map of peers has a random order, which no receiver can notice.
+        // A program that loops over a hash map of peers sends in a random order. No receiver can notice that, so sort
+        // the messages by receiver to make such answers equal.
         sent.send.sort_by_key(|(to, _)| *to);
         match sent.send.iter().find(|(to, _)| !(1..=count).contains(to)) {
             Some((to, _)) => Err(format!("there is no node {to}")),

@@ -125,7 +125,8 @@ impl Program {
 
         match exchange.run(session) {
             Ok(step) => Ok(step),
-            // An exit in the new step is a finding. At the start, or in a step that has worked before, it is fatal.
+            // An exit in the new step is a finding, which the explorer reports with the path to it. An exit at the
+            // start, or in a step that has worked before, is fatal and ends the search.
             Err(Fault::Exit(why))
                 if parent.is_some() && exchange.current == exchange.past.len() =>
             {
@@ -167,11 +168,13 @@ impl Exchange<'_> {
         Ok(Arc::new(step))
     }
 
+    /// Has the process take the new step, and returns the step with its answer and the view after it.
     fn run_once(&mut self, session: &mut Session) -> Result<Transition, Fault> {
         let args = self.args;
         let parent = self.past.last().copied();
 
-        // A process that is in the state of the parent goes on from there. Any other repeats the whole past.
+        // If the last step of the process was the parent of the new step, the process can go on from there. Otherwise
+        // it has to repeat the whole past, from step 0.
         let (mut process, first) = match session.running.take() {
             Some((process, last)) if parent.is_some_and(|step| step.number == last) => {
                 (process, self.past.len())
@@ -207,6 +210,7 @@ impl Exchange<'_> {
         let mut answer = String::new();
         for index in first..requests.len() {
             self.current = index;
+            // Requests are sent in batches, but their answers are read one by one.
             if (index - first).is_multiple_of(BATCH_MAX) {
                 let end = requests.len().min(index + BATCH_MAX);
                 process.send(&requests[index..end].concat());

@@ -8,6 +8,10 @@ const SERVERS: [&str; 3] = ["n1", "n2", "n3"];
 const MESSAGES: [&str; 2] = ["INPUT", "OUTPUT"];
 const INDEXES: [usize; 3] = [1, 2, 3];
 
+/// Suffixes of a variable's name that select its value before the step, and after it.
+const BEFORE: &str = "";
+const AFTER: &str = "'";
+
 const KEY: &str = "2@1=x5 is entry 2, of term 1, with the command x5; {n1 n2} are voters; b1 names the bytes of a snapshot";
 
 /// Values by the expressions of [`wanted`]. `true` is 1.
@@ -44,9 +48,9 @@ pub(super) fn wanted() -> Vec<String> {
     }
 
     for server in SERVERS {
-        all.extend(server_fields(server, ""));
+        all.extend(server_fields(server, BEFORE));
     }
-    all.extend(server_fields("me", "'"));
+    all.extend(server_fields("me", AFTER));
 
     for message in MESSAGES.into_iter().chain(["storedChunk"]) {
         let fields = [
@@ -69,7 +73,7 @@ pub(super) fn wanted() -> Vec<String> {
     all
 }
 
-/// Returns the expressions that describe a server. With a `prime`, they describe it after the step.
+/// Returns the expressions that describe a server. `prime` is [`BEFORE`] or [`AFTER`].
 fn server_fields(server: &str, prime: &str) -> Vec<String> {
     let variables = [
         "Role",
@@ -110,11 +114,12 @@ fn snapshot_fields(snapshot: &str) -> [String; 4] {
 }
 
 impl Values<'_> {
-    /// Returns the servers before the step, what happens, and the server that acts after it.
+    /// Returns the lines that describe the step: all servers before it, what happens in it, the new state of the server
+    /// that takes it, and the messages that this server sends.
     pub fn lines(&self) -> Vec<String> {
         let me = server_name(self.number("me"));
         let mut lines = SERVERS
-            .map(|server| format!("before  {server} {}", self.server(server, "")))
+            .map(|server| format!("before  {server} {}", self.server(server, BEFORE)))
             .to_vec();
 
         if let Some(message) = self.message("INPUT") {
@@ -123,7 +128,7 @@ impl Values<'_> {
         for event in self.events() {
             lines.push(format!("step    {me} {event}"));
         }
-        lines.push(format!("after   {me} {}", self.server("me", "'")));
+        lines.push(format!("after   {me} {}", self.server("me", AFTER)));
 
         for name in MESSAGES {
             if self.holds(&format!("sent({name})"))
@@ -187,7 +192,7 @@ impl Values<'_> {
             ));
         }
 
-        // Applying a committed entry is no news.
+        // Applying a committed entry is normal, so mention an applied entry only if the server has not committed it.
         for index in INDEXES {
             if !self.holds(&format!("applied({index})")) {
                 continue;
@@ -202,6 +207,7 @@ impl Values<'_> {
         events
     }
 
+    /// Describes the state of a server. `prime` is [`BEFORE`] or [`AFTER`].
     fn server(&self, server: &str, prime: &str) -> String {
         let value = |variable: &str| self.number(&format!("{variable}{prime}({server})"));
         let of_peers = |variable: &str| {

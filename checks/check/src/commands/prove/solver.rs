@@ -11,6 +11,11 @@ use raftlab_units::{Failure, exit};
 /// Time for each attempt at a query, in seconds. Another seed helps more often than more time.
 const ATTEMPTS: [u64; 5] = [2, 2, 2, 5, 15];
 
+/// Values of z3's option `smt.case_split`, which says how it chooses the next case: by relevancy, or by the activity of
+/// variables, with the splits that arise during the search delayed.
+const SPLIT_BY_RELEVANCY: u8 = 3;
+const SPLIT_BY_ACTIVITY: u8 = 1;
+
 /// A solver that is installed.
 pub(super) struct Solver {
     program: PathBuf,
@@ -68,8 +73,9 @@ impl Solver {
         self.solve_within(&ATTEMPTS, query, "")
     }
 
-    /// Decides a query like `solve`, with this many seconds for each attempt. `values` are commands that each print a
-    /// value of its model, and are only for the small instance.
+    /// Decides a query like `solve`. `attempts` has the time limit of each attempt, in seconds. `values` has one
+    /// command per line, each of which prints a value of the model that the solver finds. It is empty unless the query
+    /// asks for a counterexample in the small instance.
     pub fn solve_within(
         &self,
         attempts: &[u64],
@@ -77,15 +83,19 @@ impl Solver {
         values: &str,
     ) -> Result<Answer, Failure> {
         let input = format!("(set-option :produce-models true)\n{query}(check-sat)\n{values}");
+        let wants_values = !values.is_empty();
+
+        // Each attempt has its own seed. There are fewer than 8 attempts, so runs with neighbouring seeds share none.
         for (seed, seconds) in (self.seed * 8..).zip(attempts) {
             if INTERRUPTED.load(Ordering::Relaxed) {
                 break;
             }
             let output = self
-                .run(&input, !values.is_empty(), seed, seconds * 1000)
+                .run(&input, wants_values, seed, seconds * 1000)
                 .map_err(|error| Failure::at(&self.program, &error))?;
 
-            // After an error, z3 goes on without the faulty command. So only a first line is an answer.
+            // After an error, z3 goes on without the faulty command, and may then answer another question than ours. So
+            // an answer counts only if it is the first line of the output.
             let Some((answer, model)) = output.split_once('\n') else {
                 continue;
             };
@@ -105,18 +115,30 @@ impl Solver {
         Ok(Answer::Unknown)
     }
 
-    /// Returns the output of one attempt. `is_small` selects the settings for a counterexample.
-    fn run(&self, input: &str, is_small: bool, seed: u64, millis: u64) -> std::io::Result<String> {
+    /// Runs the solver once, for at most `millis` milliseconds, and returns its output. `wants_values` is true if the
+    /// input asks for the values of a counterexample. z3 then runs with its defaults, not with the settings for proofs.
+    fn run(
+        &self,
+        input: &str,
+        wants_values: bool,
+        seed: u64,
+        millis: u64,
+    ) -> std::io::Result<String> {
         let flags = if self.version.contains("cvc5") {
             format!(
                 "--lang=smt2 --quiet --tlimit-per={millis} --seed={seed} --sat-random-seed={seed}"
             )
-        } else if is_small {
+        } else if wants_values {
             format!("-in -t:{millis} smt.random_seed={seed}")
         } else {
-            // Attempts alternate between two ways to choose a case.
-            let split = if seed.is_multiple_of(2) { 3 } else { 1 };
-            // The proof has triggers. Model-based instantiation only gets in their way.
+            // Consecutive attempts have consecutive seeds, so they alternate between two ways to choose a case.
+            let split = if seed.is_multiple_of(2) {
+                SPLIT_BY_RELEVANCY
+            } else {
+                SPLIT_BY_ACTIVITY
+            };
+            // The quantifiers of the proof have triggers: patterns that tell z3 when to instantiate them. Model-based
+            // instantiation (`smt.mbqi`) only gets in their way, so it is turned off.
             format!(
                 "-in -t:{millis} smt.mbqi=false auto_config=false smt.random_seed={seed} smt.case_split={split} \
                  tactic.default_tactic=smt"
@@ -132,7 +154,8 @@ impl Solver {
         // Another thread writes the input, so that neither side blocks on a full pipe.
         let stdin = child.stdin.take();
         std::thread::scope(|scope| {
-            // A solver that ends early says why in its output.
+            // The write fails if the solver ends early. That error is ignored, because the solver's output says why it
+            // has ended.
             scope.spawn(|| stdin.map(|mut stdin| stdin.write_all(input.as_bytes())));
             Ok(String::from_utf8_lossy(&child.wait_with_output()?.stdout).into())
         })

@@ -275,9 +275,10 @@ impl Behaviour {
             Shown::Story(topics) => story(&report.record, topics),
             Shown::SingleReader => {
                 let mut measured = report.record.measured.clone();
-                measured
-                    .rows
-                    .retain(|row| row.load.clients == 1 && row.load.reads.1 == 0);
+                measured.rows.retain(|row| {
+                    let (_reads, writes) = row.load.reads;
+                    row.load.clients == 1 && writes == 0
+                });
                 measured.table(usize::MAX)
             }
         };

@@ -52,7 +52,8 @@ impl Amount {
     pub fn differs(&self, other: &Amount) -> bool {
         let is_far = |a: u64, b: u64, minimum| {
             let difference = a.abs_diff(b);
-            difference >= minimum && difference * 10 > a.max(b)
+            let exceeds_ten_percent = difference * 10 > a.max(b);
+            difference >= minimum && exceeds_ten_percent
         };
         match (self, other) {
             (Amount::Operations(a), Amount::Operations(b)) => is_far(*a, *b, OPERATIONS_MIN),
@@ -101,7 +102,8 @@ pub fn figures(report: &Report) -> Vec<Figure> {
     let clients = &analysis.clients;
     let time = |us: Option<u64>| us.map_or(Amount::Missing, Amount::Time);
 
-    // Without a load, a pause between operations is no outage: the scenario itself pauses.
+    // Counts of operations and outages mean something only under load. Without a load, a pause between two operations
+    // is a wait in the scenario, and not an outage.
     let has_load = clients.done + clients.failed + clients.unknown > 0;
     let operations = |count| {
         if has_load {
@@ -118,6 +120,7 @@ pub fn figures(report: &Report) -> Vec<Figure> {
         .iter()
         .filter_map(|server| server.fsync_p50_us);
 
+    // A figure with an empty clause appears only in the table, and not in the summary above it.
     let figure = |name, clause, value| Figure {
         name,
         clause,
@@ -230,8 +233,8 @@ fn response(operation: &Operation) -> String {
     }
 }
 
-/// Returns the differences that matter, in at most three sentences. `places` are the two runs in words, such as
-/// `with pre-vote=on`.
+/// Summarizes how the figures of two runs differ, in a few sentences. `places` has a phrase that refers to each run,
+/// such as `with pre-vote=on`.
 pub fn conclusion(runs: &[Vec<Figure>; 2], places: [&str; 2]) -> String {
     let mut sentences = Vec::new();
     let mut clauses = Vec::new();
@@ -241,7 +244,8 @@ pub fn conclusion(runs: &[Vec<Figure>; 2], places: [&str; 2]) -> String {
             continue;
         }
 
-        // Facts get a sentence if only one run has any. Numbers share one sentence.
+        // A list of facts gets a sentence of its own if only one run has such facts. Each number becomes a clause of
+        // one shared sentence. Any other difference is left to the table.
         let can_be_named = !first.clause.is_empty()
             && first.value != Amount::Missing
             && second.value != Amount::Missing;

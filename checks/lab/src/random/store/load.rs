@@ -66,11 +66,13 @@ impl Load {
         load.entries_left = load.pick(&[300, 600, 600, 1_500]);
         load.entries_per_session = load.pick(&[10, 100, 2_000]);
 
-        // Large stores are slow, so only some seeds have one. Its snapshot takes several pieces.
+        // Choose the number of keys, and the length of the longest values as a power of two. A large store is worth
+        // testing because its snapshot takes several pieces, but it is slow, so only some seeds get one.
         let (keys, value_bits) = load.pick(&[(2, 9), (4, 16), (8, 9), (8, 12), (24, 16), (300, 8)]);
         let key_bits = if keys <= 8 { value_bits.min(12) } else { 8 };
         load.keys = load.strings(keys, key_bits);
         load.values = load.strings(16, value_bits);
+        // Seeds with long values also get one that is close to the size limit of a command.
         if value_bits == 16 {
             let longest = COMMAND_BYTES_MAX - load.below(64);
             load.values.push(Bytes(vec![0xff; longest].into()));
@@ -82,6 +84,7 @@ impl Load {
     pub fn next(&mut self, model: &Model) -> Option<EntryContents> {
         self.entries_left = self.entries_left.checked_sub(1)?;
 
+        // A session's id is the index of the entry that opened it. If the last entry opened one, it needs a client.
         let latest = SessionId(model.applied.index);
         if model.is_open(latest) {
             self.add_client(latest);
@@ -123,6 +126,7 @@ impl Load {
     /// Returns the empty string and `count` others, of lengths around the powers of two up to `2^bits`. Many are
     /// prefixes of each other, or differ in one bit.
     fn strings(&mut self, count: usize, bits: usize) -> Vec<Bytes> {
+        // Each string is cut from the start of this one.
         let mut stem = vec![self.pick(&[0, b'a', 0xff]); (1 << bits) + 1];
         if self.one_in(2) {
             self.random.fill_bytes(&mut stem);
@@ -137,6 +141,7 @@ impl Load {
                 power - 1 + self.below(3)
             };
             let mut string = stem[..length].to_vec();
+            // Half of the strings get one bit flipped, either in a random byte or in the last one.
             if length > 0 && self.one_in(2) {
                 let anywhere = self.below(length);
                 string[self.pick(&[anywhere, length - 1])] ^= 1 << self.below(8);
@@ -158,7 +163,7 @@ impl Load {
         });
     }
 
-    /// Returns a new command or a retry. Its session may have expired.
+    /// Returns a command of a random client: a new one, or a retry. The client's session may have expired.
     fn in_session(&mut self, model: &Model) -> Command {
         // Prefer the latest clients, so that they fill their windows.
         let count = self.clients.len();
@@ -167,7 +172,8 @@ impl Load {
 
         let is_new = self.clients[chosen].operations.is_empty() || !self.one_in(3);
         if is_new {
-            // Of two new commands, the first is delayed: it reaches the log only as a retry.
+            // Sometimes the client creates two commands at once. Only the second one is returned now, so the first can
+            // reach the log only later, as a retry.
             for _ in 0..self.pick(&[1, 1, 1, 2]) {
                 let operation = self.operation(model);
                 self.clients[chosen].operations.push(operation);
@@ -182,19 +188,21 @@ impl Load {
             ..
         } = self.clients[chosen];
         let sent = self.clients[chosen].operations.len();
+        // The client acknowledges enough responses to stay within its window, and now and then some more.
         let mut acknowledged = acknowledged.max(sent.saturating_sub(window));
         if self.one_in(4 * window) {
             acknowledged += self.below(sent - acknowledged);
         }
         self.clients[chosen].acknowledged = acknowledged;
 
+        // A retry usually repeats an unacknowledged command, but it may also repeat an acknowledged one.
         let position = match self.below(8) {
             _ if is_new => sent - 1,
             0 => acknowledged,
             1 => self.below(sent),
             _ => acknowledged + self.below(sent - acknowledged),
         };
-        // A delayed copy carries an old acknowledgment.
+        // Sometimes the request carries an outdated acknowledgment, as it would after a delay in the network.
         let unanswered = if self.one_in(8) {
             self.below(acknowledged + 1)
         } else {
@@ -250,7 +258,8 @@ impl Load {
         }
     }
 
-    /// Returns an entry that no client waits for. Prepared changes and configurations meet by chance.
+    /// Returns an entry that no client waits for. Each is drawn independently, so it is left to chance whether a
+    /// configuration follows a prepared membership change.
     fn without_client(&mut self, model: &Model) -> EntryContents {
         let server = self.pick(&SERVERS);
         match self.below(8) {

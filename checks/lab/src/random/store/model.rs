@@ -82,7 +82,7 @@ impl Model {
         }
     }
 
-    /// An address without a client port keeps the old one.
+    /// Stores a server's address. If it has no part for clients, the server keeps its old address for clients.
     fn set_address(&mut self, server: NodeId, mut address: Address) {
         if address.http.is_none()
             && let Some(old) = self.addresses.get(&server)
@@ -92,6 +92,8 @@ impl Model {
         self.addresses.insert(server, address);
     }
 
+    /// Opens a session. If the table is full, this evicts the oldest unused session if at least half of all sessions
+    /// are unused, and otherwise the one that was least recently used.
     fn open(&mut self) -> Applied {
         if self.used.len() + self.unused.len() == self.sessions_max {
             let is_half_unused = 2 * self.unused.len() >= self.sessions_max;
@@ -109,6 +111,7 @@ impl Model {
         Applied::Opened(session)
     }
 
+    /// Executes an operation in a session. If the request is a retry, returns the earlier response instead.
     fn execute_once(&mut self, request: Request, operation: Operation) -> Applied {
         let Request {
             session,
@@ -118,11 +121,14 @@ impl Model {
         if !self.is_open(session) {
             return Applied::Expired;
         }
+
+        // The session becomes the most recently used one.
         self.unused.retain(|other| *other != session);
         self.used.retain(|other| *other != session);
         self.used.push(session);
 
-        // A command cannot acknowledge its own response.
+        // A request acknowledges the responses below `unanswered`. It cannot acknowledge its own response, so that
+        // number counts only up to its own `sequence`.
         let acknowledged_below = self.sessions[&session].max(unanswered.min(sequence));
         self.sessions.insert(session, acknowledged_below);
         if sequence < acknowledged_below {
@@ -154,6 +160,7 @@ impl Model {
     }
 
     fn execute(&mut self, operation: Operation) -> Response {
+        // Every operation sets one key to a new value, or deletes it (`None`), unless its comparison fails.
         let (key, value) = match operation {
             Operation::Put { key, value } => (key, Some(value)),
             Operation::Delete { key } => (key, None),

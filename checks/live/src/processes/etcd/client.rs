@@ -62,8 +62,27 @@ impl EtcdClient {
             .map_err(|error| Failure::internal(error.to_string()))
     }
 
-    /// Sends a request. A change is never repeated if it may have taken effect.
-    pub(super) async fn send<T: DeserializeOwned>(
+    /// Sends a request that changes nothing, and can therefore be retried.
+    pub(super) async fn query<T: DeserializeOwned>(
+        &mut self,
+        path: &'static str,
+        body: &Value,
+    ) -> Result<T, RequestError> {
+        let is_change = false;
+        self.send(path, body, is_change).await
+    }
+
+    /// Sends a request that changes something. It is never retried if it may have taken effect.
+    pub(super) async fn write<T: DeserializeOwned>(
+        &mut self,
+        path: &'static str,
+        body: &Value,
+    ) -> Result<T, RequestError> {
+        let is_change = true;
+        self.send(path, body, is_change).await
+    }
+
+    async fn send<T: DeserializeOwned>(
         &mut self,
         path: &'static str,
         body: &Value,
@@ -89,9 +108,7 @@ impl EtcdClient {
         is_local: bool,
     ) -> Result<Option<String>, RequestError> {
         let body = json!({"key": encode(key), "serializable": is_local});
-        self.send("/v3/kv/range", &body, false)
-            .await
-            .map(Range::value)
+        self.query("/v3/kv/range", &body).await.map(Range::value)
     }
 
     /// Writes `value`, or deletes the key, if the key has the `expected` value. `None` stands for a missing key.
@@ -114,7 +131,7 @@ impl EtcdClient {
         let read = json!({"request_range": {"key": key}});
 
         let body = json!({"compare": [compare], "success": [swap], "failure": [read]});
-        let transaction: Transaction = self.send("/v3/kv/txn", &body, true).await?;
+        let transaction: Transaction = self.write("/v3/kv/txn", &body).await?;
         if transaction.succeeded {
             return Ok(Outcome::Swapped);
         }
@@ -128,20 +145,19 @@ impl EtcdClient {
 impl Target for EtcdClient {
     async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, RequestError> {
         match action {
-            Action::Get => match self.get(key, false).await {
+            Action::Get => match self.get(key, /* is_local */ false).await {
                 Ok(value) => Ok(Outcome::Read(value)),
                 // A read has no effect, so its outcome is never unknown.
                 Err(failure) => Err(RequestError::NotDone(failure.reason().clone())),
             },
             Action::Put(value) => {
                 let body = json!({"key": encode(key), "value": encode(value)});
-                self.send::<Value>("/v3/kv/put", &body, true).await?;
+                self.write::<Value>("/v3/kv/put", &body).await?;
                 Ok(Outcome::Done)
             }
             Action::Delete => {
                 let body = json!({"key": encode(key)});
-                self.send::<Value>("/v3/kv/deleterange", &body, true)
-                    .await?;
+                self.write::<Value>("/v3/kv/deleterange", &body).await?;
                 Ok(Outcome::Done)
             }
             Action::Cas { expected, value } => {
@@ -175,7 +191,8 @@ pub fn read_error(status: u16, body: &[u8]) -> Option<ErrorDocument> {
     } else if is_about("too many requests") {
         Code::Busy
     } else if matches!(status, 400..=407 | 409..=498) || is_about("unhealthy cluster") {
-        // 408 and 499 mean that the request was cancelled: a write may still take effect.
+        // A status of 4xx is a refusal, except for 408 and 499. Those two mean that the request was cancelled, so a
+        // write may still take effect.
         Code::Refused
     } else {
         Code::Unknown

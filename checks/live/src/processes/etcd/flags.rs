@@ -61,14 +61,19 @@ pub fn translate(flags: &[String]) -> Translation {
 
         let name = flag.trim_start_matches('-');
         match (name, value) {
+            // `--etcd` only chooses the executable, and the other three ask for what etcd does anyway.
             ("etcd", _)
             | ("check-quorum", "true")
             | ("read-mode", "index")
             | ("fsync", "always") => {}
+            // etcd expects these two durations as plain numbers of milliseconds.
             ("heartbeat-interval" | "election-timeout", _) => match duration(value) {
                 Ok(time) => set(name, &(micros(time) / 1000).to_string()),
                 Err(_) => set(name, value),
             },
+            // etcd has two settings here: the number of entries between snapshots, and the number that stay in the log
+            // after a snapshot. The second gets the flag's value. The first gets three times as much, which delays
+            // compaction so that a new server can still find its entries in the log.
             ("snapshot-count", _) => {
                 let tripled = match value.parse::<u64>() {
                     Ok(count) => count.saturating_mul(3).to_string(),

@@ -56,6 +56,7 @@ impl LogReader {
         {
             system.names.lock().insert(id, name);
         }
+        // When the server starts or restarts, forget everything about it except its term.
         if line.message.ends_with("starting local member") {
             *self = LogReader {
                 term: self.term,
@@ -87,7 +88,7 @@ impl LogReader {
         })
     }
 
-    /// Returns the event in a message. `name` returns the server with a member id.
+    /// Returns the event that a log message describes, if any. `name` looks up the server that has a given member id.
     fn event(&mut self, message: &str, name: &dyn Fn(&str) -> Option<NodeId>) -> Option<EventKind> {
         let words: Vec<&str> = message.split_whitespace().collect();
         let number = |text: &str| text.trim_end_matches([']', ',']).parse::<u64>().ok();
@@ -141,14 +142,15 @@ impl LogReader {
         None
     }
 
-    /// Returns the event of a new role or term.
+    /// Notes that the server now has this role and term. Returns an event, unless nothing has changed or the server is
+    /// only reading its term from its disk during its start.
     fn change(&mut self, role: Role, term: u64) -> Option<EventKind> {
-        let reason = self.reason.take();
-        let is_start = self.is_starting && reason.is_none();
+        let logged_reason = self.reason.take();
+        let is_start = self.is_starting && logged_reason.is_none();
         let reason = match (self.role, role) {
             (_, Role::Leader) => RoleReason::Votes,
             (Role::PreCandidate, Role::Candidate) => RoleReason::PreVotes,
-            _ => reason.unwrap_or(RoleReason::Follows(None)),
+            _ => logged_reason.unwrap_or(RoleReason::Follows(None)),
         };
 
         let from = self.role;
@@ -167,7 +169,8 @@ impl LogReader {
     }
 }
 
-/// Returns the server that a leader does not add, because another change is in progress. The request gets no answer.
+/// Returns the server that a leader has refused to add because another change is in progress, if the log message says
+/// so. The log is the only place that shows this, because the request itself gets no answer.
 fn refused(message: &str, processes: &Processes<Etcd>) -> Option<NodeId> {
     let (_, change) = message.split_once("ignoring conf change")?;
     // The description of the new member is printed as a list of bytes.

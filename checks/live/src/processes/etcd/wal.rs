@@ -36,6 +36,25 @@ mod entry {
     pub const DATA: u64 = 4;
 }
 
+/// The fields of `raftpb.HardState`.
+mod hard_state {
+    pub const TERM: u64 = 1;
+    pub const VOTE: u64 = 2;
+    pub const COMMIT: u64 = 3;
+}
+
+/// The fields of `walpb.Snapshot`.
+mod snapshot {
+    pub const INDEX: u64 = 1;
+    pub const TERM: u64 = 2;
+}
+
+/// The fields of `raftpb.ConfChange`.
+mod conf_change {
+    pub const TYPE: u64 = 2;
+    pub const NODE_ID: u64 = 3;
+}
+
 /// The fields of `etcdserverpb.InternalRaftRequest`.
 mod request {
     /// A request of the old API, which etcd uses for the names and versions of members.
@@ -91,7 +110,8 @@ enum Field<'a> {
     Bytes(&'a [u8]),
 }
 
-/// Reads all writes in a directory, in order. `name` returns the server with a member id.
+/// Reads the log in `dir`, and returns its writes in order: each record, followed by the keys that its command writes.
+/// `name` looks up the server that has a given member id.
 ///
 /// # Errors
 ///
@@ -115,7 +135,8 @@ pub fn read(dir: &Path, name: &dyn Fn(u64) -> Option<String>) -> Result<Vec<Disk
                 continue;
             }
 
-            // After an alarm, or with authentication, etcd may refuse a write that is already in its log.
+            // After an alarm, or with authentication, etcd may refuse a write that is already in its log. So from such
+            // an entry on, it is unknown whether a write has any effect.
             if request.has(request::ALARM) || request.has(request::AUTH_ENABLE) {
                 is_certain = false;
             }
@@ -169,13 +190,13 @@ fn disk_write(record: &Message<'_>, name: &dyn Fn(u64) -> Option<String>) -> Opt
     match record.number(record::TYPE) {
         record::ENTRY_TYPE => Some(entry_write(&data, name)),
         record::STATE_TYPE => Some(DiskWrite::State {
-            term: data.number(1),
-            vote: name(data.number(2)),
-            commit: data.number(3),
+            term: data.number(hard_state::TERM),
+            vote: name(data.number(hard_state::VOTE)),
+            commit: data.number(hard_state::COMMIT),
         }),
         record::SNAPSHOT_TYPE => Some(DiskWrite::Snapshot {
-            index: data.number(1),
-            term: data.number(2),
+            index: data.number(snapshot::INDEX),
+            term: data.number(snapshot::TERM),
         }),
         _ => None,
     }
@@ -201,7 +222,8 @@ fn entry_write(entry: &Message<'_>, name: &dyn Fn(u64) -> Option<String>) -> Dis
     }
 }
 
-/// Returns the writes in an `InternalRaftRequest` or a `RequestOp`. `template` has what is known from outside of it.
+/// Returns the writes of keys in an `InternalRaftRequest` or a `RequestOp`. `fields` has the field numbers of that type
+/// of message. Each write starts as a copy of `template`, which has what the caller knows, such as index and term.
 fn key_writes(request: &Message<'_>, fields: &WriteFields, template: &KeyWrite) -> Vec<KeyWrite> {
     let mut writes = Vec::new();
 
@@ -211,7 +233,8 @@ fn key_writes(request: &Message<'_>, fields: &WriteFields, template: &KeyWrite) 
             key: text(put.bytes(key_value::KEY)),
             ..template.clone()
         };
-        // The put fails if its lease is gone, and the key is deleted at any time when the lease ends.
+        // A put with a lease fails if the lease is gone, so its effect is unknown. The key is also deleted whenever the
+        // lease ends, so record a possible deletion too: a write without a value.
         if put.number(key_value::LEASE) != 0 {
             write.has_effect = None;
             writes.push(write.clone());
@@ -232,7 +255,7 @@ fn key_writes(request: &Message<'_>, fields: &WriteFields, template: &KeyWrite) 
         });
     }
 
-    // The log does not show which branch of a transaction is taken.
+    // The log does not show which branch of a transaction is taken, so record the writes of both as uncertain.
     let in_branch = KeyWrite {
         is_conditional: true,
         has_effect: None,
@@ -254,13 +277,14 @@ fn text(bytes: &[u8]) -> String {
 /// Describes a `raftpb.ConfChange`.
 fn change(bytes: &[u8], name: &dyn Fn(u64) -> Option<String>) -> String {
     let change = Message::parse(bytes);
-    let verb = match change.number(2) {
+    let verb = match change.number(conf_change::TYPE) {
         0 => "add voter",
         1 => "remove",
         2 => "update",
         _ => "add learner",
     };
-    format!("{verb} {}", name(change.number(3)).unwrap_or_default())
+    let server = name(change.number(conf_change::NODE_ID)).unwrap_or_default();
+    format!("{verb} {server}")
 }
 
 /// Describes an `etcdserverpb.InternalRaftRequest`.
@@ -299,6 +323,7 @@ impl<'a> Message<'a> {
     fn parse(mut bytes: &'a [u8]) -> Message<'a> {
         let mut fields = Vec::new();
         while let Some(tag) = varint(&mut bytes) {
+            // A tag has the field's number, and in its lowest three bits the type of its value. Type 0 is a varint.
             let number = tag >> 3;
             let wire_type = tag & 7;
             if wire_type == 0 {

@@ -89,7 +89,8 @@ fn package() -> String {
     version.split('-').next().unwrap_or_default().to_string()
 }
 
-/// Compiles the program in a new directory, and returns its path there.
+/// Compiles the program in a new directory, and returns its path there. `version` is the version of Debian's package of
+/// hashicorp/raft, or empty if that is not installed.
 fn compile(dir: &Path, version: &str) -> Result<PathBuf, Failure> {
     fs::create_dir_all(dir)?;
     fs::write(dir.join("main.go"), SOURCE)?;

@@ -50,6 +50,7 @@ impl LogReader {
     fn event(&mut self, line: &Value) -> Option<EventKind> {
         let text = |name: &str| line[name].as_str().unwrap_or_default();
         match text("@message") {
+            // When the server starts or restarts, forget everything about it except its term.
             "initial configuration" => {
                 *self = LogReader {
                     term: self.term,
@@ -83,11 +84,12 @@ impl LogReader {
             }
             "entering follower state" => {
                 let was_electing = std::mem::take(&mut self.is_electing);
-                if !(was_electing && self.role == Role::Follower) {
+                if was_electing && self.role == Role::Follower {
+                    // The election ended before it had a new term, so the role has never changed.
+                    self.reason = None;
+                } else {
                     return self.change(Role::Follower);
                 }
-                // The election ended before it had a new term, so the role has never changed.
-                self.reason = None;
             }
 
             "new leader" => {
@@ -118,7 +120,8 @@ impl LogReader {
         None
     }
 
-    /// Returns the event of a new term, if it is one by itself.
+    /// Notes the server's new term. Returns an event if the server has started an election, or if a follower has
+    /// learned of a newer term.
     fn enter_term(&mut self, term: u64) -> Option<EventKind> {
         let is_newer = term > self.term && !self.is_starting;
         self.term = term;
@@ -126,7 +129,8 @@ impl LogReader {
             return self.change(Role::Candidate);
         }
 
-        // A follower stays one. Any other server is about to step down, and logs that in a line of its own.
+        // A follower keeps its role, so its event is returned now. Any other server is about to step down, and logs
+        // that in a later line, so only the reason is kept for that line.
         let reason = RoleReason::NewerTerm(None, Term(term));
         if is_newer && self.role == Role::Follower {
             return Some(EventKind::Role {

@@ -101,11 +101,12 @@ pub async fn slow_down<S: System>(
 
 /// Makes the next sync of a server's log fail.
 ///
-/// `strace` counts calls for each thread, and Go moves its work between threads. So the failed call is held back until
-/// `strace` has ended, and no later one can fail.
+/// `strace` cannot simply be told to fail one call, because it counts calls for each thread, and Go moves its work
+/// between threads. Instead, the first failed call is kept from returning until `strace` has been stopped, so that no
+/// later call can fail.
 pub async fn fail<S: System>(processes: &Processes<S>, server: NodeId) -> Result<Tracer, Failure> {
     let mut traced = Traced::new(processes, server)?;
-    // The first file is the log.
+    // Trace only the log, which is the first of the server's files.
     traced.files.truncate(1);
     let earlier_failures = traced.lines(&["(INJECTED)"]);
     let fails = format!(
@@ -129,6 +130,7 @@ pub async fn fail<S: System>(processes: &Processes<S>, server: NodeId) -> Result
         if has_failed() {
             run.fault_counts().count(server, DISK_FAIL);
         }
+        // Stopping `strace` lets the failed call return. Its exit status does not matter.
         strace.stop(|_| true).await;
     });
     Ok(Tracer { stops, work })
@@ -154,7 +156,8 @@ impl SlowDisk {
                 () = self.until_new_delay_is_due(earlier_halves) => false,
             };
 
-            // With SIGTERM, `strace` would wait for a server that was killed. The kernel lets delayed calls continue.
+            // Use SIGKILL, because after SIGTERM `strace` would wait for a server that was killed. Once `strace` is
+            // gone, the kernel lets the delayed calls continue.
             strace.kill();
             strace.ended().await;
             self.count_delayed_calls();
@@ -207,10 +210,11 @@ impl Traced {
         })
     }
 
-    /// Delays all writes by the same time.
+    /// Draws one delay for `fault`, and attaches an `strace` that applies this delay to all writes.
     ///
-    /// The first half passes before the data reaches the log. So a process that is killed meanwhile loses the entry, as
-    /// after a power cut. A database makes many small writes for each commit, and each of them is delayed by a tenth.
+    /// For the log, half of the delay comes before the `write`, and half before the sync. So a process that is killed
+    /// in the first half loses the entry, as after a power cut. A database makes many small writes for each commit, so
+    /// each of those gets only a tenth of the delay.
     async fn delay(&self, fault: DiskFault, rng: &mut ChaCha8Rng) -> Result<Incarnation, Failure> {
         if fault.stall {
             let stalls = format!("inject=fdatasync:delay_enter={}", micros(STALLS_FOR));
@@ -242,9 +246,11 @@ impl Traced {
         }
         arguments.extend(expressions.iter().map(ToString::to_string));
 
-        // The output file also has the lines of earlier tracers.
+        // The output file also has the lines of earlier tracers, so count their "attached" lines, and wait for one
+        // more.
         let earlier_attachments = self.lines(&[" attached"]);
-        let strace = Incarnation::start(&self.program, &arguments, &self.output, 1);
+        let incarnation = 1;
+        let strace = Incarnation::start(&self.program, &arguments, &self.output, incarnation);
         let strace = strace.map_err(|error| Failure::io(format!("starting strace: {error}")))?;
 
         let began = Instant::now();

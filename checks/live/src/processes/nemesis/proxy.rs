@@ -101,7 +101,8 @@ async fn forward<S: System>(
         return;
     };
 
-    // A dialer that gives up while its link is faulty would not have reached the server.
+    // Wait until the dialer's link lets a segment through. If the dialer has given up by then, drop the connection: on
+    // a real network, it would never have reached the server.
     let nemesis = &processes.nemesis;
     let began = Instant::now();
     nemesis.of(dialer).pass(name).await;
@@ -112,7 +113,7 @@ async fn forward<S: System>(
     let Ok(target) = TcpStream::connect(to).await else {
         return;
     };
-    // Without this, messages could wait for the acknowledgement of earlier ones.
+    // Disable Nagle's algorithm, which could hold messages back until earlier ones are acknowledged.
     let _ = stream.set_nodelay(true);
     let _ = target.set_nodelay(true);
 
@@ -179,7 +180,8 @@ async fn has_closed(stream: &TcpStream) -> bool {
     }
 }
 
-/// Forwards one direction of a connection.
+/// Forwards one direction of a connection, with the faults of the link from `from` to `to`. One half of this function
+/// reads segments and decides when each arrives; the other half waits for that time and writes them.
 async fn pump(
     nemesis: &Nemesis,
     from: NodeId,
@@ -220,7 +222,8 @@ async fn pump(
                 return;
             }
 
-            // Bytes that were on their way when a link was cut must not count as a later contact.
+            // Record the time at which the bytes were sent, not when they arrived. Otherwise, bytes that were on their
+            // way when a link was cut would count as a contact after the cut.
             let mut heard = receiver.heard.lock();
             let last = heard.entry(from).or_insert(segment.sent);
             *last = segment.sent.max(*last);
@@ -234,7 +237,8 @@ async fn pump(
 fn inode(socket: SocketAddr, peer: SocketAddr) -> Option<u64> {
     let table = fs::read_to_string("/proc/net/tcp").ok()?;
     let host = u32::from_ne_bytes(Ipv4Addr::LOCALHOST.octets());
-    // There can be thousands of rows. A search in each of them would starve the other connections.
+    // The table can have thousands of rows, and parsing each of them would starve the other connections. So search the
+    // whole text for the two addresses. The inode is the seventh column after them.
     let (_, rest) = table.split_once(&format!(
         ":{:04X} {host:08X}:{:04X} ",
         socket.port(),

@@ -34,7 +34,8 @@ pub fn events(record: &Record, logs: &Logs, figures: &Figures) -> Events {
     }
     list.sort_by_key(|event| event.at);
 
-    // The end is in the list for now, so that it gets the final states.
+    // Put the end of the run into the list for now, so that `add_states` gives it the final states. It is taken out
+    // again below.
     list.push(Event {
         at: record.end_us,
         label: "the run ends".into(),
@@ -53,7 +54,9 @@ pub fn events(record: &Record, logs: &Logs, figures: &Figures) -> Events {
         cursor.add_states(&mut list);
     }
 
-    let mut events = Events::new(true, BTreeSet::new());
+    let is_brief = true;
+    let fault_times = BTreeSet::new();
+    let mut events = Events::new(is_brief, fault_times);
     events.end = list.pop();
     events.list = list;
     events
@@ -67,7 +70,8 @@ fn starts(record: &Record, logs: &Logs) -> Vec<Event> {
         event(at_us, Kind::Restart, server, label, &[Reason::of_start()])
     };
 
-    // The starts of the initial servers are not recorded. Those servers answer before any recorded start of theirs.
+    // The first starts of the initial servers are not recorded, so add them here. An initial server is one that answers
+    // before any recorded start of its own.
     let mut events = Vec::new();
     for server in logs.keys() {
         let Some(first_answer) = record.samples_of(server).find(|sample| sample.reachable) else {
@@ -212,7 +216,8 @@ impl Cursor<'_> {
             }
         }
 
-        // Each truncation that the server has reported has an event, and both are in the same order.
+        // Each truncation that the server has reported has one event, in the same order. So the two lists can be
+        // zipped, to pair the position of each event with the first index that was removed.
         let reported =
             self.record
                 .events_of(self.server)
@@ -234,8 +239,9 @@ impl Cursor<'_> {
         counts
     }
 
-    /// Returns the state at a moment, which must not be earlier than the last one. `None` if the server was not seen yet.
-    /// The number of its writes by then is known to be in `write_counts`.
+    /// Returns the server's state at the time `at_us`, or `None` if it has not answered yet. `write_counts` bounds the
+    /// number of disk writes that it had made by then. The cursor only moves forward, so `at_us` must not decrease from
+    /// call to call.
     fn state(&mut self, at_us: u64, write_counts: &RangeInclusive<usize>) -> Option<ServerState> {
         let samples = &self.record.monitoring.samples;
         let samples = &samples[..samples.partition_point(|sample| sample.at_us <= at_us)];
@@ -280,7 +286,9 @@ impl Cursor<'_> {
         })
     }
 
-    /// Applies the disk writes that go with this moment, term and commitIndex. Their total stays within `write_counts`.
+    /// Applies the disk writes that the server had made by the time `at_us`. Writes have no times, so this stops at the
+    /// first one that does not fit the server's term and commitIndex then, or whose entry the leader did not have yet.
+    /// The known bounds in `write_counts` take precedence over that estimate.
     fn advance(
         &mut self,
         at_us: u64,

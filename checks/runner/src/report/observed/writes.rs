@@ -22,7 +22,8 @@ pub fn writes(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Vec<Logg
             from_us = from_us.max(*at_us);
         }
 
-        // A server may report an entry as applied while its state machine is still working on it.
+        // The write had taken effect when a server first reported it as applied. Allow one more sampling interval,
+        // because a server may report that while its state machine is still working on the entry.
         let first_applied = applied.range(write.index..).next();
         let applied_us = first_applied.map(|(_, at_us)| at_us + SAMPLES_EVERY_US);
         let until_us = applied_us.unwrap_or(record.end_us).max(from_us);
@@ -33,6 +34,7 @@ pub fn writes(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Vec<Logg
             has_effect => has_effect,
         };
 
+        // A write may cover a range of keys. List it once for each of `keys` in that range.
         let candidates = keys.range::<String, _>(&write.key..);
         for key in candidates.take_while(|key| covers(write, key)) {
             list.push(LoggedWrite {
@@ -84,7 +86,8 @@ fn last_indexes_of_leaders(record: &Record) -> BTreeMap<(u64, u64), u64> {
     let mut times = BTreeMap::new();
     let mut previous_samples = BTreeMap::new();
     for sample in &record.monitoring.samples {
-        // A sample has the time at which it was complete, but the status was read earlier: after the previous sample.
+        // A sample carries the time at which it was complete, but its status was read earlier. Use the time of the
+        // server's previous sample, which is certainly not later than that reading.
         let asked_us = previous_samples.insert(&sample.server, sample.at_us);
         if sample.is_leader()
             && let (Some(term), Some(last), Some(asked_us)) = (sample.term, sample.last, asked_us)

@@ -150,7 +150,13 @@ fn both_remedies_for_a_full_store_work_as_printed() {
         cluster.start_one(server);
     }
     wait_for_quota(&cluster, 2);
-    let (more, _) = fill(&cluster, keys + 1);
+
+    // A leader that has heard a peer's old quota applies it until that peer announces the new one.
+    let mut more = keys + 1;
+    wait_for("the larger quota to be in force", || {
+        more = fill(&cluster, more).0;
+        (more > 2 * keys).then_some(())
+    });
     assert_eq!(more - 1, 2 * keys);
     assert_all_have(&cluster, 1..more);
 }

@@ -90,7 +90,7 @@ impl StateMachine {
         let index = entry.id.index;
         match &entry.payload {
             Payload::Command(command) if client(command).is_some() => {
-                self.apply_command(command, index, bug)
+                self.apply_command(command, index, bug);
             }
             Payload::Noop => {
                 self.sessions.open(index);

@@ -63,11 +63,11 @@ fn marked(text: &str) -> String {
     let mut html = String::new();
     for (index, part) in text.split('`').map(escape).enumerate() {
         let is_code = index % 2 == 1;
-        html += &if is_code {
-            format!("<code>{part}</code>")
+        if is_code {
+            html.extend(["<code>", &part, "</code>"]);
         } else {
-            part
-        };
+            html.push_str(&part);
+        }
     }
     html
 }

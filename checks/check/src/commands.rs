@@ -18,8 +18,7 @@ use raftlab_cli::console::Console;
 use raftlab_cli::rundir::RunDir;
 use raftlab_cli::{Common, WriteOut};
 use raftlab_model::Bounds;
-use raftlab_units::{Failure, exit};
-use raftlab_verdict::Verdict;
+use raftlab_units::{Failure, Verdict, exit};
 use serde_json::Value;
 
 use crate::cli::{Cli, Command};

@@ -60,7 +60,7 @@ mod sources;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use raftlab_verdict::Verdict;
+use raftlab_units::Verdict;
 
 pub use self::evidence::Evidence;
 use self::search::{Budget, Decision, decide};

@@ -24,8 +24,7 @@ use raftlab_scenario::Scenario;
 use raftlab_scenario::Time;
 use raftlab_scenario::plan::Plan;
 use raftlab_units::format::grouped;
-use raftlab_units::{Failure, exit};
-use raftlab_verdict::Verdict;
+use raftlab_units::{Failure, Verdict, exit};
 use rayon::prelude::*;
 
 use self::trial::{Problem, Trial, shrink};

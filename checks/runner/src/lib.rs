@@ -39,7 +39,7 @@ pub mod report;
 pub mod simulated;
 pub mod transcript;
 
-pub use raftlab_verdict::Verdict;
+pub use raftlab_units::Verdict;
 
 pub use self::record::{Journals, Record, Run, Setup};
 pub use self::report::Report;

@@ -1,16 +1,18 @@
 //! Durations and numbers, as people write and read them. All programs parse and [format](mod@format) them in the same way.
 //! They also share the defences against [`untrusted`] input, suggestions for mistyped names ([`suggest`]), commands
-//! for a [`shell`], and errors with an exit code ([`Failure`]).
+//! for a [`shell`], and the two ways in which a program ends, each with its exit code: a [`Verdict`] or a [`Failure`].
 
 mod failure;
 pub mod format;
 pub mod shell;
 pub mod suggest;
 pub mod untrusted;
+mod verdict;
 
 use std::time::Duration;
 
 pub use self::failure::{Failure, exit};
+pub use self::verdict::Verdict;
 
 /// Longest duration allowed in a flag, a scenario or a fault. It is longer than any run, and cannot overflow a clock.
 pub const DURATION_MAX: Duration = Duration::from_secs(24 * 3600);

@@ -54,9 +54,8 @@ mod unreachable;
 use std::sync::LazyLock;
 
 use raftlab_model::{Bounds, Property, Setup, Weakening};
-use raftlab_units::Failure;
 use raftlab_units::suggest::unknown;
-use raftlab_verdict::Verdict;
+use raftlab_units::{Failure, Verdict};
 use raftlab_viewer::stream::{Detail, Stream};
 
 use crate::execution::Execution;

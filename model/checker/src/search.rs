@@ -14,9 +14,8 @@ use std::time::Duration;
 use raftlab_core::DiskIo;
 use raftlab_explorer::{Cluster, Coverage, Limit, Mode, Progress, Reductions, Report};
 use raftlab_model::{Action, Disk, Kind, NO_GROWTH, Property, RaftModel, Setup};
-use raftlab_units::Failure;
 use raftlab_units::format::grouped;
-use raftlab_verdict::Verdict;
+use raftlab_units::{Failure, Verdict};
 use serde::Serialize;
 use tracing::{info, info_span};
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use raftlab_core::{self as core, AppendResult, Body, Command, Entry, NodeId, Payload};
 use raftlab_model::{self as model, Action, Check, Property, Sent, Server, State, node};
-use raftlab_verdict::Verdict;
+use raftlab_units::Verdict;
 use raftlab_viewer::stream::{
     Badge, Detail, Disk, EntryKind, Event, Kind, LogEntry, Mark, Message, Progress, Role, SCHEMA,
     ServerState, Stream, Violation,

@@ -15,7 +15,7 @@ use raftlab_model::{
     Weakening, Witness, actor_id,
 };
 use raftlab_testing::{Share, long_test};
-use raftlab_verdict::Verdict;
+use raftlab_units::Verdict;
 
 /// Maximum number of states without any reduction. Larger worlds are skipped.
 const STATES_MAX: u64 = 200_000;

@@ -142,4 +142,4 @@ pub use node::MissingMethod;
 pub use node::{Audit, Event, Network, Node, NodeState, Nodes, Replay, Value, WithText, raft};
 pub use panics::{catch_panic, panic_message};
 pub use plain::{Plain, PlainModel, explore_model};
-pub use raftlab_verdict::Verdict;
+pub use raftlab_units::Verdict;

@@ -1,6 +1,6 @@
 //! Pages that summarize several runs and link to them, for `check`, `raftlab run all`, `raftlab compare` and `raftlab assignment`.
 
-use raftlab_verdict::Verdict;
+use raftlab_units::Verdict;
 
 use crate::{escape, fill};
 

@@ -14,9 +14,8 @@ use raftlab_cli::WriteOut;
 use raftlab_cli::console::{fit, open_in_browser};
 use raftlab_cli::rundir::RunDir;
 use raftlab_explorer::{Discovery, Error, Nodes, Reductions, Report, explore};
-use raftlab_units::Failure;
 use raftlab_units::format::grouped;
-use raftlab_verdict::Verdict;
+use raftlab_units::{Failure, Verdict};
 use serde_json::json;
 
 use self::remote::{Program, Remote};

@@ -13,8 +13,7 @@ use raftlab_cli::rundir::RunDir;
 use raftlab_spec::language::{self, Keyword, Statement};
 use raftlab_spec::proof::Proof;
 use raftlab_spec::{OBLIGATIONS, ProofObligation};
-use raftlab_units::{Failure, suggest};
-use raftlab_verdict::Verdict;
+use raftlab_units::{Failure, Verdict, suggest};
 use rayon::prelude::*;
 use serde_json::json;
 

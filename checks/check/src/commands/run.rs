@@ -13,8 +13,7 @@ use raftlab_cli::rundir::RunDir;
 use raftlab_explorer::{Mode, Progress};
 use raftlab_model::Setup;
 use raftlab_units::format::{float, grouped};
-use raftlab_units::{Failure, exit};
-use raftlab_verdict::Verdict;
+use raftlab_units::{Failure, Verdict, exit};
 use raftlab_viewer::{BYTES_MAX, page_within};
 use rayon::prelude::*;
 
@@ -154,9 +153,13 @@ fn tasks(args: &RunArgs) -> Result<Vec<Task>, Failure> {
 
     let mut tasks = Vec::new();
     for check in checks {
-        // Fail if the world that was asked for does not exist, or if the only check has none in this tier.
-        if args.world.is_some() || checks.len() == 1 {
-            check.world(args.tier, args.world.unwrap_or(1))?;
+        // `Check::world` is called only for its error, which says which worlds exist.
+        if let Some(wanted) = args.world {
+            check.world(args.tier, wanted)?;
+        } else if checks.len() == 1 {
+            // A check that was asked for by name must have at least one world in this tier.
+            let first_world = 1;
+            check.world(args.tier, first_world)?;
         }
 
         let has_small_worlds =

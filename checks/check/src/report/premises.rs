@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use raftlab_checker::search::{Assumption, SearchResult};
 use raftlab_cli::console::wrap_words;
+use raftlab_units::Verdict;
 use raftlab_units::format::grouped;
-use raftlab_verdict::Verdict;
 
 use super::TEXT_COLUMN;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use raftlab_verdict::Verdict;
+use raftlab_units::Verdict;
 
 use super::{Action, History, HistoryError, LoggedWrite, Operation};
 use crate::linearizable::{self, Evidence, Limits, Linearizability};

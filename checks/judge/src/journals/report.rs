@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use raftlab_verdict::Verdict;
+use raftlab_units::Verdict;
 
 use super::brief::brief;
 use super::events::Events;

@@ -9,7 +9,7 @@ use raftlab_core::{
 };
 use raftlab_model::{self as model, Ghosts};
 use raftlab_node::journal::{CoreStart, Record, RecordedInput};
-use raftlab_verdict::Verdict;
+use raftlab_units::Verdict;
 
 use super::applied_log::AppliedLog;
 use super::events::{Cause, Events};

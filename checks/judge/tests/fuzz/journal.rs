@@ -13,7 +13,7 @@ use raftlab_core::{
 use raftlab_judge::journals::{Journals, Options, judge};
 use raftlab_node::journal::Reader;
 use raftlab_node::kv::{Command, Operation};
-use raftlab_verdict::Verdict;
+use raftlab_units::Verdict;
 
 use crate::recorded_driver::RecordedDriver;
 

@@ -16,7 +16,7 @@ use raftlab_node::kv::{Command, Operation};
 use raftlab_node::node::{Node, NodeInput, Reply, Request, RequestId, Settings};
 use raftlab_node::snapshots::{self, Done, Snapshots};
 use raftlab_node::wal::{Identity, Wal};
-use raftlab_verdict::Verdict;
+use raftlab_units::Verdict;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 

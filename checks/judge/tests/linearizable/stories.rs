@@ -5,7 +5,7 @@ use std::time::Duration;
 use raftlab_judge::history::{Action, History, Operation, Outcome};
 use raftlab_judge::linearizable::{Evidence, Limits, Linearizability, judge};
 use raftlab_testing::wording;
-use raftlab_verdict::Verdict;
+use raftlab_units::Verdict;
 
 use super::brute;
 

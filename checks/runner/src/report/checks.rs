@@ -7,8 +7,7 @@ use raftlab_judge::journals::brief;
 use raftlab_node::role::Role;
 use raftlab_observe::{Monitoring, Sample};
 use raftlab_units::format::{grouped, seconds};
-use raftlab_units::micros;
-use raftlab_verdict::Verdict;
+use raftlab_units::{Verdict, micros};
 
 use super::{Analysis, Check, CheckResult, Replay, clusters, excuses};
 use crate::record::{Change, Fact, Record, Samples, ServerFailure};

@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_judge::history::HistoryReport;
 use raftlab_judge::journals::{Options, brief};
+use raftlab_units::Verdict;
 use raftlab_units::format::seconds;
-use raftlab_verdict::Verdict;
 use raftlab_workload::operation::{Action, Operation, Outcome};
 
 use super::{Check, CheckResult, Replay};

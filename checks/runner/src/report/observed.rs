@@ -13,8 +13,8 @@ use std::hash::{DefaultHasher, Hasher};
 use raftlab_explorer::raft::{self, Placed};
 use raftlab_judge::journals::{Commit, Figures, ServerFigures};
 use raftlab_observe::Sample;
+use raftlab_units::Verdict;
 use raftlab_units::format::grouped;
-use raftlab_verdict::Verdict;
 
 use self::log::{Entry, EntryId, Log};
 use super::{Check, CheckResult, Replay};

@@ -7,7 +7,7 @@ use raftlab_judge::history::{self, HistoryReport, LoggedWrite, OtherClients};
 use raftlab_judge::journals::{self, Events, Figures, FindingKind, Options, Outages};
 use raftlab_judge::linearizable::Limits;
 use raftlab_scenario::{Fault, KEY_PREFIX};
-use raftlab_verdict::Verdict;
+use raftlab_units::Verdict;
 use raftlab_workload::operation::{Action, Operation};
 
 use super::{Check, CheckResult, clusters, observed};

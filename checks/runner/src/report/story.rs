@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use raftlab_judge::journals::Outages;
 use raftlab_observe::{Sample, Second};
 use raftlab_scenario::{Fault, Target};
+use raftlab_units::Verdict;
 use raftlab_units::format::float;
-use raftlab_verdict::Verdict;
 use raftlab_viewer::stream::{
     self, Badge, Curve, Detail, Event, Kind, Mark, Request, ServerState, Status, Stream, Unit,
 };

@@ -8,8 +8,7 @@ use std::fmt;
 
 use raftlab_judge::history::HistoryReport;
 use raftlab_scenario::{Expected, Violation};
-use raftlab_units::exit;
-use raftlab_verdict::Verdict;
+use raftlab_units::{Verdict, exit};
 use serde::Serialize;
 
 use super::followed::results;

@@ -2,7 +2,7 @@
 //! property holds with the rule, the violation is caused by the missing rule, and not by the property or the model.
 
 use raftlab_model::{RaftModel, Setup};
-use raftlab_verdict::Verdict;
+use raftlab_units::Verdict;
 
 use super::Counterexample;
 use super::searched::Searched;

@@ -6,7 +6,7 @@ use std::process::Command;
 use raftlab_checker::execution::Execution;
 use raftlab_checker::gallery;
 use raftlab_checker::trace::Trace;
-use raftlab_verdict::Verdict;
+use raftlab_units::Verdict;
 use raftlab_viewer::stream::{Event, Kind, Mark, Stream};
 use raftlab_viewer::{BYTES_MAX, draw, page, page_within};
 

@@ -5,7 +5,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use raftlab_verdict::Verdict;
+use raftlab_units::Verdict;
 
 use crate::api::explorer::{Explorable, Explorer};
 use crate::api::report::{Claim, Discovery, Limit, PANIC, RESTART, Report};

@@ -225,6 +225,7 @@ fn fit_unless_piped(text: &str) -> String {
     }
 }
 
+/// Fits a line whose columns are separated by two or more spaces into [`text_width`].
 fn fit_line(line: &str) -> String {
     let width = text_width();
     if display_width(line) <= width {
@@ -232,24 +233,25 @@ fn fit_line(line: &str) -> String {
     }
 
     // The line stays as it is up to the last column that starts within two thirds of the width.
-    let mut column_starts = line
-        .rmatch_indices("  ")
-        .map(|(gap, _)| line.len() - line[gap..].trim_start().len());
-    let start = column_starts
+    let end_of_gap = |gap: usize| {
+        let after_gap = line[gap..].trim_start();
+        line.len() - after_gap.len()
+    };
+    let mut starts_from_right = line.rmatch_indices("  ").map(|(gap, _)| end_of_gap(gap));
+    let start = starts_from_right
         .find(|start| display_width(&line[..*start]) <= width * 2 / 3)
         .unwrap_or(0);
     let (head, rest) = line.split_at(start);
 
     // The remaining columns are wrapped, and go one below the other.
-    let first_column = display_width(head);
+    let indent = display_width(head);
     let columns = rest
         .split("  ")
         .map(str::trim)
         .filter(|column| !column.is_empty());
-    let columns: Vec<_> = columns
-        .map(|column| wrap_words(column, first_column))
-        .collect();
-    head.to_string() + &columns.join(&format!("\n{:first_column$}", ""))
+    let columns: Vec<_> = columns.map(|column| wrap_words(column, indent)).collect();
+    let line_break = format!("\n{}", " ".repeat(indent));
+    head.to_string() + &columns.join(&line_break)
 }
 
 /// Returns rows as a table that fits into [`text_width`]: long cells are wrapped.

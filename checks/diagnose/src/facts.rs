@@ -93,12 +93,14 @@ impl Facts {
         facts.update(server::stalled, |server, stalled| {
             server.silences.extend(stalled);
         });
+        // Where a server only seemed silent because it was cut off, replace the silence by an isolation.
         facts.update(network::unheard, ServerFacts::was_isolated_not_silent);
 
         facts.leaderships = leaders::leaderships(&facts);
         facts.changes = leaders::changes(&facts);
         facts.leaderless = leaders::leaderless(&facts);
-        // Ignore short gaps: every change of leader has a moment without one.
+        // Ignore gaps shorter than a heartbeat: every change of leader has a moment without one. But keep a gap that
+        // covers the whole input, however short, because then no leader was seen at all.
         facts
             .leaderless
             .retain(|gap| gap.us() >= facts.heartbeat_us || *gap == facts.span);

@@ -143,17 +143,23 @@ fn abort(cluster: &Cluster, reason: Fact) -> Result<Run, Failure> {
     cluster.finish()
 }
 
-/// Creates a simulated cluster whose servers are not running yet. Its futures are ready at once, so they need no runtime.
-/// But once one of the `limits` is reached, time stands still, and a [sleep](Backend::sleep) never ends.
+/// Creates a simulated cluster whose servers are not running yet.
+///
+/// The cluster's async methods finish without waiting, so they need no async runtime. There is one exception: after the
+/// run has reached one of the `limits`, time stands still, and a [sleep](Backend::sleep) never ends.
 ///
 /// # Errors
 ///
 /// If the flags of the servers are invalid.
 pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Cluster, Failure> {
+    // Separate the flag `--without`, which gives the servers a defect, from their ordinary flags.
     let (defect, flags) = spec::without(&setup.flags)?;
     let settings = spec::settings(&flags)?;
+
+    // The inputs of the servers are recorded only if the setup asks for it.
     let recorder = Recorder::default();
-    let inputs = Box::new(Inputs(setup.is_recorded.then(|| recorder.clone())));
+    let active_recorder = setup.is_recorded.then(|| recorder.clone());
+    let inputs = Box::new(Inputs(active_recorder));
 
     let simulation = Simulation::new(setup.seed, settings.spec, settings.durations, inputs);
     let mut simulation = host_bugs::weaken(simulation, defect);

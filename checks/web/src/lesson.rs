@@ -175,6 +175,7 @@ impl Lesson {
             }
             Line::Hint => self.hint = text.into(),
 
+            // All remaining kinds add a slide or an answer, and neither may follow the task.
             _ if is_in_task => return Err("the task ends a lesson: move this line above it".into()),
             Line::Say => self.slides.push(slide(SlideKind::Say)),
             Line::Ask => self.slides.push(slide(SlideKind::Ask)),

@@ -411,7 +411,9 @@ impl Clients {
 impl Client {
     /// Begins the next attempt at the request in progress.
     fn attempt(&mut self, servers: &[NodeId], now: Time) -> ClientAction {
-        let next_in_turn = servers.get(self.retry.server() % servers.len().max(1));
+        // If there are no servers, `max(1)` avoids a division by zero, and `get` returns `None`.
+        let turn = self.retry.server() % servers.len().max(1);
+        let next_in_turn = servers.get(turn);
         let Some(server) = self.options.only.or(next_in_turn.copied()) else {
             return ClientAction::Nothing;
         };
@@ -446,12 +448,12 @@ impl Client {
         };
 
         // An attempt normally times out early, so that another server can be tried. It may use the whole timeout of the
-        // request if that is a configuration change or a transfer, which are slow, if there is no other server, or if
-        // the client is patient.
+        // request if that is a configuration change or a transfer, which are slow, or if the client is patient. The same
+        // holds if the client is fixed to one server and `servers` lists no second one.
         let is_slow = in_progress.request.reconfigures();
-        let has_no_other_server = self.options.only.is_some() && servers.len() == 1;
+        let is_fixed_to_sole_server = self.options.only.is_some() && servers.len() == 1;
         let deadline = self.retry.deadline();
-        let timeout_at = if is_slow || has_no_other_server || self.options.is_patient {
+        let timeout_at = if is_slow || is_fixed_to_sole_server || self.options.is_patient {
             deadline
         } else {
             deadline.min(now.after(ATTEMPT_TIMEOUT))

@@ -497,8 +497,10 @@ impl Incarnation {
             self.answer_clients(&mut output, local);
             self.carry_out(output, now, disk.physics, rng)?;
 
+            // The host has a batch of writes that it wants on disk. The simulated disk may be working on it already.
             let writes = self.host.writing();
-            if self.writing.is_some() || writes.is_empty() {
+            let is_disk_busy = self.writing.is_some();
+            if is_disk_busy || writes.is_empty() {
                 return Ok(());
             }
             if !self.bugs.skips_sync(self.host.node.raft(), writes) {

@@ -209,6 +209,8 @@ impl BoundsArgs {
         features.pre_vote = given.pre_vote.unwrap_or(features.pre_vote);
         features.check_quorum = given.check_quorum.unwrap_or(features.check_quorum);
         features.disregard_votes = given.disregard_votes.unwrap_or(features.disregard_votes);
+
+        // The read mode comes last, because the default lease depends on `max_skew`, which a flag may have changed.
         bounds.features.reads = self.reads.mode(&bounds);
 
         let servers = bounds.servers;

@@ -159,15 +159,17 @@ fn simulated_incident(
         .scenario
         .as_ref()
         .map_or("", |scenario| &scenario.about);
-    let label_width = "was     ".len();
-    let about = wrap_paragraphs(about, label_width);
+
+    // The answer has three parts, one below the other: the cause, the labelled command that repeats the run, and the
+    // description of the scenario, which is aligned with that command.
+    let cause = &drill.cause;
+    let label = "was     ";
+    let command = setup.rerun();
+    let indent = " ".repeat(label.len());
+    let about = wrap_paragraphs(about, label.len());
     Ok(Incident {
         files: format!("{MONITORING}: metrics and client results"),
-        answer: format!(
-            "{}\nwas     {}\n        {about}",
-            drill.cause,
-            setup.rerun()
-        ),
+        answer: format!("{cause}\n{label}{command}\n{indent}{about}"),
         way_to_answer: format!("raftlab drill {number} --seed {} --answer", setup.seed),
     })
 }

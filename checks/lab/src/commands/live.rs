@@ -52,7 +52,8 @@ pub(super) fn up(
         .run(common, console)
 }
 
-/// Returns what a person can do with a cluster that has just started.
+/// Starts serving the run's web page in the background. Returns a text that says what a person can do with the cluster,
+/// which has just started.
 pub(super) fn first_steps(cluster: &Cluster, dir: &Path) -> String {
     let addresses = cluster.run.record().servers.clone();
     let endpoints: Vec<_> = addresses
@@ -60,6 +61,8 @@ pub(super) fn first_steps(cluster: &Cluster, dir: &Path) -> String {
         .flatten()
         .map(ToString::to_string)
         .collect();
+
+    // Start the web server. The text shows its address, or the reason why it did not start.
     let page =
         crate::serve::in_background(dir).unwrap_or_else(|error| format!("no web page: {error}"));
 

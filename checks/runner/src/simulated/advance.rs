@@ -126,9 +126,11 @@ impl Inner {
         }
     }
 
+    /// Records a sample of each server, if the run asks for samples. Samples of only the status are taken once a second.
     fn sample(&mut self, run: &Recording) {
         let samples = run.setup.samples;
         let now = self.simulation.now();
+        // Calls are at least `SAMPLES_EVERY_US` apart, so at most one falls into the first such interval of a second.
         let is_new_second = now.0 % 1_000_000 < SAMPLES_EVERY_US;
         if samples == Samples::None || (samples == Samples::Status && !is_new_second) {
             return;

@@ -234,7 +234,8 @@ impl FlagValues {
             .settings(unused_seed)
             .map_err(|error| Failure::usage(error.to_string()))?;
 
-        let chunk_bytes_max = wire::limits(u16::MAX).chunk_bytes;
+        let largest_mtu = u16::MAX;
+        let chunk_bytes_max = wire::limits(largest_mtu).chunk_bytes;
         if let Some(bytes) = self.chunk_bytes
             && bytes > chunk_bytes_max
         {

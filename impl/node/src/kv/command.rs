@@ -222,7 +222,8 @@ impl Operation {
                 value,
             } => {
                 let present = shard.get(&key).map(Stored::value);
-                if present != expected.as_ref().map(|expected| &*expected.0) {
+                let expected_bytes: Option<&[u8]> = expected.as_ref().map(|bytes| &*bytes.0);
+                if present != expected_bytes {
                     return Response::Mismatch {
                         value: present.map(Bytes::from),
                     };

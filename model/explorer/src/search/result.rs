@@ -108,6 +108,7 @@ impl Numbered {
         properties: &PropertyList,
         mut discoveries: Vec<Discovery<S>>,
     ) -> Report<S> {
+        // Put the violations first.
         sort_short(&mut discoveries, |a, b| b.is_violation.cmp(&a.is_violation));
 
         Report {

@@ -20,6 +20,7 @@ export class Client {
 
   /** Draws a moment. `positions` has the position of each server on the stage. */
   draw(moment, positions) {
+    // A request's `from` and `to` are the moments at which it was sent and answered.
     const requests = [...this.#timeline.requests.values()]
       .filter((request) => request.from <= moment)
       .slice(-REQUESTS_SHOWN)
@@ -30,7 +31,8 @@ export class Client {
     const arrows = [];
     for (const request of requests) {
       const target = this.#target(request, moment, positions);
-      if (!target || request.to < moment) continue;
+      const wasAnsweredEarlier = request.to < moment;
+      if (!target || wasAnsweredEarlier) continue;
       const path = new Path(POSITION, target);
       const ends = [path.at(0), path.at(1)];
       if (request.to === moment) ends.reverse();

@@ -270,7 +270,8 @@ export class Viewer {
       fullOutput(this.#timeline),
     );
 
-    // A plain model has one state, and no servers or messages to draw.
+    // A plain model has no actors or messages to draw. The stream presents its whole state as
+    // that of a single server.
     const hasMessages = stream.in_flight || stream.events.some((event) => event.sent);
     const isPlain = !this.#grid.isRaft && stream.servers.length === 1 && !hasMessages;
     const content = this.#options.isEmbedded

@@ -242,7 +242,9 @@ impl Run<'_> {
 
         let count = float(writes.count());
         let per_second = count / start.elapsed().as_secs_f64();
-        let bytes_per_write = float(sent() - sent_before) / count / float(VOTERS as u64 - 1);
+        // The leader sends each write to every follower. Report the bytes for one follower.
+        let followers = float(VOTERS as u64 - 1);
+        let bytes_per_write = float(sent() - sent_before) / count / followers;
         drop(writes);
         Ok(Throughput {
             per_second,

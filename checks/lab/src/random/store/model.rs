@@ -127,9 +127,11 @@ impl Model {
         self.used.retain(|other| *other != session);
         self.used.push(session);
 
-        // A request acknowledges the responses below `unanswered`. It cannot acknowledge its own response, so that
-        // number counts only up to its own `sequence`.
-        let acknowledged_below = self.sessions[&session].max(unanswered.min(sequence));
+        // `unanswered` is the lowest sequence number for which the client still awaits a response, so the request
+        // acknowledges all responses below it. But a request can never acknowledge its own response.
+        let earlier_limit = self.sessions[&session];
+        let limit_of_request = unanswered.min(sequence);
+        let acknowledged_below = earlier_limit.max(limit_of_request);
         self.sessions.insert(session, acknowledged_below);
         if sequence < acknowledged_below {
             return Applied::Discarded;

@@ -61,7 +61,8 @@ impl<'m> Machine<'m> {
     /// state, which already contains all of its replies, so only cells that differ from it are examined. `add` must
     /// give the same results as [`Machine::add`].
     ///
-    /// The result does not depend on the order, because no actor changes, and messages are only added.
+    /// A cell holds an actor's state and its incoming messages. These replies only add messages to cells, and change no
+    /// actor's state, so the result does not depend on the order in which they are sent.
     #[inline]
     pub fn send_replies(
         self,

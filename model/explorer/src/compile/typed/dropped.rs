@@ -117,19 +117,21 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             // gets only the first permutation for each.
             let mut permutations = Vec::new();
             for (by, key) in keys.iter().enumerate() {
-                indexes.entry(*key).or_insert_with(|| {
-                    envelopes.push(
-                        self.permuted_envelope(self.envelope(number), &self.tables.group[by]),
-                    );
-                    permutations.push(by);
-                    envelopes.len() - 1
-                });
+                if indexes.contains_key(key) {
+                    continue;
+                }
+                let permutation = &self.tables.group[by];
+                indexes.insert(*key, envelopes.len());
+                envelopes.push(self.permuted_envelope(self.envelope(number), permutation));
+                permutations.push(by);
             }
-            // Renaming one of these messages once more is the same as renaming the original by the product of both
-            // permutations.
+
+            // Give each message that was just added its row in `renamed`, which runs parallel to `envelopes`. Renaming
+            // such a message once more is the same as renaming the original by the product of both permutations.
             for by in permutations {
-                let index_of = |product: &usize| indexes[&keys[*product]];
-                renamed.push(group.products[by].iter().map(index_of).collect());
+                let products = &group.products[by];
+                let renamed_keys = products.iter().map(|product| &keys[*product]);
+                renamed.push(renamed_keys.map(|key| indexes[key]).collect());
             }
         }
         Messages {

@@ -451,19 +451,22 @@ fn random_systems() {
         let model = system.model();
         let mode = Mode::Fingerprints { seed: 3 };
         let failed = |error: Error| TestCaseError::fail(error.to_string());
-        let expected = explore(&model)
-            .keep_going()
-            .mode(mode)
-            .run()
-            .map_err(failed)?;
+        // Without a choice about ignored messages, the explorer refuses systems whose verdict depends on them.
+        let search = || {
+            explore(&model)
+                .take_ignored_deliveries(false)
+                .keep_going()
+                .mode(mode)
+        };
+        let expected = search().run().map_err(failed)?;
 
         let processes = 2 + usize::from(expected.progress.states % 2 == 0);
         let split_at = 1 + expected.progress.states / 20;
         let hosts = hosts(processes);
         let run = |process| {
             let cluster = Cluster::new(process, hosts.clone()).split_at(split_at);
-            let explorer = explore(&model).keep_going().threads(1).mode(mode);
-            explorer
+            search()
+                .threads(1)
                 .distributed(cluster)
                 .run()
                 .map(|report| outcome(&report))

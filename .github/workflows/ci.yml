@@ -21,6 +21,10 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup component add rustfmt
+      # Debian's Node.js is too old for the tools that check the page.
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
       - run: .ci/run
   more:
     runs-on: ubuntu-latest

@@ -23,4 +23,8 @@ jobs:
       - run: cargo install --locked cargo-deny
       # For the diagnosis of real Consul, Nomad and Vault.
       - uses: mamba-org/setup-micromamba@v2
+      # Debian's Node.js is too old for the tools that check the page.
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
       - run: .ci/all

@@ -43,8 +43,8 @@ pub struct Member {
     pub state: MemberState,
     /// Summary of its data. `None` if that was not compared.
     pub digest: Option<Digest>,
-    /// Whether its data is that of a majority. `None` if it was not compared, if no majority agrees, or if another member
-    /// is ahead of that majority.
+    /// True if this member has the same data as a majority. `None` if its data was not compared, if no majority agrees,
+    /// or if another member is ahead of that majority.
     pub has_good_data: Option<bool>,
     /// True if it gets the log, but has no vote.
     pub is_learner: bool,

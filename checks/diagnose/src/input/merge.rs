@@ -195,7 +195,7 @@ fn latest(logs: &[Vec<LogLine>], event: LogEvent) -> BTreeMap<String, u64> {
 #[derive(Default)]
 struct LatestLines {
     by_topic: BTreeMap<Topic, Moment>,
-    /// The same for each peer that the lines mention, and for the lines that mention none.
+    /// Time of the latest line for each topic and peer. The peer is `None` for lines that mention no peer.
     by_peer: BTreeMap<(Topic, Option<String>), Moment>,
 }
 

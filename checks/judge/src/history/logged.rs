@@ -24,7 +24,7 @@ pub struct LoggedWrite {
     pub between_us: (u64, u64),
 }
 
-/// All that a log shows of a write. It cannot distinguish writes with equal signatures.
+/// The parts of a write that a log records. Writes with equal signatures cannot be told apart in the log.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Signature<'a> {
     key: &'a str,

@@ -168,7 +168,7 @@ impl Exchange<'_> {
         Ok(Arc::new(step))
     }
 
-    /// Has the process take the new step, and returns the step with its answer and the view after it.
+    /// Runs the new step in the process. Returns the step, with the process's answer and its view afterwards.
     fn run_once(&mut self, session: &mut Session) -> Result<Transition, Fault> {
         let args = self.args;
         let parent = self.past.last().copied();

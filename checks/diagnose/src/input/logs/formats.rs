@@ -36,7 +36,7 @@ static PREFIXES: LazyLock<Vec<Regex>> = LazyLock::new(|| {
         .map(|prefix| regex(&format!("^(?:{})", prefix.regex)))
         .collect()
 });
-/// The same prefixes all at once, to find the one that matches.
+/// All [`PREFIXES`] as one set, which finds the matching prefix in a single pass.
 static PREFIX_SET: LazyLock<RegexSet> =
     LazyLock::new(|| RegexSet::new(PREFIXES.iter().map(Regex::as_str)).expect("each is valid"));
 /// The ways in which a line gives the ID of a peer, and its address.

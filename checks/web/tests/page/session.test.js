@@ -176,3 +176,31 @@ test("a recording replaces the lesson and its run, and the other way round", asy
   await session.open({ scenario: CLUSTER });
   assert.equal(session.modelOrigin, null);
 });
+
+test("a prepared action is simulated before the click, and only once", async () => {
+  const { session, engine } = await openSession({ scenario: CLUSTER });
+  const afterOpening = engine.played.length;
+  session.prepareLine("kill n1");
+  assert.equal(engine.played.length, afterOpening + 1);
+
+  await session.addLine("kill n1");
+  assert.deepEqual(engine.played.slice(afterOpening), [session.run.text]);
+});
+
+test("a delayed save reaches the address, unless it is cancelled", async (context) => {
+  const { session, addressBar, stage } = await openSession({ scenario: CLUSTER });
+  const { timers } = context.mock;
+  timers.enable({ apis: ["setTimeout"] });
+
+  stage.time = 500;
+  session.saveSoon();
+  assert.equal(addressBar.parts.at, undefined);
+  timers.runAll();
+  assert.equal(addressBar.parts.at, "500");
+
+  stage.time = 900;
+  session.saveSoon();
+  session.cancelSave();
+  timers.runAll();
+  assert.equal(addressBar.parts.at, "500");
+});

@@ -11,15 +11,16 @@ pub enum Line {
     Mark,
     Rewind,
     Conclude,
-    Guarantee,
     Task,
+    Shows,
+    Guarantee,
     Goal,
     Also,
     Hint,
 }
 
 /// Kind, usage and help text of each line.
-pub const LINES: [(Line, &str, &str); 12] = [
+pub const LINES: [(Line, &str, &str); 13] = [
     (
         Line::Say,
         "say TEXT",
@@ -52,29 +53,34 @@ pub const LINES: [(Line, &str, &str); 12] = [
         "the lesson in one sentence",
     ),
     (
-        Line::Guarantee,
-        "guarantee NAME, NAME",
-        "the guarantees behind the conclusion",
-    ),
-    (
         Line::Task,
         "task TEXT",
-        "hands the cluster over to the learner",
+        "gives the learner a new cluster, like the lesson's, and plays the commands below it",
+    ),
+    (
+        Line::Shows,
+        "shows TEXT",
+        "the behaviour that a solution shows; its title in the hand-in",
+    ),
+    (
+        Line::Guarantee,
+        "guarantee NAME, NAME | HINT",
+        "puts the task into the hand-in: the guarantees that explain it, and a hint after a wrong choice",
     ),
     (
         Line::Goal,
-        "goal FACT, FACT",
+        "goal SENTENCE | FACT, FACT",
         "facts that must be true at the same time, after the goals above are reached",
     ),
     (
         Line::Also,
-        "also FACT, FACT",
+        "also SENTENCE | FACT, FACT",
         "a goal that may be reached before or after the one above",
     ),
     (
         Line::Hint,
         "hint TEXT",
-        "help with the task, shown on demand",
+        "help with the goal above, shown on demand",
     ),
 ];
 

@@ -3,7 +3,9 @@
 //! A goal is a list of facts that are true at one moment. No fact names a server, so a task can be solved in many ways,
 //! and with any number of servers.
 
+mod behaviours;
 mod facts;
+mod milestones;
 mod moment;
 
 use raftlab_runner::simulated::spec;
@@ -11,14 +13,17 @@ use raftlab_units::suggest::unknown;
 use serde::Serialize;
 
 use self::facts::{FACTS, Fact};
-use self::moment::{Moment, States};
-use crate::session::Session;
+use self::milestones::Milestones;
+use self::moment::Moment;
+use crate::observed::{Observed, Transition};
 
 /// A goal of a task.
 #[derive(Debug, Serialize)]
 pub struct Goal {
-    /// Facts as the lesson writes them.
+    /// The goal as a sentence for the learner.
     pub text: String,
+    /// The actions that help to reach it. May be empty.
+    pub hint: String,
     /// Place in the order of goals, from 1. Goals with the same rank can be reached in any order.
     pub rank: usize,
     #[serde(skip)]
@@ -40,6 +45,8 @@ struct Setting {
 pub struct Reached {
     /// Time in microseconds.
     pub at: u64,
+    /// Position of the event in the stream.
+    pub position: usize,
     /// The servers, entries and terms that made the goal true.
     pub evidence: String,
 }
@@ -53,17 +60,23 @@ pub fn facts() -> impl Iterator<Item = &'static str> + Clone {
 }
 
 impl Goal {
-    /// Parses a goal, which is a list of conditions separated by commas. A condition is either the name of a fact, such
-    /// as `a leader is elected`, or a setting that the servers must have, such as `with read-mode lease`.
-    pub(crate) fn parse(text: &str, rank: usize) -> Result<Goal, String> {
+    /// Parses a goal of the form `SENTENCE | CONDITION, CONDITION`. A condition is either the name of a fact, such as
+    /// `a leader is elected`, or a setting that the servers must have, such as `with read-mode lease`. Without a
+    /// sentence, the conditions serve as one.
+    pub(crate) fn parse(line: &str, rank: usize) -> Result<Goal, String> {
+        let (sentence, conditions) = match line.split_once('|') {
+            Some((sentence, conditions)) => (sentence.trim().into(), conditions),
+            None => (format!("Show that {line}."), line),
+        };
         let mut goal = Goal {
-            text: text.into(),
+            text: sentence,
+            hint: String::new(),
             rank,
             facts: Vec::new(),
             settings: Vec::new(),
         };
 
-        for part in text.split(',').map(str::trim) {
+        for part in conditions.split(',').map(str::trim) {
             let words: Vec<_> = part.split(' ').collect();
             if let ["with", name, value] = words[..] {
                 // Refuse a flag or a value that the servers do not know.
@@ -89,7 +102,7 @@ impl Goal {
             evidence.push(fact(now)?);
         }
         for Setting { name, value } in &self.settings {
-            if now.flag(&format!("--{name}"))? != value {
+            if now.observed.flag(&format!("--{name}"), now.event.at)? != value {
                 return None;
             }
             evidence.push(format!("{name} {value}"));
@@ -100,45 +113,63 @@ impl Goal {
     }
 }
 
-/// Returns for each goal the first moment at which a session reaches it, if it does. A goal counts only from the time
+/// Returns for each goal the first moment at which a run reaches it, if it does. A goal counts only from the time
 /// `from_us` on, and only after all goals of lower ranks have been reached.
-pub(crate) fn reached(goals: &[Goal], session: &Session, from_us: u64) -> Vec<Option<Reached>> {
+pub(crate) fn reached(goals: &[Goal], observed: &Observed, from_us: u64) -> Vec<Option<Reached>> {
+    let milestones = Milestones::of(observed);
     let mut results = vec![None; goals.len()];
-    let mut before = States::from_iter(&session.stream.initial);
     let mut commit = 0;
 
-    for event in &session.stream.events {
-        let Some(first_open) = results.iter().position(Option::is_none) else {
-            break;
-        };
-        let mut after = before.clone();
-        after.extend(&event.after);
-
-        let now = Moment {
-            session,
+    observed.for_each_transition(|transition| {
+        let Transition {
+            position,
             event,
-            before: &before,
-            after: &after,
+            before,
+            after,
+        } = transition;
+        let now = Moment {
+            observed,
+            milestones: &milestones,
+            position,
+            event,
+            before,
+            after,
             commit,
         };
-        // Only the open goals of the lowest rank can be reached by this event.
-        for (goal, result) in goals.iter().zip(&mut results) {
-            let is_due = result.is_none() && goal.rank == goals[first_open].rank;
-            if is_due
-                && event.at >= from_us
-                && let Some(evidence) = goal.evidence(&now)
-            {
-                *result = Some(Reached {
-                    at: event.at,
-                    evidence,
-                });
-            }
+        if event.at >= from_us {
+            reach_due_goals(goals, &now, &mut results);
         }
 
         for state in event.after.values() {
             commit = commit.max(state.commit);
         }
-        before = after;
-    }
+    });
     results
+}
+
+/// Enters into `results` the open goals that are true at this moment, unless an open goal has a lower rank. One event
+/// can complete a rank and reach a goal of the next, but a goal that repeats another one needs an event of its own.
+fn reach_due_goals(goals: &[Goal], now: &Moment<'_>, results: &mut [Option<Reached>]) {
+    let mut open_rank = None;
+    let mut evidence_used = Vec::new();
+    for (goal, result) in goals.iter().zip(results) {
+        if result.is_some() {
+            continue;
+        }
+        if open_rank.is_some_and(|rank| rank < goal.rank) {
+            return;
+        }
+
+        match goal.evidence(now) {
+            Some(evidence) if !evidence_used.contains(&evidence) => {
+                evidence_used.push(evidence.clone());
+                *result = Some(Reached {
+                    at: now.event.at,
+                    position: now.position,
+                    evidence,
+                });
+            }
+            _ => open_rank = Some(goal.rank),
+        }
+    }
 }

@@ -98,7 +98,9 @@ impl Repeated {
             .iter()
             .zip(&self.lesson.goals)
             .map(|(reached, goal)| match reached {
-                Some(Reached { at, evidence }) => format!("{:.1} s: {evidence}", float(*at) / 1e6),
+                Some(Reached { at, evidence, .. }) => {
+                    format!("{:.1} s: {evidence}", float(*at) / 1e6)
+                }
                 None => format!("not shown: {}", goal.text),
             })
     }
@@ -141,7 +143,7 @@ fn task_row(number: usize, repeated: &Repeated, words: &str) -> String {
     let cells = [
         number.to_string(),
         format!("<b>{title}</b><br>{} servers", repeated.servers),
-        escape(&repeated.lesson.guarantees.join(", ")),
+        String::new(),
         evidence.join("<br>"),
         escape(words),
     ];
@@ -153,7 +155,7 @@ fn guarantee_row(guarantee: &str, meaning: &str, results: &[Repeated]) -> String
     let mut numbers = Vec::new();
     for (index, repeated) in results.iter().enumerate() {
         let guarantees = &repeated.lesson.guarantees;
-        if repeated.is_solved() && guarantees.iter().any(|name| name == guarantee) {
+        if repeated.is_solved() && guarantees.iter().any(|name| name.name() == guarantee) {
             numbers.push((index + 1).to_string());
         }
     }
@@ -171,4 +173,12 @@ pub fn solutions(page: &str) -> Option<Vec<Solution>> {
     let (_, rest) = page.split_once(SESSIONS)?;
     let (json, _) = rest.split_once("</script>")?;
     serde_json::from_str(json).ok()
+}
+
+/// Returns the seed of a learner's clusters. Case and spacing of the name do not matter.
+pub fn seed(name: &str) -> u64 {
+    let words: Vec<_> = name.split_whitespace().map(str::to_lowercase).collect();
+    let mut hasher = siphasher::sip::SipHasher13::new();
+    std::hash::Hasher::write(&mut hasher, words.join(" ").as_bytes());
+    std::hash::Hasher::finish(&hasher) % 1_000_000_000
 }

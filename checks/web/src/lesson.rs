@@ -7,6 +7,8 @@ use raftlab_units::suggest::unknown;
 use serde::Serialize;
 
 use crate::goal::{self, Goal, Reached};
+use crate::guarantee::Guarantee;
+use crate::observed::Observed;
 use crate::session::{self, Session};
 use crate::{QUESTION_BYTES_MAX, Refused};
 
@@ -31,11 +33,14 @@ pub struct Lesson {
     pub title: String,
     /// Slides, in order. If there is a task, it is the last.
     pub slides: Vec<Slide>,
-    /// Names of the guarantees behind the conclusion.
-    pub guarantees: Vec<String>,
+    /// The behaviour that a solution of the task shows. By default, this is the title.
+    pub behaviour: String,
+    /// Guarantees that explain the behaviour. If there are none, the task is not part of a hand-in.
+    pub guarantees: Vec<Guarantee>,
+    /// Help for a learner who has chosen another guarantee.
+    pub guarantee_hint: String,
     /// Goals of the task, in the order in which they must be reached.
     pub goals: Vec<Goal>,
-    hint: String,
     text: String,
 }
 
@@ -88,8 +93,10 @@ impl Lesson {
     /// The first mistake, with its line.
     pub fn open(source: &str) -> Result<Lesson, Refused> {
         let text = text_of(source)?;
+        let title = session::parse(text)?.title().to_string();
         let mut lesson = Lesson {
-            title: session::parse(text)?.title().to_string(),
+            behaviour: title.clone(),
+            title,
             text: text.into(),
             ..Lesson::default()
         };
@@ -107,6 +114,9 @@ impl Lesson {
                     is_slide_closed = true;
                 }
                 Some((kind, rest)) => {
+                    if kind == Line::Task {
+                        commands = new_cluster(&commands);
+                    }
                     let slides_before = lesson.slides.len();
                     lesson
                         .add(kind, rest, number, commands.len())
@@ -157,13 +167,16 @@ impl Lesson {
         };
 
         match kind {
-            Line::Guarantee => {
-                let names = text.split(',').map(|name| name.trim().into());
-                self.guarantees.extend(names);
-            }
-
-            Line::Goal | Line::Also | Line::Hint if !is_in_task => {
+            Line::Shows | Line::Guarantee | Line::Goal | Line::Also if !is_in_task => {
                 return Err("this line belongs below a `task`".into());
+            }
+            Line::Shows => self.behaviour = text.into(),
+            Line::Guarantee => {
+                let (names, hint) = text.split_once('|').unwrap_or((text, ""));
+                for name in names.split(',') {
+                    self.guarantees.push(Guarantee::named(name.trim())?);
+                }
+                self.guarantee_hint = hint.trim().into();
             }
             Line::Goal | Line::Also => {
                 let rank = match self.goals.last() {
@@ -173,7 +186,10 @@ impl Lesson {
                 };
                 self.goals.push(Goal::parse(text, rank)?);
             }
-            Line::Hint => self.hint = text.into(),
+            Line::Hint => match self.goals.last_mut() {
+                Some(goal) => goal.hint = text.into(),
+                None => return Err("a hint belongs below a `goal`".into()),
+            },
 
             // All remaining kinds add a slide or an answer, and neither may follow the task.
             _ if is_in_task => return Err("the task ends a lesson: move this line above it".into()),
@@ -228,41 +244,66 @@ impl Lesson {
         Ok(())
     }
 
+    /// Gives the cluster of the task the seed of a learner, so that its elections and delays are theirs alone.
+    #[must_use]
+    pub fn seeded(mut self, seed: u64) -> Lesson {
+        if let Some(task) = self.slides.last_mut()
+            && task.kind == SlideKind::Task
+        {
+            let (up, rest) = task.scenario.split_once('\n').unwrap_or_default();
+            task.scenario = format!("{up}\nseed {seed}\n{rest}");
+            task.earlier += 1;
+        }
+        self
+    }
+
     /// Returns for each goal when the learner's part of a session reaches it.
     pub fn reached(&self, session: &Session) -> Vec<Option<Reached>> {
         let from_us = self.first_action_us(session).unwrap_or(u64::MAX);
-        goal::reached(&self.goals, session, from_us)
+        self.reached_from(&session.observed, from_us)
     }
 
-    /// Returns the time of the learner's first action in a session, not counting the actions that the lesson has
-    /// scripted. Returns `None` if the learner has not acted, or if the session and the lesson do not disable the same
-    /// rule.
-    fn first_action_us(&self, session: &Session) -> Option<u64> {
-        let task = Scenario::parse("task", &self.slides.last()?.scenario).ok()?;
-        let Command::Up { flags, .. } = &session.lines.first()?.statement.command else {
-            return None;
-        };
-        let (_, task_flags) = task.founding();
-        if spec::weakening(flags) != spec::weakening(&task_flags) {
-            return None;
+    /// Returns for each goal when a run reaches it, from the time `from_us` on. A run reaches nothing unless its servers
+    /// follow the same rules as those of the task.
+    pub fn reached_from(&self, observed: &Observed, from_us: u64) -> Vec<Option<Reached>> {
+        let (_, task_flags) = self.task().map(|task| task.founding()).unwrap_or_default();
+        let has_same_rules = observed
+            .settings
+            .first()
+            .is_some_and(|first| spec::weakening(&first.flags) == spec::weakening(&task_flags));
+        if has_same_rules {
+            goal::reached(&self.goals, observed, from_us)
+        } else {
+            vec![None; self.goals.len()]
         }
+    }
 
-        let scripted: Vec<_> = task
-            .statements
-            .iter()
-            .map(|statement| &statement.command)
-            .collect();
-        let played: Vec<_> = session
-            .lines
-            .iter()
-            .map(|line| &line.statement.command)
-            .collect();
+    /// Returns the scenario with which the task starts.
+    fn task(&self) -> Option<Scenario> {
+        Scenario::parse("task", &self.slides.last()?.scenario).ok()
+    }
+
+    /// Returns the time of the learner's first action in a session, or `None` if the learner has not acted. The actions
+    /// with which the lesson prepares its task do not count.
+    fn first_action_us(&self, session: &Session) -> Option<u64> {
+        let task = self.task()?;
+        let commands = task.statements.iter().map(|statement| &statement.command);
+        let mut scripted = commands.filter(|command| is_action(command));
+
         let first_by_learner = session
             .lines
             .iter()
             .filter(|line| is_action(&line.statement.command))
-            .nth(scripted_actions(&scripted, &played))?;
+            .find(|line| scripted.next() != Some(&line.statement.command))?;
         Some(first_by_learner.span.from_us)
+    }
+}
+
+/// Returns the commands that start a cluster like the one of `commands`, and let it settle.
+fn new_cluster<'a>(commands: &[&'a str]) -> Vec<&'a str> {
+    match commands.first() {
+        Some(up) => vec![up, "wait 500ms"],
+        None => Vec::new(),
     }
 }
 
@@ -280,35 +321,6 @@ fn text_of(source: &str) -> Result<&str, Refused> {
 
     let names = COURSE.iter().map(|(name, _)| *name);
     Err(Refused::new(unknown("lesson", source, names)))
-}
-
-/// Returns how many actions at the start of the `played` commands are the lesson's own.
-fn scripted_actions(scripted: &[&Command], played: &[&Command]) -> usize {
-    let all_scripted = actions(scripted);
-    if actions(played).starts_with(&all_scripted) {
-        return all_scripted.len();
-    }
-
-    // The learner has gone back in time or started a new cluster, so only the commands up to the first difference are
-    // the lesson's. Two differences are ignored: the `up` line, and expectations, which the page turns into waits.
-    let mut count = 0;
-    for (scripted, played) in scripted.iter().zip(played).skip(1) {
-        if scripted != played && !matches!(scripted, Command::Expect(_)) {
-            break;
-        }
-        if is_action(scripted) {
-            count += 1;
-        }
-    }
-    count
-}
-
-fn actions<'a>(commands: &[&'a Command]) -> Vec<&'a Command> {
-    commands
-        .iter()
-        .copied()
-        .filter(|command| is_action(command))
-        .collect()
 }
 
 /// Returns whether a command does something to a running cluster.

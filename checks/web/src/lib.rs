@@ -20,8 +20,10 @@
 pub mod catalogue;
 mod code;
 pub mod goal;
+pub mod guarantee;
 pub mod hand_in;
 pub mod lesson;
+pub mod observed;
 pub mod search;
 pub mod session;
 mod snapshots;
@@ -156,7 +158,9 @@ pub fn answer(
     // builds.
     let json = match call {
         Call::Catalogue => serde_json::to_string(&catalogue::catalogue()),
-        Call::Lesson => serde_json::to_string(&lesson::Lesson::open(lesson)?),
+        Call::Lesson => {
+            serde_json::to_string(&lesson::Lesson::open(lesson)?.seeded(hand_in::seed(name)))
+        }
         Call::HandIn => serde_json::to_string(&hand_in::page(name, solutions, cancel)?),
         Call::Play => {
             let mut session = session::play(scenario, cancel)?;

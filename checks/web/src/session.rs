@@ -15,6 +15,7 @@ use raftlab_units::{Failure, exit};
 use raftlab_viewer::stream::{Detail, Kind, Stream};
 use serde::Serialize;
 
+use crate::observed::Observed;
 use crate::{Cancel, Refused};
 
 /// Minimum period at the end of a session whose events include every heartbeat, in microseconds. The page simulates
@@ -22,7 +23,7 @@ use crate::{Cancel, Refused};
 const RECENT_US: u64 = 7_000_000;
 
 /// A time later than the end of any session, in microseconds: "never". JavaScript can represent it exactly.
-const NEVER_US: u64 = 1 << 50;
+pub(crate) const NEVER_US: u64 = 1 << 50;
 
 /// Maximum number of [steps](Limits::steps_max) of the simulator in a session. More would take seconds.
 const STEPS_MAX: u64 = 250_000;
@@ -37,8 +38,10 @@ const BYTES_PER_STEP: usize = 1024;
 /// A played session. Times are microseconds since its start.
 #[derive(Debug, Serialize)]
 pub struct Session {
-    /// Events until the end of the scenario. It has a verdict only after a violation, a panic, or a failed expectation.
-    pub stream: Stream,
+    /// Observations until the end of the scenario. Their stream has a verdict only after a violation, a panic, or a
+    /// failed expectation.
+    #[serde(flatten)]
+    pub observed: Observed,
     /// Lines of the scenario that were carried out, before `down`.
     pub lines: Vec<PlayedLine>,
     /// True if the scenario stops the cluster, so that it cannot be extended.
@@ -109,11 +112,12 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
         keeps_changes: !has_load,
         ..replay::options(record)
     };
-    let mut stream = stream_for_stage(run, &options);
+    let report = Report::with(run.record, &run.journals, &options);
+    let mut stream = stream_for_stage(&report);
     cut(&mut stream, end);
 
     Ok(Session {
-        stream,
+        observed: Observed::new(&report, stream),
         lines,
         is_final,
         end,
@@ -123,14 +127,14 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
 }
 
 /// Returns the stream of a run, without the parts of its report that do not suit a session that is still going on.
-fn stream_for_stage(run: Run, options: &Options) -> Stream {
-    let has_panicked = !run.record.panics.is_empty();
-    let has_failed_expectation = run
+fn stream_for_stage(report: &Report) -> Stream {
+    let has_panicked = !report.record.panics.is_empty();
+    let has_failed_expectation = report
         .record
         .expectations
         .last()
         .is_some_and(|last| !last.holds);
-    let mut stream = Report::with(run.record, &run.journals, options).stream();
+    let mut stream = report.stream();
 
     // Keep the verdict only after a panic, a failed expectation or a violation. Any other verdict would be misleading
     // here, because it is about checks that need metrics, or about faults that have had no time to fire.
@@ -257,7 +261,7 @@ fn steps_max(scenario: &Scenario, setup: &Setup) -> u64 {
     budget / cost_per_step as u64
 }
 
-fn has_load(scenario: &Scenario) -> bool {
+pub(crate) fn has_load(scenario: &Scenario) -> bool {
     scenario
         .statements
         .iter()

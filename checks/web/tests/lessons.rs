@@ -68,7 +68,7 @@ fn figure_8_has_the_logs_of_the_paper() {
         ("(e)", "113 113 113 1 12"),
     ] {
         let slide = slides.iter().find(|slide| slide.text.starts_with(part));
-        let stream = play(&slide.expect(part).scenario).stream;
+        let stream = play(&slide.expect(part).scenario).observed.stream;
         let mut states = stream.initial;
         for event in stream.events {
             states.extend(event.after);

@@ -18,9 +18,14 @@ fn play(text: &str) -> Session {
 
 /// Plays a session, and returns its events.
 fn events(text: &str) -> Vec<Event> {
-    play(text).stream.events
+    play(text).observed.stream.events
 }
 
 fn verdict(session: &Session) -> Option<Verdict> {
-    session.stream.verdict.as_ref().map(|badge| badge.name)
+    session
+        .observed
+        .stream
+        .verdict
+        .as_ref()
+        .map(|badge| badge.name)
 }

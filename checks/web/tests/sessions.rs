@@ -57,7 +57,7 @@ fn a_failure_of_random_repeats_exactly() {
     // The stage has other events than the report, but the same violation at the same time.
     let on_stage = play(&text);
     assert_eq!(verdict(&on_stage), Some(Verdict::Violated));
-    let [shown, expected] = [on_stage.stream.events, expected.events].map(|events| {
+    let [shown, expected] = [on_stage.observed.stream.events, expected.events].map(|events| {
         events
             .into_iter()
             .find_map(|event| Some((event.at, event.violation?)))
@@ -160,6 +160,7 @@ fn a_server_forgets_its_vote_without_a_rule_of_the_host() {
 fn a_long_session_shows_its_latest_heartbeats() {
     let session = play("up 3\nwait 60s\n");
     let events = session
+        .observed
         .stream
         .events
         .iter()
@@ -175,7 +176,7 @@ fn a_long_session_shows_its_latest_heartbeats() {
 #[test]
 fn an_outage_under_load_shows_votes_and_no_latency() {
     let scenario = "up 3\nload 8 clients rate 400\nwait 2s\nkill follower\nkill leader\nwait 3s\n";
-    let stream = play(scenario).stream;
+    let stream = play(scenario).observed.stream;
     assert!(!stream.notes.is_empty(), "only key steps are shown");
     let mut messages = stream.events.iter().flat_map(|event| &event.sent);
     assert!(messages.any(|message| message.kind == "VoteReply"));
@@ -202,7 +203,9 @@ fn a_failed_expectation_is_the_last_line_of_a_session() {
 /// Heartbeats are equal, so their content does not tell which one has arrived.
 #[test]
 fn no_message_is_shown_to_cross_a_partition() {
-    let stream = play("up 3\nmove-leader n1\nisolate n3\nwait 800ms\nheal\nwait 1s").stream;
+    let stream = play("up 3\nmove-leader n1\nisolate n3\nwait 800ms\nheal\nwait 1s")
+        .observed
+        .stream;
     for event in &stream.events {
         let sent = stream.events.iter().find(|sent| {
             sent.sent

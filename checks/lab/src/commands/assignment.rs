@@ -219,7 +219,7 @@ fn describe_session(repeated: &hand_in::Repeated, is_of_course: bool) -> String 
         "Not of the course, with its own goals: "
     };
     let title = &lesson.title;
-    let guarantees = lesson.guarantees.join(", ");
+    let guarantees = "";
     let evidence = repeated.evidence().collect::<Vec<_>>().join("\n    ");
     format!("{origin}{title} ({servers} servers): {guarantees}\n    {evidence}")
 }

@@ -6,12 +6,12 @@
 use std::fmt;
 
 use raftlab_node::event::{Event, EventKind};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::record::Record;
 
 /// The members of a cluster, by name.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Members {
     /// Servers that vote.
     pub voters: Vec<String>,

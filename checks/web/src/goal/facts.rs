@@ -1,15 +1,28 @@
 //! The facts that a goal can name.
 
 use raftlab_units::format::float;
-use raftlab_viewer::stream::{EntryKind, Kind, LogEntry, Mark, Request, Role, ServerState};
+use raftlab_viewer::stream::{Kind, LogEntry, Mark, Request, Role, ServerState};
 
-use super::moment::{Actor, Moment};
+use super::behaviours;
+use super::moment::{Actor, Moment, last_index, writes};
 
 /// A function that returns the evidence if a fact is true. The evidence for an absence is empty.
 pub type Fact = fn(&Moment<'_>) -> Option<String>;
 
 /// Each fact, with the words by which a lesson names it.
+#[rustfmt::skip]
 pub const FACTS: &[(&str, Fact)] = &[
+    ("all servers have applied a confirmed write", behaviours::write_is_applied_everywhere),
+    ("the leader is replaced", behaviours::leader_is_replaced),
+    ("the old leader follows the new one", behaviours::old_leader_follows),
+    ("a leader crashes with an uncommitted write", behaviours::leader_crashes_with_uncommitted_write),
+    ("a crashed leader's write is truncated", behaviours::crashed_leaders_write_is_truncated),
+    ("a leader crashes after confirming a write", behaviours::leader_crashes_after_confirming_write),
+    ("a new leader has the confirmed write", behaviours::new_leader_has_confirmed_write),
+    ("a minority cannot confirm a write", behaviours::minority_cannot_confirm_write),
+    ("the majority confirms a write meanwhile", behaviours::majority_confirms_write_meanwhile),
+    ("the cluster grows from 3 to 4 voters", behaviours::cluster_grows_to_4),
+    ("the cluster grows from 4 to 5 voters", behaviours::cluster_grows_to_5),
     ("a write is confirmed", write_is_confirmed),
     ("a write is not confirmed", write_is_not_confirmed),
     ("a read is answered", read_is_answered),
@@ -83,39 +96,40 @@ fn read_is_stale(now: &Moment<'_>) -> Option<String> {
 // Logs
 
 fn write_is_committed(now: &Moment<'_>) -> Option<String> {
-    new_commit(now, |_, _| true)
-}
-
-fn old_write_is_committed(now: &Moment<'_>) -> Option<String> {
-    new_commit(now, |entry, leader| entry.term < leader.term)
-}
-
-/// Describes a matching write that this event commits for the first time.
-fn new_commit(now: &Moment<'_>, matches: fn(&LogEntry, &ServerState) -> bool) -> Option<String> {
     let Actor { name, after, .. } = now.actor()?;
-    let newly_committed = now.commit + 1..=after.commit;
-    let entry = writes(after)
-        .rfind(|entry| newly_committed.contains(&entry.index) && matches(entry, after))?;
+    let entry = newly_committed(now, after).next_back()?;
     Some(format!(
-        "{name} in term {} commits {} of term {}",
-        after.term, entry.value, entry.term
+        "{name} commits {} in term {}",
+        entry.value, after.term
     ))
 }
 
+fn old_write_is_committed(now: &Moment<'_>) -> Option<String> {
+    let Actor { name, after, .. } = now.actor()?;
+    let entry = newly_committed(now, after).rfind(|entry| entry.term < after.term)?;
+    let last_committed = after.log.iter().find(|last| last.index == after.commit)?;
+    (after.role == Role::Leader && last_committed.term == after.term).then(|| {
+        format!(
+            "{name} commits {} of term {} together with index {}, an entry of its own term {}",
+            entry.value, entry.term, after.commit, after.term
+        )
+    })
+}
+
+/// Returns the writes in the log of `state` that this event commits for the first time.
+fn newly_committed<'a>(
+    now: &Moment<'_>,
+    state: &'a ServerState,
+) -> impl DoubleEndedIterator<Item = &'a LogEntry> + use<'a> {
+    let committed_before = now.commit;
+    writes(state).filter(move |entry| committed_before < entry.index && entry.index <= state.commit)
+}
+
 fn write_is_truncated(now: &Moment<'_>) -> Option<String> {
-    if now.event.kind != Kind::Truncate {
-        return None;
-    }
-    let Actor {
-        name,
-        before,
-        after,
-    } = now.actor()?;
-    let lost =
-        writes(before).rfind(|entry| entry.index > before.commit && !contains(after, entry))?;
+    let lost = now.lost_writes().next_back()?;
     Some(format!(
-        "{name} truncates {} at index {}",
-        lost.value, lost.index
+        "{} truncates {} at index {}",
+        lost.server, lost.entry.value, lost.entry.index
     ))
 }
 
@@ -290,28 +304,4 @@ fn all_disks_are_slow(now: &Moment<'_>) -> Option<String> {
 fn no_disk_is_slow(now: &Moment<'_>) -> Option<String> {
     let holds = now.running().all(|(name, _)| !now.has_slow_disk(name));
     holds.then(|| "fast disks".into())
-}
-
-// Questions about a log
-
-/// Returns the entries of a server's log that clients wrote.
-fn writes(state: &ServerState) -> impl DoubleEndedIterator<Item = &LogEntry> {
-    state
-        .log
-        .iter()
-        .filter(|entry| entry.kind == EntryKind::Command)
-}
-
-fn contains(state: &ServerState, entry: &LogEntry) -> bool {
-    state
-        .log
-        .iter()
-        .any(|other| other.index == entry.index && other.term == entry.term)
-}
-
-fn last_index(state: &ServerState) -> u64 {
-    match state.log.last() {
-        Some(entry) => entry.index,
-        None => state.snapshot.unwrap_or(0),
-    }
 }

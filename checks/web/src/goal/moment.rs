@@ -1,18 +1,16 @@
 //! One moment of a session, and the questions that facts ask about it.
 
-use std::collections::BTreeMap;
+use raftlab_viewer::stream::{EntryKind, Event, Fault, LogEntry, Role, ServerState, Status};
 
-use raftlab_scenario::Command;
-use raftlab_viewer::stream::{Event, Fault, Role, ServerState, Status};
-
-use crate::session::Session;
-
-/// States of all servers, by name.
-pub type States<'a> = BTreeMap<&'a String, &'a ServerState>;
+use super::milestones::{LostWrite, Milestones};
+use crate::observed::{Observed, States};
 
 /// An event, and the servers before and after it.
 pub struct Moment<'a> {
-    pub session: &'a Session,
+    pub observed: &'a Observed,
+    pub milestones: &'a Milestones,
+    /// Position of the event in the stream.
+    pub position: usize,
     pub event: &'a Event,
     pub before: &'a States<'a>,
     pub after: &'a States<'a>,
@@ -64,7 +62,7 @@ impl Moment<'_> {
     /// Returns the faults that are in effect.
     pub fn faults(&self) -> impl Iterator<Item = &Fault> {
         let now = self.event.at;
-        let faults = self.session.stream.faults.iter();
+        let faults = self.observed.stream.faults.iter();
         faults.filter(move |fault| fault.from <= now && fault.to.is_none_or(|to| to > now))
     }
 
@@ -82,29 +80,57 @@ impl Moment<'_> {
     }
 
     /// Returns whether the link between two servers is cut in at least one direction.
-    fn is_cut(&self, a: &String, b: &String) -> bool {
+    pub fn is_cut(&self, a: &String, b: &String) -> bool {
         self.faults()
             .flat_map(|fault| &fault.cut)
             .any(|(from, to)| (from == a && to == b) || (from == b && to == a))
     }
 
-    /// Returns the value that the session has last given to a flag of the servers.
-    pub fn flag(&self, name: &str) -> Option<&str> {
-        for line in self.session.lines.iter().rev() {
-            if line.span.from_us > self.event.at {
-                continue;
-            }
-            let (Command::Up { flags, .. } | Command::Restart { flags }) = &line.statement.command
-            else {
-                continue;
-            };
+    /// Returns the time since which the same links are cut, or `None` if none is.
+    pub fn partition_start(&self) -> Option<u64> {
+        let cuts = self.faults().filter(|fault| !fault.cut.is_empty());
+        let last_start = cuts.map(|fault| fault.from).max()?;
 
-            // A value follows its flag after a space or after `=`.
-            let words: Vec<_> = flags.iter().flat_map(|flag| flag.split('=')).collect();
-            if let Some(pair) = words.windows(2).rfind(|pair| pair[0] == name) {
-                return Some(pair[1]);
-            }
-        }
-        None
+        let all_cuts = self.observed.stream.faults.iter();
+        let ends = all_cuts
+            .filter(|fault| !fault.cut.is_empty())
+            .filter_map(|fault| fault.to);
+        let last_end = ends.filter(|end| *end <= self.event.at).max();
+        Some(last_start.max(last_end.unwrap_or(0)))
+    }
+
+    /// Returns the uncommitted writes that this event truncates.
+    pub fn lost_writes(&self) -> impl DoubleEndedIterator<Item = &LostWrite> {
+        let lost_writes = self.milestones.lost_writes.iter();
+        lost_writes.filter(|lost| lost.position == self.position)
+    }
+
+    /// Returns the entry, in the log of `state`, of the last write that has been confirmed by now.
+    pub fn last_confirmed_entry<'s>(&self, state: &'s ServerState) -> Option<&'s LogEntry> {
+        let mut confirmed = self.observed.confirmed.iter();
+        let write = confirmed.rfind(|write| write.at <= self.event.at)?;
+        writes(state).rfind(|entry| entry.value == write.command)
+    }
+}
+
+/// Returns the entries of a server's log that clients wrote.
+pub fn writes(state: &ServerState) -> impl DoubleEndedIterator<Item = &LogEntry> {
+    state
+        .log
+        .iter()
+        .filter(|entry| entry.kind == EntryKind::Command)
+}
+
+pub fn contains(state: &ServerState, entry: &LogEntry) -> bool {
+    state
+        .log
+        .iter()
+        .any(|other| other.index == entry.index && other.term == entry.term)
+}
+
+pub fn last_index(state: &ServerState) -> u64 {
+    match state.log.last() {
+        Some(entry) => entry.index,
+        None => state.snapshot.unwrap_or(0),
     }
 }

@@ -1,0 +1,237 @@
+//! The facts behind the behaviours that the assignment requires.
+//!
+//! They must also be recognized in runs on real servers, where fewer states are observed than in the simulator. So they
+//! rely on elections, truncations and the answers to clients wherever they can.
+
+use raftlab_viewer::stream::{Event, LogEntry, Mark, Role, ServerState};
+
+use super::milestones::{Election, LeaderCrash};
+use super::moment::{Actor, Moment, contains, writes};
+
+/// The smallest cluster that tolerates a failure.
+const VOTERS_MIN: usize = 3;
+
+// A write is applied identically on all servers
+
+pub fn write_is_applied_everywhere(now: &Moment<'_>) -> Option<String> {
+    let (_, newest) = now.after.iter().max_by_key(|(_, state)| state.commit)?;
+    if newest.voters.len() < VOTERS_MIN {
+        return None;
+    }
+
+    let entry = now.last_confirmed_entry(newest)?;
+    let has_applied = |voter| {
+        let state = now.after.get(voter);
+        state.is_some_and(|state| state.applied >= entry.index && contains(state, entry))
+    };
+    newest.voters.iter().all(has_applied).then(|| {
+        format!(
+            "all {} servers have applied {} at index {}",
+            newest.voters.len(),
+            entry.value,
+            entry.index
+        )
+    })
+}
+
+// An election with a new term
+
+pub fn leader_is_replaced(now: &Moment<'_>) -> Option<String> {
+    let Actor { name, after, .. } = now.actor()?;
+    if now.event.mark != Some(Mark::Election) {
+        return None;
+    }
+
+    let old = previous_election(now, after.term)?;
+    (old.leader != *name).then(|| {
+        format!(
+            "{name} wins term {}, and replaces {}, the leader of term {}",
+            after.term, old.leader, old.term
+        )
+    })
+}
+
+pub fn old_leader_follows(now: &Moment<'_>) -> Option<String> {
+    let (name, leader) = now.leaders().max_by_key(|(_, state)| state.term)?;
+    let old = &previous_election(now, leader.term)?.leader;
+    let (_, state) = now.running().find(|(running, _)| *running == old)?;
+    let follows = state.role == Role::Follower && state.term == leader.term;
+    follows.then(|| format!("{old} is a follower of {name} in term {}", leader.term))
+}
+
+/// Returns the last election before the one of `term`.
+fn previous_election<'a>(now: &Moment<'a>, term: u64) -> Option<&'a Election> {
+    let mut elections = now.milestones.elections.iter();
+    elections.rfind(|election| election.term < term)
+}
+
+// An uncommitted entry is truncated after the leader crashes
+
+pub fn leader_crashes_with_uncommitted_write(now: &Moment<'_>) -> Option<String> {
+    let LeaderCrash { leader, state, .. } = leader_crash(now)?;
+
+    // The last observed state of a real server may be older than the write. But only this leader can have created an
+    // entry of its term, so a later truncation of such an entry proves that it had one.
+    let mut lost_writes = now.milestones.lost_writes.iter().map(|lost| &lost.entry);
+    let entry = writes(state)
+        .rfind(|entry| entry.index > now.commit && entry.term == state.term)
+        .or_else(|| lost_writes.rfind(|entry| entry.term == state.term))?;
+    Some(format!(
+        "the leader {leader} crashes while {} at index {} is not committed",
+        entry.value, entry.index
+    ))
+}
+
+pub fn crashed_leaders_write_is_truncated(now: &Moment<'_>) -> Option<String> {
+    let is_of_crashed_leader =
+        |entry: &LogEntry| earlier_crashes(now).any(|crash| crash.state.term == entry.term);
+    let lost = now
+        .lost_writes()
+        .rfind(|lost| is_of_crashed_leader(&lost.entry))?;
+    Some(format!(
+        "{} truncates {} at index {}, which is from term {}",
+        lost.server, lost.entry.value, lost.entry.index, lost.entry.term
+    ))
+}
+
+// A committed entry survives the crash of the leader
+
+pub fn leader_crashes_after_confirming_write(now: &Moment<'_>) -> Option<String> {
+    let crash = leader_crash(now)?;
+    let command = last_command_confirmed_by(now, crash)?;
+    Some(format!(
+        "the leader {} crashes after it has confirmed {command}",
+        crash.leader
+    ))
+}
+
+pub fn new_leader_has_confirmed_write(now: &Moment<'_>) -> Option<String> {
+    let (name, leader) = now.leaders().max_by_key(|(_, state)| state.term)?;
+    earlier_crashes(now).rev().find_map(|crash| {
+        let is_successor = crash.leader != *name && crash.state.term < leader.term;
+        let command = last_command_confirmed_by(now, crash)?;
+        let entry = writes(leader)
+            .rfind(|entry| entry.value == command && entry.term == crash.state.term)?;
+        is_successor.then(|| {
+            format!(
+                "{name}, the leader of term {}, has {command} at index {}",
+                leader.term, entry.index
+            )
+        })
+    })
+}
+
+/// Returns the last command that was confirmed while the crashed leader was the newest one.
+fn last_command_confirmed_by<'a>(now: &Moment<'a>, crash: &LeaderCrash) -> Option<&'a str> {
+    let mut elections = now.milestones.elections.iter();
+    let election = elections.rfind(|election| election.at <= crash.at)?;
+    if election.term != crash.state.term {
+        return None;
+    }
+
+    let mut confirmed = now.observed.confirmed.iter();
+    let write = confirmed.rfind(|write| (election.at..=crash.at).contains(&write.at))?;
+    Some(&write.command)
+}
+
+/// Returns the crash of a leader that this event is, if it is one.
+fn leader_crash<'a>(now: &Moment<'a>) -> Option<&'a LeaderCrash> {
+    let mut crashes = now.milestones.leader_crashes.iter();
+    crashes.find(|crash| crash.position == now.position)
+}
+
+fn earlier_crashes<'a>(now: &Moment<'a>) -> impl DoubleEndedIterator<Item = &'a LeaderCrash> {
+    let position = now.position;
+    let crashes = now.milestones.leader_crashes.iter();
+    crashes.filter(move |crash| crash.position < position)
+}
+
+// A minority halts while the majority goes on
+
+pub fn minority_cannot_confirm_write(now: &Moment<'_>) -> Option<String> {
+    failure_in_minority(now, now.event)
+}
+
+pub fn majority_confirms_write_meanwhile(now: &Moment<'_>) -> Option<String> {
+    let since = now.partition_start()?;
+    let events = || {
+        let so_far = now.observed.stream.events[..=now.position].iter();
+        so_far.rev().take_while(|event| event.at >= since)
+    };
+
+    events().find_map(|event| failure_in_minority(now, event))?;
+    events().find_map(|event| {
+        let request = event.request.as_ref()?;
+        let was_sent_since = event.at.saturating_sub(request.took_us) >= since;
+        (request.is_write && request.is_done && was_sent_since).then(|| {
+            format!(
+                "during the same partition, the majority confirms “{}”",
+                request.text
+            )
+        })
+    })
+}
+
+/// Describes `event` if it ends, without success, a write that was sent to the minority of the present partition.
+fn failure_in_minority(now: &Moment<'_>, event: &Event) -> Option<String> {
+    let request = event.request.as_ref()?;
+    let has_failed = request.is_write && request.answer.is_some() && !request.is_done;
+    if !has_failed || event.at.saturating_sub(request.took_us) < now.partition_start()? {
+        return None;
+    }
+
+    let (name, state) = now
+        .running()
+        .find(|(name, _)| Some(*name) == request.server.as_ref())?;
+    let voters = state.voters.len();
+    let on_its_side = voters_on_side_of(now, name, state);
+    (voters >= VOTERS_MIN && on_its_side <= voters / 2).then(|| {
+        format!(
+            "{name}, on the side with {on_its_side} of {voters} servers, cannot confirm “{}”",
+            request.text
+        )
+    })
+}
+
+/// Counts the voters from which no cut link separates a server, whether or not they are running.
+fn voters_on_side_of(now: &Moment<'_>, name: &String, state: &ServerState) -> usize {
+    let voters = state.voters.iter();
+    voters.filter(|voter| !now.is_cut(name, voter)).count()
+}
+
+// The cluster grows from 3 to 5
+
+pub fn cluster_grows_to_4(now: &Moment<'_>) -> Option<String> {
+    growth_to(now, 4)
+}
+
+pub fn cluster_grows_to_5(now: &Moment<'_>) -> Option<String> {
+    growth_to(now, 5)
+}
+
+/// Describes the last committed change of the voters, if it has added one voter, which made them `size`.
+fn growth_to(now: &Moment<'_>, size: usize) -> Option<String> {
+    let mut committed = now
+        .observed
+        .configurations
+        .iter()
+        .filter(|configuration| {
+            configuration
+                .committed_at
+                .is_some_and(|at| at <= now.event.at)
+        })
+        .map(|configuration| &configuration.members);
+    let new = committed.next_back()?;
+    let old = committed.rfind(|members| members.voters != new.voters)?;
+
+    let added = new
+        .voters
+        .iter()
+        .find(|voter| !old.voters.contains(voter))?;
+    (new.voters.len() == size && old.voters.len() + 1 == size).then(|| {
+        format!(
+            "{added} is a voter: the quorum is now {} of {size}",
+            new.quorum()
+        )
+    })
+}

@@ -1,0 +1,98 @@
+//! The few events of a run to which facts look back, or ahead: elections, crashes of leaders, and lost writes.
+
+use raftlab_viewer::stream::{Kind, LogEntry, Mark, Role, ServerState};
+
+use super::moment::{contains, writes};
+use crate::observed::{Observed, Transition};
+
+/// The milestones of a whole run. Each list is ordered by time.
+#[derive(Debug, Default)]
+pub struct Milestones {
+    pub elections: Vec<Election>,
+    pub leader_crashes: Vec<LeaderCrash>,
+    pub lost_writes: Vec<LostWrite>,
+}
+
+/// The beginning of a leadership.
+#[derive(Debug)]
+pub struct Election {
+    pub at: u64,
+    pub leader: String,
+    pub term: u64,
+}
+
+/// The crash of a server that called itself leader.
+#[derive(Debug)]
+pub struct LeaderCrash {
+    /// Position of the crash among the events.
+    pub position: usize,
+    pub at: u64,
+    pub leader: String,
+    /// Last state that was observed before the crash.
+    pub state: ServerState,
+}
+
+/// An uncommitted write that a server has truncated.
+#[derive(Debug)]
+pub struct LostWrite {
+    /// Position of the truncation among the events.
+    pub position: usize,
+    pub server: String,
+    pub entry: LogEntry,
+}
+
+impl Milestones {
+    pub fn of(observed: &Observed) -> Milestones {
+        let mut milestones = Milestones::default();
+        observed.for_each_transition(|transition| milestones.add(observed, transition));
+        milestones
+    }
+
+    fn add(&mut self, observed: &Observed, transition: Transition<'_>) {
+        let Transition {
+            position, event, ..
+        } = transition;
+        let Some(server) = &event.server else {
+            return;
+        };
+        let (Some(before), Some(after)) =
+            (transition.before.get(server), transition.after.get(server))
+        else {
+            return;
+        };
+
+        if event.mark == Some(Mark::Election) {
+            self.elections.push(Election {
+                at: event.at,
+                leader: server.clone(),
+                term: after.term,
+            });
+        }
+
+        // An orderly stop is an event of the same kind, but it is not in the list of crashes.
+        let mut crashes = observed.crashes.iter();
+        if event.kind == Kind::Crash
+            && before.role == Role::Leader
+            && crashes.any(|crash| crash.at == event.at && crash.server == *server)
+        {
+            self.leader_crashes.push(LeaderCrash {
+                position,
+                at: event.at,
+                leader: server.clone(),
+                state: (*before).clone(),
+            });
+        }
+
+        if event.kind == Kind::Truncate {
+            for entry in writes(before) {
+                if entry.index > before.commit && !contains(after, entry) {
+                    self.lost_writes.push(LostWrite {
+                        position,
+                        server: server.clone(),
+                        entry: entry.clone(),
+                    });
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,260 @@
+//! What was observed of a run, in the same form for every backend.
+//!
+//! Goals and evidence are computed from this alone. So a session in the web lab, a run on real processes and a run on
+//! etcd are all held to the same standard.
+
+use std::collections::BTreeMap;
+
+use raftlab_judge::journals::Figures;
+use raftlab_runner::record::ChangeKind;
+use raftlab_runner::report::configurations::Members;
+use raftlab_runner::{Record, Report};
+use raftlab_scenario::Fault;
+use raftlab_viewer::stream::{Event, ServerState, Stream};
+use raftlab_workload::operation::Action;
+use serde::{Deserialize, Serialize};
+
+/// States of all servers, by name.
+pub type States<'a> = BTreeMap<&'a String, &'a ServerState>;
+
+/// The observations of one run. All times are microseconds since its start.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Observed {
+    /// Events, with the states of the servers.
+    pub stream: Stream,
+    /// Flags of the servers: those of the first start, and then each change.
+    pub settings: Vec<Settings>,
+    /// Single writes that were confirmed to their clients. The writes of a load are not listed.
+    pub confirmed: Vec<ConfirmedWrite>,
+    /// Processes that ended abruptly.
+    pub crashes: Vec<Crash>,
+    /// Configurations of the cluster, in the order in which they were first seen.
+    pub configurations: Vec<Configuration>,
+    /// The terms of each server, and the advances of commitIndex.
+    pub figures: Figures,
+}
+
+/// Flags with which a server was started.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Settings {
+    /// Time of the start.
+    pub at: u64,
+    /// Words of the command line, such as `--read-mode` and `lease`.
+    pub flags: Vec<String>,
+}
+
+/// A write whose client was told that it is done.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConfirmedWrite {
+    /// Time of the confirmation.
+    pub at: u64,
+    /// The command in the notation of log entries: `x=1`.
+    pub command: String,
+}
+
+/// The abrupt end of a server's process.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Crash {
+    /// Time of the crash.
+    pub at: u64,
+    /// Name of the server.
+    pub server: String,
+}
+
+/// A configuration of the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Configuration {
+    /// Time at which a server first used it.
+    pub at: u64,
+    /// Time at which a server first knew it to be committed. `None` if none ever did.
+    pub committed_at: Option<u64>,
+    /// Its voters and learners.
+    pub members: Members,
+}
+
+/// An event, with the states of all servers before and after it.
+#[derive(Clone, Copy, Debug)]
+pub struct Transition<'a> {
+    /// Position of the event in the stream.
+    pub position: usize,
+    /// The event.
+    pub event: &'a Event,
+    /// States before the event.
+    pub before: &'a States<'a>,
+    /// States after the event.
+    pub after: &'a States<'a>,
+}
+
+impl Observed {
+    /// Collects the observations of a judged run. `stream` is the report's stream, or the part of it that matters.
+    pub fn new(report: &Report, stream: Stream) -> Observed {
+        let record = &report.record;
+        let mut figures = match &report.replay {
+            Some(replay) => replay.figures.clone(),
+            None => Figures::default(),
+        };
+        for commit in &mut figures.commits {
+            commit.at_us = record.since_start(commit.at_us);
+        }
+
+        Observed {
+            settings: settings(record),
+            confirmed: confirmed_writes(report),
+            crashes: crashes(record),
+            configurations: configurations(record, &stream),
+            figures,
+            stream,
+        }
+    }
+
+    /// Calls `visit` for each event, in order.
+    pub fn for_each_transition(&self, visit: impl FnMut(Transition<'_>)) {
+        for_each_transition(&self.stream, visit);
+    }
+
+    /// Returns the states of all servers after the event at `position`.
+    pub fn states_after(&self, position: usize) -> States<'_> {
+        let mut states = States::from_iter(&self.stream.initial);
+        for event in self.stream.events.iter().take(position + 1) {
+            states.extend(&event.after);
+        }
+        states
+    }
+
+    /// Returns the last value that a flag of the servers, such as `--read-mode`, was given up to the time `at`.
+    pub fn flag(&self, name: &str, at: u64) -> Option<&str> {
+        // A value follows its flag after a space or after `=`.
+        let words: Vec<_> = self
+            .settings
+            .iter()
+            .filter(|settings| settings.at <= at)
+            .flat_map(|settings| &settings.flags)
+            .flat_map(|flag| flag.split('='))
+            .collect();
+        let pair = words.windows(2).rfind(|pair| pair[0] == name)?;
+        Some(pair[1])
+    }
+}
+
+fn for_each_transition(stream: &Stream, mut visit: impl FnMut(Transition<'_>)) {
+    let mut before = States::from_iter(&stream.initial);
+    for (position, event) in stream.events.iter().enumerate() {
+        let mut after = before.clone();
+        after.extend(&event.after);
+        visit(Transition {
+            position,
+            event,
+            before: &before,
+            after: &after,
+        });
+        before = after;
+    }
+}
+
+fn settings(record: &Record) -> Vec<Settings> {
+    let mut settings = vec![Settings {
+        at: 0,
+        flags: record.setup.flags.clone(),
+    }];
+    for change in &record.changes {
+        if let ChangeKind::Started(flags) = &change.kind {
+            settings.push(Settings {
+                at: record.since_start(change.at_us),
+                flags: flags.clone(),
+            });
+        }
+    }
+    settings
+}
+
+fn confirmed_writes(report: &Report) -> Vec<ConfirmedWrite> {
+    let mut writes = Vec::new();
+    for (_, request) in &report.analysis.requests {
+        if let Action::Put(value) = &request.action
+            && request.is_done()
+            && let Some(end_us) = request.end_us
+        {
+            writes.push(ConfirmedWrite {
+                at: report.record.since_start(end_us),
+                command: format!("{}={value}", request.key),
+            });
+        }
+    }
+    writes.sort_by_key(|write| write.at);
+    writes
+}
+
+fn crashes(record: &Record) -> Vec<Crash> {
+    let mut crashes = Vec::new();
+    for change in &record.changes {
+        if let Some(Fault::Kill(_) | Fault::CutPower(_)) = change.fault()
+            && let Some(server) = change.server
+        {
+            crashes.push(Crash {
+                at: record.since_start(change.at_us),
+                server: server.to_string(),
+            });
+        }
+    }
+    crashes
+}
+
+/// Returns the initial configuration, and each other one that a server has reported.
+fn configurations(record: &Record, stream: &Stream) -> Vec<Configuration> {
+    let founders = (1..=record.setup.initial_voters).map(|number| format!("n{number}"));
+    let initial = Members::initial(founders);
+    let mut all = vec![Configuration {
+        at: 0,
+        committed_at: Some(0),
+        members: initial.clone(),
+    }];
+
+    for line in &record.monitoring.events {
+        let Some(members) = Members::of(&line.event) else {
+            continue;
+        };
+        // A server reports the initial configuration, too: when it starts, or after it has truncated a later one.
+        let is_initial = members.since.unwrap_or(0) == 0
+            && members.voters == initial.voters
+            && members.learners.is_empty();
+        let is_known = all.iter().any(|known| known.members == members);
+        if members.voters.is_empty() || is_known || (is_initial && members.since.is_some()) {
+            continue;
+        }
+        if is_initial && all.len() == 1 {
+            continue;
+        }
+
+        let at = record.since_start(line.at_us);
+        let committed_at = match members.since {
+            // Such a system reports a configuration only when it applies it, and so after the commit.
+            None => Some(at),
+            // This configuration is in no log: an operator has put it on the disk.
+            Some(0) => None,
+            Some(index) => commit_time(stream, &members, index),
+        };
+        all.push(Configuration {
+            at,
+            committed_at,
+            members,
+        });
+    }
+    all
+}
+
+/// Returns the time at which a server with the configuration `members` at `index` first knew that it is committed.
+fn commit_time(stream: &Stream, members: &Members, index: u64) -> Option<u64> {
+    let uses_members = |state: &ServerState| state.voters == members.voters;
+    let mut time = None;
+    for_each_transition(stream, |Transition { event, before, .. }| {
+        for (name, after) in &event.after {
+            // A long run leaves out steps, so the server may have gone on to the next configuration in this event.
+            let has_used =
+                uses_members(after) || before.get(name).copied().is_some_and(uses_members);
+            if has_used && after.commit >= index {
+                time.get_or_insert(event.at);
+            }
+        }
+    });
+    time
+}

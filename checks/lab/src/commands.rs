@@ -59,7 +59,8 @@ enum Command {
     Demo(RunOptions),
     /// Compare the runs of two scenarios, or of two settings
     Compare(compare::CompareArgs),
-    /// Check a learner's hand-in, or write a worked example
+    /// Check hand-ins, import a run into one, or write a complete example
+    #[command(after_help = assignment::EXAMPLES)]
     Assignment(assignment::AssignmentArgs),
     /// Start a cluster of real processes
     Up(live::UpArgs),

@@ -7,6 +7,8 @@ use raftlab_scenario::library::SCENARIOS;
 use raftlab_scenario::{Command, Load, Scenario, Syntax, lesson};
 use serde::Serialize;
 
+use crate::guarantee::Guarantee;
+
 /// Scenarios that are not listed: they measure for minutes, which is too long in a browser.
 const LONG: [&str; 2] = ["demo", "reads"];
 
@@ -19,6 +21,8 @@ const RATE: u32 = 20;
 pub struct Catalogue {
     /// Name and title of each lesson of the course.
     course: Vec<(&'static str, &'static str)>,
+    /// The guarantees from which a learner chooses: each with its name and its meaning.
+    guarantees: [(Guarantee, &'static str, &'static str); 5],
     /// Everything that can be typed, under headings.
     syntax: Vec<(&'static str, Vec<Syntax>)>,
     /// The built-in scenarios.
@@ -75,6 +79,8 @@ pub fn catalogue() -> Catalogue {
 
     Catalogue {
         course,
+        guarantees: Guarantee::ALL
+            .map(|guarantee| (guarantee, guarantee.name(), guarantee.meaning())),
         syntax,
         stories,
         rules: gallery::all().map(gallery_entry).collect(),

@@ -1,184 +1,325 @@
-//! A learner's hand-in: one printed page with the tasks that they solved, the evidence, and their own sentences.
+//! A learner's hand-in: one HTML file with a page of write-up, followed by the evidence.
 //!
-//! The page also contains the sessions as JSON, which is all that a check reads.
+//! The file contains a [`HandIn`] as JSON: the learner's name, sessions, choices and explanations. Everything that the
+//! file shows is computed from that. So a teacher's [check](grade) computes the whole file again, and compares.
+//!
+//! | module | subject |
+//! |---|---|
+//! | [`review`] | plays the sessions, and decides which tasks they show |
+//! | `invariants`, `growth` | the evidence for the three invariants, and for growing from 3 to 5 |
+//! | [`page`], `pictures` | the file |
+//! | [`checklist`] | what is done and what is missing, for the learner and for the teacher |
+//! | [`grade`] | the check of a file that was handed in |
+//! | [`example`] | a complete hand-in |
 
-use raftlab_units::format::float;
-use raftlab_viewer::{escape, fill};
+pub mod checklist;
+pub mod example;
+pub mod grade;
+mod growth;
+mod invariants;
+pub mod page;
+mod pictures;
+pub mod review;
+
+use std::collections::BTreeSet;
+use std::hash::Hasher;
+
+use raftlab_judge::journals::Options;
+use raftlab_runner::report::replay;
+use raftlab_runner::{Journals, Record, Report};
+use raftlab_units::suggest::unknown;
+use raftlab_viewer::stream::{Event, Kind, Stream};
 use serde::{Deserialize, Serialize};
+use siphasher::sip::SipHasher13;
 
-use crate::goal::Reached;
-use crate::lesson::Lesson;
-use crate::{Cancel, Refused, session};
+use crate::Refused;
+use crate::guarantee::Guarantee;
+use crate::lesson::{COURSE, Lesson};
+use crate::observed::Observed;
+use crate::session::NEVER_US;
 
-/// Start of the element with the sessions.
-const SESSIONS: &str = "<script type=\"application/json\" id=\"sessions\">";
-
-/// The ideas to which a hand-in maps each behaviour.
-const GUARANTEES: [(&str, &str); 5] = [
-    (
-        "quorum overlap",
-        "Any two majorities share a server (§5.2).",
-    ),
-    (
-        "Log Matching",
-        "Logs with the same index and term are equal up to there (§5.3).",
-    ),
-    (
-        "Leader Completeness",
-        "Every later leader has every committed entry (§5.4).",
-    ),
-    (
-        "the current-term commit rule",
-        "A leader counts copies only of entries of its own term (§5.4.2).",
-    ),
-    (
-        "the CP trade-off",
-        "Without a timely majority, Raft stays consistent and stops answering.",
-    ),
+/// The lessons whose tasks the assignment requires, unless a teacher names others.
+pub const REQUIRED: [&str; 7] = [
+    "write",
+    "election",
+    "truncated",
+    "survives",
+    "minority",
+    "figure-8",
+    "membership",
 ];
 
-/// A session in which a learner claims to have solved a task.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The lesson whose session is the transcript of growing from 3 to 5.
+const GROWTH: &str = "membership";
+
+/// Maximum size of a hand-in in bytes, as a file and as JSON.
+pub const BYTES_MAX: usize = 8 << 20;
+
+/// Maximum length of a name, in characters.
+pub const NAME_MAX: usize = 60;
+
+/// Maximum length of an explanation in characters, so that the write-up fits on one printed page.
+pub const EXPLANATION_MAX: usize = 300;
+
+/// Maximum number of solutions: those of the course, and a few of a teacher's own lessons.
+const SOLUTIONS_MAX: usize = 24;
+
+/// Maximum number of events in a [`Recording`], so that a browser can store one for each task.
+const RECORDED_EVENTS_MAX: usize = 600;
+
+/// Seeds have at most nine digits, so that a learner can type theirs.
+const SEEDS: u64 = 1_000_000_000;
+
+/// Everything that a learner hands in.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct HandIn {
+    /// Version of raftlab that has made it. Another version may play a session differently.
+    pub version: String,
+    /// Name of the learner, from which the [`seed`] of all sessions is made.
+    pub name: String,
+    /// Lessons that the learner was told to solve. A check relies on the teacher's own list instead.
+    pub required: Vec<String>,
+    /// At most one solution for each lesson.
+    pub solutions: Vec<Solution>,
+}
+
+/// A learner's work on one task.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Solution {
-    /// Name or text of the lesson.
+    /// Name of a lesson of the course, or the text of any other.
     pub lesson: String,
-    /// Text of the session.
-    pub scenario: String,
+    /// The run in which the learner claims to have shown the behaviour.
+    pub run: Source,
+    /// The guarantee that the learner has chosen.
+    #[serde(default)]
+    pub guarantee: Option<Guarantee>,
+    /// Wrong guarantees that the learner has chosen before.
+    #[serde(default)]
+    pub rejected: Vec<Guarantee>,
     /// The learner's explanation.
-    #[serde(default, skip_serializing)]
-    pub words: String,
+    #[serde(default)]
+    pub explanation: String,
 }
 
-/// Result of repeating a [`Solution`].
-#[derive(Debug)]
-pub struct Repeated {
-    /// Lesson with the task.
-    pub lesson: Lesson,
-    /// Number of servers at the start.
-    pub servers: u64,
-    /// Result for each goal.
-    pub reached: Vec<Option<Reached>>,
+/// A run, in the form in which it is handed in.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Source {
+    /// The text of a session in the web lab. A check plays it again.
+    Session(String),
+    /// A run from the command line. Real processes never do the same twice, so a check has to trust its record.
+    Recorded(Box<Recording>),
 }
 
-impl Solution {
-    /// Plays the session again, and compares it with the goals of its task.
+/// The part of a run's record from which the evidence is computed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Recording {
+    /// Name of the backend: `sim`, `udp`, `etcd` or `hashicorp`.
+    pub backend: String,
+    /// Command that has made the run.
+    pub command: String,
+    /// Seed of the run.
+    pub seed: u64,
+    /// What was observed.
+    pub observed: Observed,
+}
+
+impl Default for HandIn {
+    fn default() -> HandIn {
+        HandIn {
+            version: env!("CARGO_PKG_VERSION").into(),
+            name: String::new(),
+            required: REQUIRED.map(String::from).to_vec(),
+            solutions: Vec::new(),
+        }
+    }
+}
+
+impl HandIn {
+    /// Checks the limits that the web lab enforces while a learner types.
     ///
     /// # Errors
     ///
-    /// If lesson or session have a mistake, or the lesson has no task.
-    pub fn repeat(&self, cancel: &Cancel) -> Result<Repeated, Refused> {
-        let lesson = Lesson::open(&self.lesson)?;
-        if lesson.goals.is_empty() {
+    /// The first limit that is exceeded.
+    pub fn validate(&self) -> Result<(), Refused> {
+        let lessons: BTreeSet<_> = self
+            .solutions
+            .iter()
+            .map(|solution| &solution.lesson)
+            .collect();
+        let mut explanations = self.solutions.iter().map(|solution| &solution.explanation);
+
+        let problem = if self.name.chars().count() > NAME_MAX {
+            format!("the name has more than {NAME_MAX} characters")
+        } else if self.solutions.len() > SOLUTIONS_MAX {
+            format!("the hand-in has more than {SOLUTIONS_MAX} solutions")
+        } else if lessons.len() < self.solutions.len() {
+            "the hand-in has two solutions for one task".into()
+        } else if explanations.any(|text| text.chars().count() > EXPLANATION_MAX) {
+            format!("an explanation has more than {EXPLANATION_MAX} characters")
+        } else {
+            return self
+                .required
+                .iter()
+                .try_for_each(|name| task(name).map(drop));
+        };
+        Err(Refused::new(problem))
+    }
+
+    /// Makes `run` the solution of a lesson's task. An earlier choice and explanation stay. Returns whether it replaces
+    /// another run.
+    pub fn solve(&mut self, lesson: &str, run: Source) -> bool {
+        if let Some(earlier) = self
+            .solutions
+            .iter_mut()
+            .find(|earlier| earlier.lesson == lesson)
+        {
+            earlier.run = run;
+            return true;
+        }
+
+        self.solutions.push(Solution {
+            lesson: lesson.into(),
+            run,
+            guarantee: None,
+            rejected: Vec::new(),
+            explanation: String::new(),
+        });
+        false
+    }
+}
+
+impl Recording {
+    /// Judges a finished run, and keeps what the evidence needs.
+    ///
+    /// # Errors
+    ///
+    /// If the run has not ended, has no journals, has failed, or is too long for a hand-in.
+    pub fn new(record: Record, journals: &Journals) -> Result<Recording, Refused> {
+        if !record.is_ended() {
+            return Err(Refused::new(
+                "the run has not ended: end it with `raftlab down`",
+            ));
+        }
+        if matches!(journals, Journals::None) {
+            return Err(Refused::new(
+                "the run has no journals: repeat it without --no-record",
+            ));
+        }
+
+        // As in a session, keep every change of a log unless there is a load, and no heartbeats.
+        let options = Options {
+            all_events_from: Some(NEVER_US),
+            keeps_changes: record.monitoring.load.is_empty(),
+            ..replay::options(&record)
+        };
+        let report = Report::with(record, journals, &options);
+        if report.verdict.verdict.exit() != raftlab_units::exit::OK {
             return Err(Refused::new(format!(
-                "the lesson “{}” has no task",
-                lesson.title
+                "the run did not go as it should: {}",
+                report.verdict.summary()
+            )));
+        }
+        let stream = without_prose(report.stream());
+        if stream.events.len() > RECORDED_EVENTS_MAX {
+            return Err(Refused::new(format!(
+                "the run has more than {RECORDED_EVENTS_MAX} events that matter: show the behaviour in a shorter one"
             )));
         }
 
-        let session = session::play(&self.scenario, cancel)?;
-        let reached = lesson.reached(&session);
-        let (servers, _) = session::parse(&self.scenario)?.founding();
-        Ok(Repeated {
-            lesson,
-            servers,
-            reached,
+        let setup = &report.record.setup;
+        Ok(Recording {
+            backend: setup.backend.clone(),
+            command: setup.rerun(),
+            seed: setup.seed,
+            observed: Observed::new(&report, stream),
         })
     }
 }
 
-impl Repeated {
-    /// Returns whether all goals are reached.
-    pub fn is_solved(&self) -> bool {
-        self.reached.iter().all(Option::is_some)
-    }
+/// Returns the states, requests, faults and verdict of a stream, without its messages and explanations.
+fn without_prose(stream: Stream) -> Stream {
+    let events = stream
+        .events
+        .into_iter()
+        .filter(|event| {
+            let is_crash = event.kind == Kind::Crash;
+            is_crash || !event.after.is_empty() || event.request.is_some() || event.mark.is_some()
+        })
+        .map(|event| Event {
+            at: event.at,
+            kind: event.kind,
+            server: event.server,
+            request: event.request,
+            after: event.after,
+            mark: event.mark,
+            violation: event.violation,
+            ..Event::default()
+        })
+        .collect();
 
-    /// Returns a line for each goal.
-    pub fn evidence(&self) -> impl Iterator<Item = String> {
-        self.reached
-            .iter()
-            .zip(&self.lesson.goals)
-            .map(|(reached, goal)| match reached {
-                Some(Reached { at, evidence, .. }) => {
-                    format!("{:.1} s: {evidence}", float(*at) / 1e6)
-                }
-                None => format!("not shown: {}", goal.text),
-            })
+    Stream {
+        schema: stream.schema,
+        verdict: stream.verdict,
+        unit: stream.unit,
+        servers: stream.servers,
+        initial: stream.initial,
+        events,
+        faults: stream.faults,
+        ..Stream::default()
     }
 }
 
-/// Returns the hand-in of the learner `name`, as the text of an HTML file.
+/// Returns the names and lessons of the course whose tasks can be handed in, in the order of the course.
+pub fn tasks() -> impl Iterator<Item = (&'static str, Lesson)> {
+    COURSE.iter().filter_map(|(name, _)| {
+        let lesson = Lesson::open(name).ok()?;
+        (!lesson.guarantees.is_empty()).then_some((*name, lesson))
+    })
+}
+
+/// Returns the lesson of the course with this name.
 ///
 /// # Errors
 ///
-/// The same as for [`Solution::repeat`].
-pub fn page(name: &str, solutions: &[Solution], cancel: &Cancel) -> Result<String, Refused> {
-    let mut results = Vec::new();
-    let mut rows = String::new();
-    for (number, solution) in (1..).zip(solutions) {
-        let repeated = solution.repeat(cancel)?;
-        rows += &task_row(number, &repeated, &solution.words);
-        results.push(repeated);
-    }
-    let guarantees =
-        GUARANTEES.map(|(guarantee, meaning)| guarantee_row(guarantee, meaning, &results));
-
-    // Escape `<`, so that no text of a session can end its element.
-    let sessions = serde_json::to_string(solutions).map_err(Refused::new)?;
-    let sessions = sessions.replace('<', "\\u003c");
-
-    let parts = [
-        ("{{name}}", escape(name)),
-        ("{{version}}", env!("CARGO_PKG_VERSION").into()),
-        ("{{guarantees}}", guarantees.concat()),
-        ("{{rows}}", rows),
-        ("{{sessions}}", format!("{SESSIONS}{sessions}</script>")),
-    ];
-    Ok(fill(include_str!("page/hand-in.html"), &parts))
-}
-
-/// Returns the table row of a task, with the learner's `words` about it.
-fn task_row(number: usize, repeated: &Repeated, words: &str) -> String {
-    let title = escape(&repeated.lesson.title);
-    let evidence: Vec<_> = repeated.evidence().map(|line| escape(&line)).collect();
-    let cells = [
-        number.to_string(),
-        format!("<b>{title}</b><br>{} servers", repeated.servers),
-        String::new(),
-        evidence.join("<br>"),
-        escape(words),
-    ];
-    format!("<tr><td>{}\n", cells.join("<td>"))
-}
-
-/// Returns the table row of a guarantee, with the numbers of the solved tasks that rest on it.
-fn guarantee_row(guarantee: &str, meaning: &str, results: &[Repeated]) -> String {
-    let mut numbers = Vec::new();
-    for (index, repeated) in results.iter().enumerate() {
-        let guarantees = &repeated.lesson.guarantees;
-        if repeated.is_solved() && guarantees.iter().any(|name| name.name() == guarantee) {
-            numbers.push((index + 1).to_string());
+/// If there is none, or its task cannot be handed in. The message suggests another name.
+pub fn task(name: &str) -> Result<Lesson, Refused> {
+    let is_of_course = COURSE.iter().any(|(known, _)| *known == name);
+    if is_of_course {
+        let lesson = Lesson::open(name)?;
+        if !lesson.guarantees.is_empty() {
+            return Ok(lesson);
         }
     }
 
-    let shown_in = if numbers.is_empty() {
-        "not shown".into()
-    } else {
-        numbers.join(", ")
-    };
-    format!("<tr><td><b>{guarantee}</b><td>{meaning}<td>{shown_in}\n")
+    let names: Vec<_> = tasks().map(|(name, _)| name).collect();
+    Err(Refused::new(unknown("task", name, names)))
 }
 
-/// Returns the sessions in a [`page`], whatever was changed around them. `None` if they are missing or damaged.
-pub fn solutions(page: &str) -> Option<Vec<Solution>> {
-    let (_, rest) = page.split_once(SESSIONS)?;
-    let (json, _) = rest.split_once("</script>")?;
-    serde_json::from_str(json).ok()
+/// Returns the built-in scenario that shows the behaviour of a lesson's task on any backend, if there is one.
+pub fn built_in_scenario(lesson: &str) -> Option<&str> {
+    match lesson {
+        "write" => Some("replication"),
+        "election" | "truncated" | "survives" | "minority" | "membership" => Some(lesson),
+        _ => None,
+    }
 }
 
 /// Returns the seed of a learner's clusters. Case and spacing of the name do not matter.
 pub fn seed(name: &str) -> u64 {
-    let words: Vec<_> = name.split_whitespace().map(str::to_lowercase).collect();
-    let mut hasher = siphasher::sip::SipHasher13::new();
-    std::hash::Hasher::write(&mut hasher, words.join(" ").as_bytes());
-    std::hash::Hasher::finish(&hasher) % 1_000_000_000
+    fingerprint(&normalized(name)) % SEEDS
+}
+
+/// Returns a text in lower case, with one space between its words.
+fn normalized(text: &str) -> String {
+    let words: Vec<_> = text.split_whitespace().map(str::to_lowercase).collect();
+    words.join(" ")
+}
+
+/// Returns a hash that is the same on every platform.
+fn fingerprint(text: &str) -> u64 {
+    let mut hasher = SipHasher13::new();
+    hasher.write(text.as_bytes());
+    hasher.finish()
 }

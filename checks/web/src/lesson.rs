@@ -10,7 +10,7 @@ use crate::goal::{self, Goal, Reached};
 use crate::guarantee::Guarantee;
 use crate::observed::Observed;
 use crate::session::{self, Session};
-use crate::{QUESTION_BYTES_MAX, Refused};
+use crate::{Refused, TEXT_BYTES_MAX};
 
 macro_rules! course {
     ($($name:literal),*) => { &[$(($name, include_str!(concat!("../lessons/", $name, ".scenario")))),*] };
@@ -312,7 +312,7 @@ fn text_of(source: &str) -> Result<&str, Refused> {
     if let Some((_, text)) = COURSE.iter().find(|(name, _)| *name == source) {
         return Ok(text);
     }
-    if source.len() > QUESTION_BYTES_MAX {
+    if source.len() > TEXT_BYTES_MAX {
         return Err(Refused::too_large());
     }
     if source.contains('\n') {

@@ -14,7 +14,8 @@
 //! | [`session`] | plays a session in the simulator |
 //! | [`search`] | continues a session in the model checker |
 //! | [`lesson`], [`goal`] | the course, and the check of its tasks |
-//! | [`hand_in`] | the page with a learner's solutions |
+//! | [`observed`] | what goals and evidence know of a run, on any backend |
+//! | [`hand_in`], [`guarantee`] | the file with a learner's solutions, and its check |
 //! | `page/` | HTML, CSS and JavaScript, around `raftlab-viewer`; start with `session.js` and `lab.js` |
 
 pub mod catalogue;
@@ -37,8 +38,15 @@ use raftlab_units::Failure;
 use raftlab_viewer as viewer;
 use serde::{Deserialize, Serialize};
 
+use crate::hand_in::HandIn;
+use crate::hand_in::checklist::Checklist;
+use crate::hand_in::review::Review;
+
+/// Maximum length of a scenario or a lesson, in bytes.
+pub const TEXT_BYTES_MAX: usize = 64 << 10;
+
 /// Maximum length of a [`Question`] in bytes, as JSON. The host enforces it.
-pub const QUESTION_BYTES_MAX: usize = 64 << 10;
+pub const QUESTION_BYTES_MAX: usize = hand_in::BYTES_MAX;
 
 /// The page's JavaScript modules, besides those of the viewer.
 const MODULES: &[viewer::Module] = &[
@@ -79,8 +87,12 @@ pub enum Call {
     Catalogue,
     /// [`lesson::Lesson::open`]
     Lesson,
-    /// [`hand_in::page`]
-    HandIn,
+    /// [`Checklist::of`]
+    Checklist,
+    /// [`hand_in::page::write`]
+    WriteHandIn,
+    /// [`hand_in::page::read`]
+    ReadHandIn,
     /// [`session::play`], with the goals of the lesson that it has [reached](lesson::Lesson::reached).
     Play,
     /// [`session::report`], as the text of an HTML file.
@@ -94,7 +106,7 @@ pub enum Call {
 }
 
 /// Arguments of a [`Call`]. Those that it does not need are empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Question {
     /// Text of the session.
@@ -107,8 +119,10 @@ pub struct Question {
     pub lesson: String,
     /// Name of the learner.
     pub name: String,
-    /// Tasks that the learner has solved.
-    pub solutions: Vec<hand_in::Solution>,
+    /// The learner's work.
+    pub hand_in: HandIn,
+    /// Text of a saved hand-in.
+    pub file: String,
 }
 
 /// Reason why a call has no result.
@@ -151,7 +165,8 @@ pub fn answer(
         path,
         lesson,
         name,
-        solutions,
+        hand_in,
+        file,
     } = question;
 
     // Serialize with `to_string`, because that reuses code of the viewer's crate, which is optimized even in debug
@@ -161,7 +176,14 @@ pub fn answer(
         Call::Lesson => {
             serde_json::to_string(&lesson::Lesson::open(lesson)?.seeded(hand_in::seed(name)))
         }
-        Call::HandIn => serde_json::to_string(&hand_in::page(name, solutions, cancel)?),
+        Call::Checklist => {
+            let review = Review::of(hand_in, cancel)?;
+            serde_json::to_string(&Checklist::of(&review, &hand_in.required))
+        }
+        Call::WriteHandIn => {
+            serde_json::to_string(&hand_in::page::write(&Review::of(hand_in, cancel)?))
+        }
+        Call::ReadHandIn => serde_json::to_string(&hand_in::page::read(file)?),
         Call::Play => {
             let mut session = session::play(scenario, cancel)?;
             if !lesson.is_empty() {

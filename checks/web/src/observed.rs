@@ -20,6 +20,8 @@ pub type States<'a> = BTreeMap<&'a String, &'a ServerState>;
 /// The observations of one run. All times are microseconds since its start.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Observed {
+    /// Name and version of the system, unless the servers are raftlab's own.
+    pub system: Option<String>,
     /// Events, with the states of the servers.
     pub stream: Stream,
     /// Flags of the servers: those of the first start, and then each change.
@@ -98,6 +100,7 @@ impl Observed {
         }
 
         Observed {
+            system: record.setup.system.clone(),
             settings: settings(record),
             confirmed: confirmed_writes(report),
             crashes: crashes(record),

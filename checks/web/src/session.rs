@@ -174,7 +174,7 @@ pub fn report(text: &str, cancel: &Cancel) -> Result<Stream, Refused> {
 
 /// Parses the text of a session, and gives it a title if it has none.
 pub(crate) fn parse(text: &str) -> Result<Scenario, Refused> {
-    if text.len() > crate::QUESTION_BYTES_MAX {
+    if text.len() > crate::TEXT_BYTES_MAX {
         return Err(Refused::too_large());
     }
 
@@ -261,7 +261,7 @@ fn steps_max(scenario: &Scenario, setup: &Setup) -> u64 {
     budget / cost_per_step as u64
 }
 
-pub(crate) fn has_load(scenario: &Scenario) -> bool {
+fn has_load(scenario: &Scenario) -> bool {
     scenario
         .statements
         .iter()

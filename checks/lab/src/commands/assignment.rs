@@ -1,281 +1,260 @@
-//! `raftlab assignment`: checks the hand-in that a learner has saved in the web lab, or writes the complete example, which
-//! shows each guarantee of Raft at work with the evidence of a run.
+//! `raftlab assignment`: checks hand-ins, imports a run into one, or writes a complete example.
 
-mod page;
+mod check;
+mod class;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use fs_err as fs;
 use raftlab_cli::Common;
 use raftlab_cli::console::{Console, fit};
-use raftlab_live::directory::{JOURNALS, PAGE};
-use raftlab_runner::Verdict;
+use raftlab_live::directory;
 use raftlab_units::Failure;
-use raftlab_web::lesson::COURSE;
-use raftlab_web::{Cancel, hand_in};
+use raftlab_web::hand_in::checklist::Checklist;
+use raftlab_web::hand_in::review::{Evidence, Review};
+use raftlab_web::hand_in::{self, HandIn, Recording, Source, example, page};
+use raftlab_web::{Cancel, Refused};
 
-use self::page::{BEHAVIOURS, Runs, page};
 use super::run::Variant;
-use super::start::{self, BackendKind, is_good, print_verdict};
+use super::start::{self, BackendKind};
 
-/// The scenario that measures latencies. It runs alone, and its journals need five times the space of all others.
-const READS: &str = "reads";
+/// Examples for the help text.
+pub const EXAMPLES: &str = "\
+Examples:
+  raftlab assignment example.html              write a complete example
+  raftlab assignment hand-in.html --check      check one hand-in
+  raftlab assignment class/ --check            check a folder of them, and write a CSV file
+  raftlab assignment hand-in.html --import runs/latest --task minority";
 
 /// Arguments of `raftlab assignment`.
 #[derive(Clone, Debug, Args)]
 pub struct AssignmentArgs {
-    /// A new directory for the worked example. With --check, the file that a learner saved under “Hand-in” in the web lab
-    #[arg(value_name = "PATH")]
-    home: PathBuf,
-    /// Replay the sessions in a hand-in, and report which behaviours they show. The learner's prose is not checked. If
-    /// PATH is the directory of a worked example, repeat its simulated runs instead
-    #[arg(long, conflicts_with = "on")]
+    /// A hand-in, as “Save the hand-in” in the web lab makes it, or a folder of them. Without --check or --import, the
+    /// name of a new file for the example
+    path: PathBuf,
+    /// Recompute all evidence, and report what differs and what is missing. Explanations are shown, but not judged
+    #[arg(long, group = "mode")]
     check: bool,
-    /// Systems to run the example on. Their evidence is shown side by side, as with sim,etcd,hashicorp
-    #[arg(
-        long,
-        value_enum,
-        value_name = "WHERE",
-        value_delimiter = ',',
-        default_value = "sim"
-    )]
-    on: Vec<BackendKind>,
+    /// Tasks that must be solved, such as write,election,lease, or `all` [default: the seven of the assignment]
+    #[arg(long, value_name = "TASKS", value_delimiter = ',', requires = "check")]
+    require: Vec<String>,
+    /// File for the results of a folder [default: grades.csv in that folder]
+    #[arg(long, value_name = "FILE", requires = "check")]
+    csv: Option<PathBuf>,
+    /// Add the run in this directory to the hand-in. Its seed must be the one that the hand-in in the web lab names
+    #[arg(long, value_name = "RUN", group = "mode", requires = "task")]
+    import: Option<PathBuf>,
+    /// Task that the imported run solves, such as `truncated`
+    #[arg(long, requires = "import")]
+    task: Option<String>,
+    /// Name of the learner, for the example or if --import starts a new hand-in
+    #[arg(long, conflicts_with = "check")]
+    name: Option<String>,
+    /// Make the example from runs on these servers, as far as there are built-in scenarios for its tasks
+    #[arg(long, value_enum, value_name = "WHERE", group = "mode")]
+    on: Option<BackendKind>,
 }
 
-/// Writes the example, or checks a hand-in.
+/// Carries out the command, and returns its exit code.
 pub fn assignment(
     args: &AssignmentArgs,
     common: &Common,
     console: &Console,
 ) -> Result<u8, Failure> {
+    if let (Some(run), Some(task)) = (&args.import, &args.task) {
+        return import(args, run, task, console);
+    }
     if !args.check {
-        write_example(args, common, console)
-    } else if args.home.is_dir() {
-        check_example(&args.home, common.seed, console)
+        return write_example(args, common, console);
+    }
+
+    let required = required_tasks(&args.require)?;
+    if args.path.is_dir() {
+        let csv = args
+            .csv
+            .clone()
+            .unwrap_or_else(|| args.path.join("grades.csv"));
+        class::check(&args.path, &required, &csv, common, console)
+    } else if args.csv.is_some() {
+        Err(Failure::usage(
+            "--csv needs a folder of hand-ins, not a single file",
+        ))
     } else {
-        check_hand_in(&args.home, console)
+        check::check(&args.path, &required, common, console)
     }
 }
 
-/// Runs every scenario of the example on each system, and writes the page about them.
-fn write_example(args: &AssignmentArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    // Fail early if a program is not installed. It is enough to check `slow-disk`, because that scenario needs every
-    // program that any other one needs.
-    let systems: BTreeSet<_> = args.on.iter().copied().collect();
-    for &on in &systems {
-        Variant::plain(on).named("slow-disk", None)?.check()?;
-    }
-
-    let in_home = Common {
-        out: Some(args.home.clone()),
-        ..common.clone()
-    };
-    let dir = &start::directory(&in_home, "assignment")?;
-
-    // Runs on real systems mostly wait, so the systems run in parallel.
-    let mut runs = BTreeMap::new();
-    std::thread::scope(|scope| {
-        let mut threads = Vec::new();
-        for &on in &systems {
-            let mut scenarios = scenarios();
-            scenarios.remove(READS);
-            threads.push((
-                on,
-                scope.spawn(move || play(on, scenarios, dir, common.seed)),
-            ));
-        }
-        for (on, thread) in threads {
-            runs.insert(on, thread.join().expect("errors are returned")?);
-        }
-        Ok::<_, Failure>(())
-    })?;
-
-    // Latencies are measured while nothing else runs.
-    for (on, runs_of_system) in &mut runs {
-        runs_of_system.extend(play(*on, [READS], dir, common.seed)?);
-    }
-
-    fs::write(dir.join(PAGE), page(&runs))?;
-    console.print(&format!("page    {}\n", dir.join(PAGE).display()));
-
-    let reports = runs.values().flat_map(Runs::values).flatten();
-    let verdicts = reports.map(|report| report.verdict.verdict);
-    Ok(verdicts.fold(Verdict::Verified, Verdict::worse).exit())
-}
-
-fn scenarios() -> BTreeSet<&'static str> {
-    BEHAVIOURS
-        .iter()
-        .map(|behaviour| behaviour.scenario)
-        .collect()
-}
-
-/// Returns the directory of a run, relative to the page.
-fn path(on: BackendKind, scenario: &str) -> String {
-    if on == BackendKind::Sim {
-        scenario.into()
-    } else {
-        format!("{on}/{scenario}")
-    }
-}
-
-/// Runs the scenarios that a system supports, each in its directory below `dir`.
-fn play(
-    on: BackendKind,
-    scenarios: impl IntoIterator<Item = &'static str>,
-    dir: &Path,
-    seed: Option<u64>,
-) -> Result<Runs, Failure> {
-    let mut runs = Runs::new();
-    for scenario in scenarios {
-        let start = Variant::plain(on).named(scenario, seed)?;
-        if let Some(why) = start.why_unsupported() {
-            runs.insert(scenario, Err(why));
-            continue;
-        }
-
-        let dir = dir.join(path(on, scenario));
-        let report = start.run_in(&dir)?;
-        let verdict = report.verdict.verdict;
-        // If a run fails on a real system, the page shows that as its result. Only a failed simulation or an
-        // interrupted run ends the command.
-        if !is_good(&report) && (on == BackendKind::Sim || verdict == Verdict::Incomplete) {
-            return Err(Failure {
-                exit: verdict.exit(),
-                message: format!("{scenario}: {}", report.verdict.summary()),
-            });
-        }
-
-        // The journals of this scenario would take up most of the example's disk space.
-        if on == BackendKind::Sim && scenario == READS {
-            fs::remove_dir_all(dir.join(JOURNALS))?;
-        }
-        runs.insert(scenario, Ok(report));
-    }
-    Ok(runs)
-}
-
-/// Repeats the sessions of a hand-in, and prints what each one shows.
-fn check_hand_in(file: &Path, console: &Console) -> Result<u8, Failure> {
-    let page = fs::read(file)?;
-    let solutions = hand_in::solutions(&String::from_utf8_lossy(&page)).unwrap_or_default();
-    if solutions.is_empty() {
-        let advice = "pass the HTML file that “Hand-in” in the web lab saves";
-        return Err(Failure::data(format!(
-            "{} has no sessions, or they are damaged: {advice}",
-            file.display()
-        )));
-    }
-
-    let mut unsolved_tasks: Vec<_> = COURSE.iter().map(|(name, _)| *name).collect();
-    let mut solved_sessions = 0;
-    for (number, solution) in (1..).zip(&solutions) {
-        let repeated = solution.repeat(&Cancel::default());
-        let is_solved = repeated.as_ref().is_ok_and(hand_in::Repeated::is_solved);
-        if is_solved {
-            solved_sessions += 1;
-            unsolved_tasks.retain(|name| *name != solution.lesson);
-        }
-
-        let is_of_course = COURSE.iter().any(|(name, _)| *name == solution.lesson);
-        let text = match repeated {
-            Ok(repeated) => describe_session(&repeated, is_of_course),
-            Err(refused) => format!("Session {number} cannot be repeated: {}", refused.error),
-        };
-        let mark = if is_solved { '✔' } else { '✗' };
-        console.print(&fit(&format!("{mark} {text}\n")));
-    }
-    if !unsolved_tasks.is_empty() {
-        console.print(&fit(&format!(
-            "· Not shown: {}\n",
-            unsolved_tasks.join(", ")
-        )));
-    }
-
-    let summary = format!(
-        "{solved_sessions} of {} sessions hold; {} of the course's {} tasks",
-        solutions.len(),
-        COURSE.len() - unsolved_tasks.len(),
-        COURSE.len()
-    );
-    let verdict = if solved_sessions == solutions.len() {
-        Verdict::Verified
-    } else {
-        Verdict::Unexpected
-    };
-    Ok(print_verdict(verdict, &summary, console))
-}
-
-/// Describes a session that was repeated: its lesson, the guarantees that it is about, and its evidence.
-fn describe_session(repeated: &hand_in::Repeated, is_of_course: bool) -> String {
-    let hand_in::Repeated {
-        lesson, servers, ..
-    } = repeated;
-    let origin = if is_of_course {
-        ""
-    } else {
-        "Not of the course, with its own goals: "
-    };
-    let title = &lesson.title;
-    let guarantees = "";
-    let evidence = repeated.evidence().collect::<Vec<_>>().join("\n    ");
-    format!("{origin}{title} ({servers} servers): {guarantees}\n    {evidence}")
-}
-
-/// Repeats the simulated runs of the complete example in `dir`, and checks that they produce the same files. The
-/// example's overview page is not compared, so it may have been edited.
-fn check_example(dir: &Path, seed: Option<u64>, console: &Console) -> Result<u8, Failure> {
-    let has_run = |scenario: &str| dir.join(scenario).exists();
-    if !scenarios().into_iter().any(has_run) {
-        let advice = "pass a learner's hand-in.html, or an example that was written with --on sim";
-        return Err(Failure::data(format!(
-            "{} has no simulated runs: {advice}",
-            dir.display()
-        )));
-    }
-
-    let repeated = tempfile::tempdir()?;
-    play(BackendKind::Sim, scenarios(), repeated.path(), seed)?;
-
-    let mut is_same = true;
-    for behaviour in BEHAVIOURS {
-        let title = behaviour.title;
-        let line = match difference(repeated.path(), dir, Path::new(behaviour.scenario)) {
-            Some(file) => {
-                is_same = false;
-                format!("✗ {title}: {} is missing or changed\n", file.display())
+/// Returns the names of the tasks that `--require` stands for.
+fn required_tasks(names: &[String]) -> Result<Vec<String>, Failure> {
+    match names {
+        [] => Ok(hand_in::REQUIRED.map(String::from).to_vec()),
+        [all] if all == "all" => Ok(hand_in::tasks().map(|(name, _)| name.into()).collect()),
+        _ => {
+            for name in names {
+                hand_in::task(name).map_err(|refused| Failure::usage(refused.error))?;
             }
-            None => format!("✔ {title}\n"),
-        };
-        console.print(&fit(&line));
+            Ok(names.to_vec())
+        }
     }
-
-    let (verdict, explanation) = if is_same {
-        (
-            Verdict::Verified,
-            "every simulated run gives the same evidence again",
-        )
-    } else {
-        (
-            Verdict::Unexpected,
-            "the files are not those of the repeated runs",
-        )
-    };
-    Ok(print_verdict(verdict, explanation, console))
 }
 
-/// Returns the first file at or below `name` in `original` that is missing or different in `copy`.
-fn difference(original: &Path, copy: &Path, name: &Path) -> Option<PathBuf> {
-    let Ok(entries) = fs::read_dir(original.join(name)) else {
-        // It is a file, not a directory.
-        let expected = fs::read(original.join(name)).ok();
-        let actual = fs::read(copy.join(name)).ok();
-        return (actual != expected).then(|| name.into());
+/// Writes a complete hand-in.
+fn write_example(args: &AssignmentArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+    let mut path = args.path.clone();
+    if path.extension().is_none() && !path.is_dir() {
+        path.set_extension("html");
+    }
+    if path.exists() {
+        return Err(Failure::data(format!(
+            "{} exists already: to check it, add --check; to write the example, choose another name",
+            path.display()
+        )));
+    }
+
+    let name = args.name.as_deref().unwrap_or(example::NAME);
+    let mut hand_in = example::example(name, &Cancel::default()).map_err(data_error)?;
+    if let Some(on) = args.on {
+        record_built_in_scenarios(&mut hand_in, on, common, console)?;
+    }
+    save(&hand_in, &path, console)
+}
+
+/// Runs the built-in scenario of each task that has one, and makes these runs the solutions.
+fn record_built_in_scenarios(
+    hand_in: &mut HandIn,
+    on: BackendKind,
+    common: &Common,
+    console: &Console,
+) -> Result<(), Failure> {
+    let seed = hand_in::seed(&hand_in.name);
+    let mut starts = Vec::new();
+    for task in hand_in::REQUIRED {
+        if let Some(scenario) = hand_in::built_in_scenario(task) {
+            let start = Variant::plain(on).named(scenario, Some(seed))?;
+            start.check()?;
+            starts.push((task, start));
+        }
+    }
+
+    let runs = start::directory(common, "assignment")?;
+    for (task, start) in starts {
+        console.note(&start.setup.rerun());
+        let dir = runs.join(task);
+        start.run_in(&dir)?;
+        let run = recorded_solution(&dir, task, &hand_in.name)?;
+        hand_in.solve(task, run);
+    }
+    Ok(())
+}
+
+/// Makes a run the solution of a task, in a hand-in that may not exist yet.
+fn import(args: &AssignmentArgs, run: &Path, task: &str, console: &Console) -> Result<u8, Failure> {
+    let path = &args.path;
+    let mut hand_in = match &args.name {
+        _ if path.exists() => page::read(&read(path)?).map_err(|refused| at(path, &refused))?,
+        Some(name) => HandIn {
+            name: name.clone(),
+            ..HandIn::default()
+        },
+        None => {
+            return Err(Failure::usage(format!(
+                "{} does not exist: save your hand-in in the web lab first, or start a new one with --name \"Your Name\"",
+                path.display()
+            )));
+        }
     };
-    entries
-        .flatten()
-        .filter_map(|entry| difference(original, copy, &name.join(entry.file_name())))
-        .min()
+    if args.name.as_ref().is_some_and(|name| *name != hand_in.name) {
+        return Err(Failure::usage(format!(
+            "{} is the hand-in of {}: leave out --name",
+            path.display(),
+            hand_in.name
+        )));
+    }
+
+    let solution = recorded_solution(run, task, &hand_in.name)?;
+    let has_replaced = hand_in.solve(task, solution);
+    let verb = if has_replaced {
+        "replaces your earlier one for"
+    } else {
+        "counts for"
+    };
+    console.print(&fit(&format!("✔ The run {verb} the task {task}.\n")));
+
+    let exit = save(&hand_in, path, console)?;
+    console.print(&fit(
+        "To explain the run, go to “Hand-in” in the web lab, and choose “Open a saved hand-in”.\n",
+    ));
+    Ok(exit)
+}
+
+/// Returns the run in `dir` as a solution, if it solves the task for the learner `name`.
+fn recorded_solution(dir: &Path, task: &str, name: &str) -> Result<Source, Failure> {
+    let lesson = hand_in::task(task).map_err(|refused| Failure::usage(refused.error))?;
+    let record = directory::load(dir)?;
+    let journals = directory::journals(dir, &record)?;
+
+    let seed = hand_in::seed(name);
+    if record.setup.seed != seed {
+        let mut setup = record.setup;
+        setup.seed = seed;
+        return Err(Failure::data(format!(
+            "the run was not made with the seed of {name}. Make it again with: {}",
+            setup.rerun()
+        )));
+    }
+
+    let recording = Recording::new(record, &journals).map_err(|refused| at(dir, &refused))?;
+    let run = Source::Recorded(Box::new(recording));
+    Evidence::of(&run, &lesson, seed, &Cancel::default()).map_err(|why| {
+        Failure::data(format!(
+            "{} does not count for the task {task}: {why}",
+            dir.display()
+        ))
+    })?;
+    Ok(run)
+}
+
+/// Writes a hand-in, and prints what it still lacks.
+fn save(hand_in: &HandIn, path: &Path, console: &Console) -> Result<u8, Failure> {
+    let hand_in = HandIn {
+        version: env!("CARGO_PKG_VERSION").into(),
+        ..hand_in.clone()
+    };
+    let review = Review::of(&hand_in, &Cancel::default()).map_err(data_error)?;
+
+    // Replace the file in one step, so that a full disk cannot destroy a learner's work.
+    let partial = path.with_extension("partial");
+    fs::write(&partial, page::write(&review))?;
+    fs::rename(&partial, path)?;
+
+    let checklist = Checklist::of(&review, &hand_in.required);
+    console.print(&check::gaps(&checklist));
+    console.print(&format!("page    {}\n", path.display()));
+    Ok(raftlab_units::exit::OK)
+}
+
+/// Reads a file that another person has made. It stops one byte beyond the size that a hand-in may have.
+fn read(path: &Path) -> Result<String, Failure> {
+    // Opening a named pipe would block.
+    if !fs::metadata(path)?.is_file() {
+        return Err(Failure::data(format!(
+            "{} is not a regular file",
+            path.display()
+        )));
+    }
+
+    let mut bytes = Vec::new();
+    let mut file = fs::File::open(path)?.take(hand_in::BYTES_MAX as u64 + 1);
+    file.read_to_end(&mut bytes)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+fn data_error(refused: Refused) -> Failure {
+    Failure::data(refused.error)
+}
+
+fn at(path: &Path, refused: &Refused) -> Failure {
+    Failure::data(format!("{}: {}", path.display(), refused.error))
 }

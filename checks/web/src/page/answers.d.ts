@@ -44,7 +44,45 @@ export interface Slide {
   earlier: number;
 }
 
+/** A `hand_in::HandIn`. The engine fills in the fields that are left out. */
+export interface HandIn {
+  name: string;
+  required?: string[];
+  solutions: Solution[];
+}
+
+export interface Solution {
+  lesson: string;
+  run: { session: string } | { recorded: object };
+  guarantee: string | null;
+  rejected: string[];
+  explanation: string;
+}
+
+export interface Checklist {
+  name: string;
+  seed: number;
+  tasks: TaskItem[];
+  invariants: { statement: string; runs: number; lacking: string[] }[];
+}
+
+export interface TaskItem {
+  lesson: string;
+  slide: number;
+  behaviour: string;
+  is_required: boolean;
+  status: { kind: "shown" | "missing" | "rejected"; why?: string };
+  recorded_on: string | null;
+  scenario: string | null;
+  evidence: string[];
+  accepted: string[];
+  hint: string;
+  guarantee: string | null;
+  explanation: string;
+}
+
 export interface Catalogue {
+  guarantees: [guarantee: string, name: string, meaning: string][];
   course: [name: string, title: string][];
   syntax: [heading: string, forms: [usage: string, help: string][]][];
   stories: { name: string; title: string; scenario: string }[];

@@ -5,10 +5,9 @@
 /** @import { MenuAction } from "#page/menus.js" */
 import { linkChoices, messageChoices, repairLines, serverChoices } from "#page/choices.js";
 import { partitionForm, settingsForm } from "#page/forms.js";
-import { openHandIn, saveHandIn } from "#page/hand-in.js";
 import { clickedBox, openMenu } from "#page/menus.js";
 import { readLine, writeLine } from "#page/scenario.js";
-import { blurAfterMouseClick, download, notify, openPanel, showError } from "#page/widgets.js";
+import { blurAfterMouseClick, download, notify, openPanel } from "#page/widgets.js";
 import { timeText } from "#viewer/words.js";
 
 /** @type {Record<string, (lab: Lab) => string>} The buttons that add a line to the scenario. */
@@ -31,8 +30,7 @@ const OTHER_BUTTONS = {
   link: (lab) => lab.inTurn(() => copyLink(lab)),
   save: saveScenario,
   share: (lab) => lab.inTurn(() => saveReport(lab)),
-  handIn: (lab) => openHandIn(lab.learner, lab.catalogue.course),
-  saveHandIn: (lab) => saveHandIn(lab.learner, lab.catalogue.course, lab.engine).catch(showError),
+  handIn: (lab) => lab.addressBar.visit({ "hand-in": "" }),
 };
 
 /**

@@ -1,61 +1,300 @@
-// The panel "Hand-in", in which a learner explains the solved tasks and saves them for a teacher.
+// The page "Hand-in": a checklist of the assignment, on which the learner chooses a guarantee for
+// each behaviour, explains it, and saves the file for a teacher.
 
+/** @import { Catalogue, Checklist, TaskItem } from "#page/answers.js" */
+/** @import { Engine } from "#page/engine.js" */
 /** @import { Learner } from "#page/learner.js" */
 import { address } from "#page/address.js";
-import { download, find, notify, openPanel } from "#page/widgets.js";
+import { button, download, find, notify, showError } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
 
 /** Maximum length of an explanation, so that all of them fit on one printed page. */
-const EXPLANATION_MAX = 200;
+const EXPLANATION_MAX = 300;
 
-/** @param {Learner} learner */
-export function openHandIn(learner, course) {
-  const { solved } = learner;
-  const nameBox = find("#hand-in input");
-  nameBox.value = learner.name;
-  nameBox.oninput = () => learner.rename(nameBox.value);
-  find("#hand-in .main").disabled = Object.keys(solved).length === 0;
+/** The task whose session is the transcript of growing from 3 to 5. */
+const GROWTH = "membership";
 
-  const titles = new Map(course);
-  const items = lessonsInOrder(course, solved).map((lesson) => {
-    if (solved[lesson]) {
-      return solvedItem(solved[lesson], (words) => learner.explain(lesson, words));
+/**
+ * Returns what a task still needs, as a few words, or `null` if it is complete.
+ * @param {TaskItem} task
+ */
+export function missingPart({ status, guarantee, accepted, explanation }) {
+  if (status.kind !== "shown") return "solve the task";
+  if (!guarantee) return "choose a guarantee";
+  if (!accepted.includes(guarantee)) return "choose another guarantee";
+  if (!explanation.trim()) return "explain it";
+  return null;
+}
+
+export class HandInPage {
+  #learner;
+  #engine;
+  #catalogue;
+  /** @type {Checklist} The engine's last answer, with the learner's later choices and words. */
+  #checklist;
+
+  /**
+   * @param {Learner} learner
+   * @param {Engine} engine
+   * @param {Catalogue} catalogue
+   */
+  constructor(learner, engine, catalogue) {
+    this.#learner = learner;
+    this.#engine = engine;
+    this.#catalogue = catalogue;
+
+    const file = find("#saved-hand-in");
+    find("#open-hand-in").onclick = () => file.click();
+    file.onchange = () => this.#open(file).catch(showError);
+    find("#save-hand-in").onclick = () => this.#save().catch(showError);
+    find("#learner").onchange = (event) => this.#rename(event.target.value).catch(showError);
+  }
+
+  /** Has the engine play all sessions again, and draws the page. */
+  async draw() {
+    this.#checklist = await this.#engine.call("checklist", { hand_in: this.#learner.handIn });
+    const { name, tasks } = this.#checklist;
+
+    find("#learner").value = name;
+    const cards = (isRequired) =>
+      tasks.filter((task) => task.is_required === isRequired).map((task) => this.#card(task));
+    find("#required-tasks").replaceChildren(...cards(true));
+    find("#optional-tasks").replaceChildren(...cards(false));
+    this.#drawGuarantees();
+    this.#drawImport();
+    this.#drawChecklist();
+  }
+
+  /** Scrolls to the task of a lesson, or else to the top. The page must be visible. */
+  reveal(lesson) {
+    const cards = [...find("#hand-in").querySelectorAll("[data-lesson]")];
+    const card = cards.find((other) => other.dataset.lesson === lesson);
+    if (!card) {
+      scrollTo(0, 0);
+      return;
     }
-    const link = html("a", { href: address({ lesson }) }, titles.get(lesson));
-    return html("li", {}, link, ": not solved yet");
-  });
-  find("#hand-in ul").replaceChildren(...items);
-  openPanel("#hand-in");
+    card.scrollIntoView({ block: "center" });
+    card.focus({ preventScroll: true });
+  }
+
+  // The checklist
+
+  #drawChecklist() {
+    const { tasks, invariants } = this.#checklist;
+    const required = tasks.filter((task) => task.is_required);
+    const isShown = (task) => task.status.kind === "shown";
+    const isWrittenUp = (task) => missingPart(task) === null;
+    const isGrowth = (task) => task.lesson === GROWTH;
+
+    const behaviours = required.filter((task) => !isGrowth(task));
+    const parts = [
+      checkItem("The behaviours", behaviours, isShown),
+      checkItem("Evidence for the invariants", invariants, ({ runs }) => runs > 0),
+      checkItem("Growing from 3 to 5", required.filter(isGrowth), isShown),
+      checkItem("Your write-up", required, isWrittenUp),
+    ];
+    find("#checklist").replaceChildren(...parts.filter(Boolean));
+
+    const steps = this.#missingSteps();
+    find("#missing").replaceChildren(...steps.map((step) => html("li", {}, step)));
+    find("#missing-title").textContent = steps.length ? "Still missing" : "Nothing is missing.";
+    find("#save-hand-in").className = steps.length ? "" : "main";
+    find("#save-hand-in").disabled = !tasks.some(isShown);
+  }
+
+  /** Returns the content of a list item for each thing that the learner still has to do. */
+  #missingSteps() {
+    const { tasks, invariants } = this.#checklist;
+    const steps = [];
+    for (const task of tasks) {
+      // An optional task is listed as soon as the learner has begun it.
+      const part = missingPart(task);
+      if (!part || (!task.is_required && task.status.kind === "missing")) continue;
+
+      const href = task.status.kind === "shown" ? { "hand-in": task.lesson } : taskAddress(task);
+      steps.push([html("a", { href: address(href) }, this.#shortTitle(task)), `: ${part}`]);
+    }
+
+    // Any session gives evidence for the invariants, so they matter only if all runs are recorded.
+    for (const { statement, runs, lacking } of invariants) {
+      if (runs > 0 || lacking.length === 0) continue;
+      steps.push(`Evidence for “${statement}”: ${lacking[0]}. Solve one task in this lab.`);
+    }
+    return steps;
+  }
+
+  /** @param {TaskItem} task */
+  #shortTitle({ lesson, behaviour }) {
+    const entry = this.#catalogue.course.find(([name]) => name === lesson);
+    return entry?.[1] ?? behaviour;
+  }
+
+  // The tasks
+
+  /** @param {TaskItem} task */
+  #card(task) {
+    const { status, lesson, behaviour } = task;
+    const card = html("li", { "data-lesson": lesson, tabindex: -1 }, html("h3", {}, behaviour));
+    const link = (text) => html("a", { href: address(taskAddress(task)) }, text);
+
+    if (status.kind === "missing") {
+      card.append(html("p", {}, "Not shown yet. ", link("Go to the task")));
+    } else if (status.kind === "rejected") {
+      const problem = html("b", { class: "wrong" }, "Your run does not count: ");
+      card.append(html("p", {}, problem, `${status.why}. `, link("Solve the task again")));
+    } else {
+      const origin = task.recorded_on && html("li", {}, `Recorded on ${task.recorded_on}.`);
+      const evidence = task.evidence.map((line) => html("li", {}, line));
+      card.append(html("ul", { class: "evidence" }, origin, evidence), ...this.#writeUp(task));
+    }
+    return card;
+  }
+
+  /**
+   * Returns the choice of a guarantee, the response to it, and the box for the explanation.
+   * @param {TaskItem} task
+   */
+  #writeUp(task) {
+    const response = html("p", { role: "status" });
+    const buttons = this.#catalogue.guarantees.map(([guarantee, name, meaning]) => {
+      const choose = () => {
+        task.guarantee = guarantee;
+        this.#learner.choose(task.lesson, guarantee, task.accepted.includes(guarantee));
+        showChoice();
+        this.#drawChecklist();
+      };
+      return button(name, choose, { title: meaning, value: guarantee });
+    });
+
+    const showChoice = () => {
+      const isRight = task.accepted.includes(task.guarantee);
+      for (const element of buttons) {
+        const isChosen = element.value === task.guarantee;
+        element.setAttribute("aria-pressed", String(isChosen));
+        element.className = isChosen ? (isRight ? "right" : "wrong") : "";
+      }
+      if (!task.guarantee) return;
+      response.replaceChildren(
+        html("b", { class: isRight ? "right" : "wrong" }, isRight ? "Right." : "Not quite."),
+        isRight ? " Now say why, in your own words." : ` ${task.hint}`,
+      );
+    };
+    showChoice();
+
+    const question = "Which guarantee explains this best?";
+    const group = { class: "tools", role: "group", "aria-label": `${task.behaviour}: ${question}` };
+    return [
+      html("p", {}, html("b", {}, question)),
+      html("div", group, buttons),
+      response,
+      ...this.#explanationBox(task),
+    ];
+  }
+
+  /** @param {TaskItem} task */
+  #explanationBox(task) {
+    const count = html("small");
+    const showCount = () => {
+      count.textContent = `${task.explanation.length} of ${EXPLANATION_MAX} characters`;
+    };
+    showCount();
+
+    const attributes = {
+      "aria-label": task.behaviour,
+      maxlength: EXPLANATION_MAX,
+      rows: 2,
+      placeholder: "How does that guarantee lead to what you saw? Two or three sentences.",
+      oninput: (event) => {
+        task.explanation = event.target.value;
+        this.#learner.explain(task.lesson, task.explanation);
+        showCount();
+        this.#drawChecklist();
+      },
+    };
+    const next = html("a", { href: address(this.#addressAfter(task)) }, "Continue the course");
+    return [html("textarea", attributes, task.explanation), html("footer", {}, count, next)];
+  }
+
+  /** Returns the address of the lesson after that of a task, or else of the first page. */
+  #addressAfter({ lesson }) {
+    const names = this.#catalogue.course.map(([name]) => name);
+    const position = names.indexOf(lesson);
+    return position < 0 ? {} : { lesson: names[position + 1] };
+  }
+
+  #drawGuarantees() {
+    const items = this.#catalogue.guarantees.map(([, name, meaning]) =>
+      html("li", {}, html("b", {}, `${name}: `), meaning),
+    );
+    find("#meanings").replaceChildren(...items);
+  }
+
+  /** Shows the commands with which this learner can solve a task on real servers. */
+  #drawImport() {
+    const { name, seed, tasks } = this.#checklist;
+    const withScenario = tasks.filter((task) => task.scenario);
+    const { lesson, scenario } =
+      withScenario.find((task) => task.status.kind !== "shown") ?? withScenario[0];
+
+    const newFile = tasks.some((task) => task.status.kind === "shown") ? "" : " --name 'NAME'";
+    find("#import-commands").textContent = name
+      ? `raftlab run ${scenario} --on udp --seed ${seed}\n` +
+        `raftlab assignment hand-in.html --import runs/latest --task ${lesson}` +
+        newFile.replace("NAME", () => name.replaceAll("'", "'\\''"))
+      : "Enter your name first: the seed in these commands is made from it.";
+  }
+
+  // The file
+
+  async #rename(name) {
+    const earlier = this.#learner.name;
+    this.#learner.rename(name);
+    await this.draw();
+
+    if (this.#checklist.tasks.some((task) => task.status.kind === "rejected") && earlier) {
+      const undo = button("Undo", () => this.#rename(earlier).then(() => notify(null), showError));
+      notify("Your clusters are made from your name, so your earlier runs no longer count.", undo);
+    }
+  }
+
+  async #save() {
+    const file = await this.#engine.call("write-hand-in", { hand_in: this.#learner.handIn });
+    download(file, "hand-in.html");
+    const state = this.#missingSteps().length ? "It is not complete yet." : "Give it to your teacher.";
+    notify(`Saved as \`hand-in.html\`, among your downloads. ${state} To print it, open it.`);
+  }
+
+  /** Adds the runs of the file that the learner has chosen. */
+  async #open(input) {
+    const text = await input.files[0].text();
+    input.value = "";
+    const saved = await this.#engine.call("read-hand-in", { file: text });
+
+    const { name, solved } = this.#learner;
+    if (saved.name !== name && Object.keys(solved).length > 0) {
+      const question = `This is the hand-in of ${saved.name}. Replace the work of ${name} with it?`;
+      if (!confirm(question)) return;
+    }
+    this.#learner.merge(saved);
+    await this.draw();
+    notify(`The file is opened. Its runs are now in your hand-in.`);
+  }
 }
 
-/** @param {Learner} learner */
-export async function saveHandIn(learner, course, engine) {
-  const { name, solved } = learner;
-  const solutions = lessonsInOrder(course, solved)
-    .filter((lesson) => solved[lesson])
-    .map((lesson) => ({ lesson, ...solved[lesson] }));
-  download(await engine.call("hand-in", { name, solutions }), "hand-in.html");
-  notify("Saved as `hand-in.html`. Open it to print it.");
-}
-
-/** Returns the lessons of the course, and then all others whose tasks are solved. */
-function lessonsInOrder(course, solved) {
-  const names = course.map(([name]) => name);
-  return [...new Set([...names, ...Object.keys(solved)])];
-}
-
-function solvedItem({ title, evidence, words }, onExplain) {
-  const attributes = {
-    "aria-label": title,
-    maxlength: EXPLANATION_MAX,
-    placeholder: `Why did Raft behave like this? (up to ${EXPLANATION_MAX} characters)`,
-    oninput: (event) => onExplain(event.target.value),
-  };
+/** Returns the line of the checklist for one part of the assignment, unless that has no items. */
+function checkItem(title, items, isDone) {
+  if (items.length === 0) return null;
+  const done = items.filter(isDone).length;
+  const isComplete = done === items.length;
   return html(
     "li",
-    {},
-    html("b", {}, `✓ ${title}`),
-    html("p", {}, evidence),
-    html("textarea", attributes, words),
+    { class: isComplete ? "right" : "" },
+    html("span", {}, `${isComplete ? "✓" : "○"} ${title}`),
+    html("span", {}, `${done} of ${items.length}`),
   );
+}
+
+/** @param {TaskItem} task */
+function taskAddress({ lesson, slide }) {
+  return { lesson, slide };
 }

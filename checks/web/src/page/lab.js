@@ -13,6 +13,7 @@ import { repairLines } from "#page/choices.js";
 import { stageHandlers } from "#page/controls.js";
 import { Editor } from "#page/editor.js";
 import { isAbandoned } from "#page/engine.js";
+import { HandInPage } from "#page/hand-in.js";
 import { DEMO, drawHome } from "#page/home.js";
 import { Learner } from "#page/learner.js";
 import { SlideView } from "#page/lesson.js";
@@ -55,6 +56,7 @@ export class Lab {
   #shownRun = null;
   /** @type {SlideView | null} */
   #slideView = null;
+  #handInPage;
   /** The buttons below the stage. They are not in the document while no run is shown. */
   #tools = find("#tools");
 
@@ -67,6 +69,7 @@ export class Lab {
     this.engine = engine;
     this.addressBar = addressBar;
     this.catalogue = catalogue;
+    this.#handInPage = new HandInPage(this.learner, engine, catalogue);
     this.editor = new Editor(catalogue.syntax);
     this.session = new Session({ engine, addressBar, now: () => this.viewer.time, notify });
   }
@@ -126,6 +129,8 @@ export class Lab {
     if (parts.break) return openSearch(this, parts);
     if (parts.lesson || parts.scenario) return this.openSession(parts);
     if (parts.run) return openRecordedRun(this, parts.run);
+    if ("hand-in" in parts) return this.#openHandIn(parts["hand-in"]);
+    if (parts.require) return this.#requireTasks(parts.require.split(","));
     if (this.addressBar.isEmpty) return this.#openHome();
     throw new Error("It names no lesson and no session.");
   }
@@ -140,6 +145,24 @@ export class Lab {
     document.title = "raftlab";
     drawHome(this.catalogue, this.learner.solved, runs);
     this.screen.showDemo(demo.stream, (at) => this.addressBar.visit({ scenario: DEMO, at }));
+  }
+
+  /** Opens the hand-in at the task of a lesson. */
+  async #openHandIn(lesson) {
+    await this.#handInPage.draw();
+    this.session.close();
+    this.#reset("hand-in");
+    closePanel();
+    document.title = "Your hand-in · raftlab";
+    this.#handInPage.reveal(lesson);
+  }
+
+  /** Follows a teacher's link that names the required tasks. */
+  async #requireTasks(lessons) {
+    // The engine refuses the name of a task that does not exist.
+    await this.engine.call("checklist", { hand_in: { required: lessons } });
+    this.learner.require(lessons);
+    await this.#openHome();
   }
 
   /** Opens a scenario or a slide, given the parts of its address. */
@@ -319,7 +342,7 @@ export class Lab {
 
   // Drawing
 
-  /** @param {"home" | "lab"} page */
+  /** @param {"home" | "lab" | "hand-in"} page */
   #reset(page) {
     this.screen.reset(page);
     this.#shownRun = null;

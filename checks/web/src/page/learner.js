@@ -1,11 +1,12 @@
 // The learner's name and solutions. The browser keeps them for all its tabs. If it refuses, they
 // last as long as this page.
 
-/** @import { Lesson, Run } from "#page/answers.js" */
+/** @import { HandIn, Lesson, Run, Solution } from "#page/answers.js" */
 
-const STORAGE_KEY = "raftlab";
+const STORAGE_KEY = "raftlab-hand-in";
 
 export class Learner {
+  /** @type {{ name: string, required?: string[], solved: Record<string, Solution> }} */
   #work = { name: "", solved: {} };
   #canStore = true;
   #storage;
@@ -25,32 +26,77 @@ export class Learner {
     return this.#load().name;
   }
 
-  /** The solved tasks by the sources of their lessons: `title`, `scenario`, `evidence`, `words`. */
+  /** The solutions, by the sources of their lessons. */
   get solved() {
     return this.#load().solved;
   }
 
+  /** The lessons whose tasks a teacher requires, or `undefined` for those of the assignment. */
+  get required() {
+    return this.#load().required;
+  }
+
+  /** @returns {HandIn} */
+  get handIn() {
+    const { name, required, solved } = this.#load();
+    return { name, required, solutions: Object.values(solved) };
+  }
+
   rename(name) {
-    this.#load().name = name;
+    this.#load().name = name.trim();
     this.#store();
   }
 
-  /** Sets the learner's own explanation of a solved task. */
-  explain(source, words) {
-    this.#load().solved[source].words = words;
+  /** @param {string[]} lessons */
+  require(lessons) {
+    this.#load().required = lessons;
     this.#store();
   }
 
   /**
-   * Keeps a run as the solution of a lesson's task. An earlier explanation stays.
-   * @param {Lesson} lesson
-   * @param {Run} run
+   * Keeps a run as the solution of a lesson's task. An earlier choice and explanation stay.
+   * @param {Pick<Lesson, "source">} lesson
+   * @param {Pick<Run, "text">} run
    */
-  solve({ source, title }, run) {
+  solve({ source }, run) {
     const { solved } = this.#load();
-    const words = solved[source]?.words ?? "";
-    const evidence = run.reached.map((goal) => goal.evidence).join(" → ");
-    solved[source] = { words, title, scenario: run.text, evidence };
+    const empty = { lesson: source, guarantee: null, rejected: [], explanation: "" };
+    solved[source] = { ...empty, ...solved[source], run: { session: run.text } };
+    this.#store();
+  }
+
+  /** Sets the guarantee that explains a solved task. Wrong choices are remembered. */
+  choose(source, guarantee, isRight) {
+    const solution = this.#load().solved[source];
+    solution.guarantee = guarantee;
+    if (!isRight && !solution.rejected.includes(guarantee)) solution.rejected.push(guarantee);
+    this.#store();
+  }
+
+  /** Sets the learner's own explanation of a solved task. */
+  explain(source, explanation) {
+    this.#load().solved[source].explanation = explanation;
+    this.#store();
+  }
+
+  /**
+   * Takes over the name and the runs of a saved hand-in. If it is the same learner's, other solutions
+   * stay, and so do choices and explanations that are here already: they may be newer than the file.
+   * @param {HandIn} handIn
+   */
+  merge({ name, solutions }) {
+    const work = this.#load();
+    if (work.name !== name) work.solved = {};
+    work.name = name;
+    for (const saved of solutions) {
+      const present = work.solved[saved.lesson];
+      work.solved[saved.lesson] = {
+        ...saved,
+        guarantee: present?.guarantee ?? saved.guarantee,
+        rejected: [...new Set([...saved.rejected, ...(present?.rejected ?? [])])],
+        explanation: present?.explanation || saved.explanation,
+      };
+    }
     this.#store();
   }
 

@@ -14,13 +14,12 @@ export class Screen {
   #speed = 1;
 
   /**
-   * Removes the viewer and everything that belongs to it, and shows one of the two pages.
-   * @param {"home" | "lab"} page
+   * Removes the viewer and everything that belongs to it, and shows one of the pages.
+   * @param {"home" | "lab" | "hand-in"} page
    */
   reset(page) {
     this.#closeViewer();
-    find("#home").hidden = page !== "home";
-    find("#lab").hidden = page !== "lab";
+    for (const main of document.querySelectorAll("main")) main.hidden = main.id !== page;
     find("#lesson").replaceChildren();
     this.showBanner();
   }

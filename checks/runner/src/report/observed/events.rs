@@ -9,7 +9,9 @@ use raftlab_judge::journals::{Events, Figures};
 use raftlab_node::event::EventKind;
 use raftlab_node::role::Role;
 use raftlab_observe::{EventLine, Sample};
-use raftlab_viewer::stream::{self, EntryKind, Event, Kind, LogEntry, Mark, Progress, ServerState};
+use raftlab_viewer::stream::{
+    self, Disk, EntryKind, Event, Kind, LogEntry, Mark, Progress, ServerState,
+};
 
 use super::log::{Entry, EntryId, Log};
 use crate::record::Record;
@@ -279,6 +281,11 @@ impl Cursor<'_> {
             log: newest.iter().map(shown_entry).collect(),
             commit,
             applied: sample.applied.unwrap_or(commit),
+            disk: Disk {
+                term: log.term,
+                vote: log.vote.cloned(),
+                log: String::new(),
+            },
             snapshot: Some(log.snapshot.index).filter(|index| *index > 0),
             members: voters.map(|voters| format!("{{{}}}", voters.join(" "))),
             voters: voters.cloned().unwrap_or_default(),

@@ -1,0 +1,221 @@
+//! What a hand-in has, and what it still lacks. The web lab shows this to the learner, and a check to the teacher.
+
+use serde::{Deserialize, Serialize};
+
+use super::invariants::{Finding, Invariant};
+use super::review::{Review, Status, Task};
+use crate::guarantee::Guarantee;
+
+/// The state of a hand-in.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Checklist {
+    /// Name of the learner.
+    pub name: String,
+    /// Seed of the learner's clusters.
+    pub seed: u64,
+    /// All tasks of the course, and then the solved tasks of other lessons.
+    pub tasks: Vec<TaskItem>,
+    /// The three invariants.
+    pub invariants: Vec<InvariantItem>,
+}
+
+/// The state of one task.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TaskItem {
+    /// Name of the lesson, or its text if it is not of the course.
+    pub lesson: String,
+    /// Number of the lesson's slide that has the task, from 1.
+    pub slide: usize,
+    /// True if the lesson is of the course. Any other one brings its own goals, which a learner may have written.
+    pub is_of_course: bool,
+    /// The behaviour that the task is about.
+    pub behaviour: String,
+    /// True if the assignment requires the task.
+    pub is_required: bool,
+    /// Whether the behaviour is shown.
+    pub status: Status,
+    /// The system on which the run was recorded. `None` if it was replayed, or there is none.
+    pub recorded_on: Option<String>,
+    /// Name of the built-in scenario that shows the behaviour, if there is one.
+    pub scenario: Option<String>,
+    /// A line for each goal.
+    pub evidence: Vec<String>,
+    /// Guarantees that explain the behaviour.
+    pub accepted: Vec<Guarantee>,
+    /// Help after a wrong choice.
+    pub hint: String,
+    /// The learner's choice.
+    pub guarantee: Option<Guarantee>,
+    /// Wrong choices that the learner has made before.
+    pub rejected: Vec<Guarantee>,
+    /// The learner's explanation.
+    pub explanation: String,
+}
+
+/// The state of one invariant.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InvariantItem {
+    /// The invariant.
+    pub statement: String,
+    /// Number of runs that give evidence for it.
+    pub runs: usize,
+    /// The reasons why other runs give none.
+    pub lacking: Vec<String>,
+}
+
+/// Something that a hand-in still needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Gap<'a> {
+    /// A run that shows the behaviour of a required task.
+    Run(&'a TaskItem),
+    /// The choice of a guarantee for it.
+    Choice(&'a TaskItem),
+    /// A better choice.
+    RightChoice(&'a TaskItem),
+    /// Its explanation.
+    Explanation(&'a TaskItem),
+    /// Evidence for an invariant.
+    Evidence(&'a InvariantItem),
+}
+
+impl Checklist {
+    /// Returns the state of a hand-in of which the tasks `required` are required.
+    pub fn of(review: &Review<'_>, required: &[String]) -> Checklist {
+        let tasks = review.tasks.iter();
+        let invariants = Invariant::ALL.into_iter().enumerate();
+        Checklist {
+            name: review.hand_in.name.clone(),
+            seed: super::seed(&review.hand_in.name),
+            tasks: tasks.map(|task| TaskItem::of(task, required)).collect(),
+            invariants: invariants
+                .map(|(index, invariant)| {
+                    let findings = review
+                        .shown()
+                        .map(|(_, evidence)| &evidence.findings[index]);
+                    InvariantItem::of(invariant, findings)
+                })
+                .collect(),
+        }
+    }
+
+    /// Returns everything that is required and missing.
+    pub fn gaps(&self) -> Vec<Gap<'_>> {
+        let mut gaps = Vec::new();
+        for task in self.tasks.iter().filter(|task| task.is_required) {
+            if task.status != Status::Shown {
+                gaps.push(Gap::Run(task));
+                continue;
+            }
+            if task.guarantee.is_none() {
+                gaps.push(Gap::Choice(task));
+            } else if task.has_wrong_choice() {
+                gaps.push(Gap::RightChoice(task));
+            }
+            if task.explanation.trim().is_empty() {
+                gaps.push(Gap::Explanation(task));
+            }
+        }
+
+        let without_evidence = self
+            .invariants
+            .iter()
+            .filter(|invariant| invariant.runs == 0);
+        gaps.extend(without_evidence.map(Gap::Evidence));
+        gaps
+    }
+}
+
+impl TaskItem {
+    fn of(task: &Task<'_>, required: &[String]) -> TaskItem {
+        let Task {
+            lesson, solution, ..
+        } = task;
+        let source = task
+            .name
+            .or(solution.map(|solution| solution.lesson.as_str()));
+        let guarantee = solution.and_then(|solution| solution.guarantee);
+
+        // List each wrong choice once, and the present one not at all.
+        let earlier = solution
+            .map(|solution| &solution.rejected[..])
+            .unwrap_or_default();
+        let rejected = Guarantee::ALL
+            .into_iter()
+            .filter(|other| earlier.contains(other) && Some(*other) != guarantee);
+
+        TaskItem {
+            lesson: source.unwrap_or_default().into(),
+            slide: lesson.slides.len(),
+            is_of_course: task.name.is_some(),
+            behaviour: lesson.behaviour.clone(),
+            is_required: task.is_among(required),
+            status: task.status.clone(),
+            recorded_on: task.recorded_on(),
+            scenario: task
+                .name
+                .and_then(super::built_in_scenario)
+                .map(String::from),
+            evidence: task
+                .evidence
+                .iter()
+                .flat_map(|evidence| evidence.lines())
+                .collect(),
+            accepted: lesson.guarantees.clone(),
+            hint: lesson.guarantee_hint.clone(),
+            guarantee,
+            rejected: rejected.collect(),
+            explanation: solution
+                .map(|solution| solution.explanation.clone())
+                .unwrap_or_default(),
+        }
+    }
+
+    /// Returns whether the learner has chosen a guarantee that does not explain the behaviour.
+    pub fn has_wrong_choice(&self) -> bool {
+        self.guarantee
+            .is_some_and(|chosen| !self.accepted.contains(&chosen))
+    }
+}
+
+impl InvariantItem {
+    fn of<'a>(invariant: Invariant, findings: impl Iterator<Item = &'a Finding>) -> InvariantItem {
+        let mut item = InvariantItem {
+            statement: invariant.statement().into(),
+            runs: 0,
+            lacking: Vec::new(),
+        };
+        for finding in findings {
+            match finding {
+                Finding::Holds(_) => item.runs += 1,
+                Finding::Missing(why) if !item.lacking.contains(why) => {
+                    item.lacking.push(why.clone())
+                }
+                Finding::Missing(_) | Finding::Violated(_) => {}
+            }
+        }
+        item
+    }
+}
+
+impl Gap<'_> {
+    /// Returns whether the learner has left something out, as opposed to having got it wrong.
+    pub fn is_omission(&self) -> bool {
+        match self {
+            Gap::Run(task) => task.status == Status::Missing,
+            Gap::RightChoice(_) => false,
+            Gap::Choice(_) | Gap::Explanation(_) | Gap::Evidence(_) => true,
+        }
+    }
+}
+
+impl std::fmt::Display for Gap<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Gap::Run(task) => write!(f, "a run for “{}”", task.behaviour),
+            Gap::Choice(task) => write!(f, "a guarantee for “{}”", task.behaviour),
+            Gap::RightChoice(task) => write!(f, "the right guarantee for “{}”", task.behaviour),
+            Gap::Explanation(task) => write!(f, "an explanation of “{}”", task.behaviour),
+            Gap::Evidence(invariant) => write!(f, "evidence for “{}”", invariant.statement),
+        }
+    }
+}

@@ -1,0 +1,454 @@
+//! The file of a hand-in: one page of write-up, followed by the evidence.
+//!
+//! The same hand-in always gives the same text, on every platform, because a [check](super::grade) compares it line by
+//! line. Each row of a table is one line, so that a difference can be quoted.
+
+use std::fmt::Write as _;
+use std::iter::zip;
+
+use raftlab_judge::journals::Commit;
+use raftlab_units::format::{grouped, seconds};
+use raftlab_viewer::{escape, fill};
+
+use super::checklist::{Checklist, Gap, TaskItem};
+use super::growth::Growth;
+use super::invariants::{self, Finding, Invariant};
+use super::review::{Evidence, Review, Status, Task};
+use super::{BYTES_MAX, GROWTH, HandIn, REQUIRED, Source, pictures};
+use crate::Refused;
+use crate::guarantee::Guarantee;
+
+/// Start of the element with the [`HandIn`].
+const DATA: &str = "<script type=\"application/json\" id=\"hand-in\">";
+
+/// Number of rows up to which the write-up is printed in its larger type.
+const ROOMY_ROWS_MAX: usize = 9;
+
+/// Maximum number of rows in a table of commits or of applied entries. It shows the last ones.
+const TABLE_ROWS_MAX: usize = 10;
+
+/// A task as it is printed: one that is required or has a solution.
+struct Row<'a> {
+    /// Number by which the evidence refers to the write-up, from 1.
+    number: usize,
+    task: &'a Task<'a>,
+    item: &'a TaskItem,
+}
+
+/// Returns the hand-in that the text of a file contains, whatever was changed around it.
+///
+/// # Errors
+///
+/// If the text is too long, contains no hand-in, or contains a damaged one.
+pub fn read(text: &str) -> Result<HandIn, Refused> {
+    if text.len() > BYTES_MAX {
+        return Err(Refused::new(format!(
+            "the file has more than {} MB",
+            BYTES_MAX >> 20
+        )));
+    }
+    let Some((_, rest)) = text.split_once(DATA) else {
+        return Err(Refused::new(
+            "this is not a file that “Save the hand-in” in the web lab has made",
+        ));
+    };
+    let Some((json, _)) = rest.split_once("</script>") else {
+        return Err(Refused::new("the end of the file is cut off"));
+    };
+
+    // The parser's own message would quote the file, which may be hostile.
+    let hand_in: HandIn = serde_json::from_str(json).map_err(|error| {
+        Refused::new(format!(
+            "the sessions in the file are damaged, at character {}",
+            error.column()
+        ))
+    })?;
+    hand_in.validate()?;
+    Ok(hand_in)
+}
+
+/// Returns the text of the file.
+#[expect(
+    clippy::missing_panics_doc,
+    reason = "plain data can always be serialized"
+)]
+pub fn write(review: &Review<'_>) -> String {
+    let hand_in = review.hand_in;
+    let checklist = Checklist::of(review, &hand_in.required);
+    let rows = rows(review, &checklist);
+
+    // Escape `<`, so that no text of the learner can end the element.
+    let json = serde_json::to_string(hand_in).expect("plain data is JSON");
+    let data = format!("{DATA}{}</script>", json.replace('<', "\\u003c"));
+
+    let density = if rows.len() > ROOMY_ROWS_MAX {
+        "dense"
+    } else {
+        "roomy"
+    };
+    let parts = [
+        ("{{name}}", escape(&hand_in.name)),
+        ("{{version}}", escape(&hand_in.version)),
+        ("{{density}}", density.into()),
+        ("{{summary}}", summary(&checklist)),
+        ("{{write-up}}", rows.iter().map(write_up_row).collect()),
+        ("{{guarantees}}", Guarantee::ALL.map(definition).concat()),
+        ("{{missing}}", missing(&checklist)),
+        ("{{behaviours}}", behaviours(&rows)),
+        ("{{invariants}}", invariants(&rows)),
+        ("{{growth}}", growth(&rows)),
+        ("{{further}}", further_tasks(&rows)),
+        ("{{data}}", data),
+    ];
+    fill(include_str!("../page/hand-in.html"), &parts)
+}
+
+/// Returns the tasks that are printed: first those of the assignment, and then the optional ones.
+fn rows<'a>(review: &'a Review<'a>, checklist: &'a Checklist) -> Vec<Row<'a>> {
+    let mut printed: Vec<_> = zip(&review.tasks, &checklist.tasks)
+        .filter(|(task, item)| item.is_required || task.solution.is_some())
+        .collect();
+    printed.sort_by_key(|(task, _)| !is_basic(task));
+
+    let numbered = zip(1.., printed);
+    numbered
+        .map(|(number, (task, item))| Row { number, task, item })
+        .collect()
+}
+
+fn is_basic(task: &Task<'_>) -> bool {
+    task.name.is_some_and(|name| REQUIRED.contains(&name))
+}
+
+impl<'a> Row<'a> {
+    fn evidence(&self) -> Option<&'a Evidence<'a>> {
+        self.task.evidence.as_ref()
+    }
+
+    fn title(&self) -> String {
+        let origin = if self.item.is_of_course {
+            ""
+        } else {
+            " (not of the course)"
+        };
+        format!("{}. {}{origin}", self.number, escape(&self.item.behaviour))
+    }
+}
+
+/// Returns the rows whose behaviours are shown, each with its evidence.
+fn shown<'a>(rows: &'a [Row<'a>]) -> impl Iterator<Item = (&'a Row<'a>, &'a Evidence<'a>)> {
+    rows.iter().filter_map(|row| Some((row, row.evidence()?)))
+}
+
+// The write-up
+
+fn summary(checklist: &Checklist) -> String {
+    let count = |is_counted: fn(&TaskItem) -> bool| {
+        checklist
+            .tasks
+            .iter()
+            .filter(|task| is_counted(task))
+            .count()
+    };
+    let required = count(|task| task.is_required);
+    let shown = count(|task| task.is_required && task.status == Status::Shown);
+    let optional = count(|task| !task.is_required && task.status == Status::Shown);
+
+    let mut text = format!("This hand-in shows {shown} of the {required} required behaviours");
+    if optional > 0 {
+        let _ = write!(text, ", and {optional} more");
+    }
+    text + ". The evidence follows on the next pages."
+}
+
+fn write_up_row(row: &Row<'_>) -> String {
+    let item = row.item;
+    let title = row.title();
+    if item.status != Status::Shown {
+        return format!("<tr><td>{title}<td colspan=\"2\" class=\"missing\">Not shown\n");
+    }
+
+    let mut choice = match item.guarantee {
+        None => "<span class=\"missing\">None chosen</span>".into(),
+        Some(wrong) if item.has_wrong_choice() => {
+            format!(
+                "{} <span class=\"missing\">✗ does not fit</span>",
+                wrong.name()
+            )
+        }
+        Some(right) => right.name().to_string(),
+    };
+    if !item.rejected.is_empty() {
+        let _ = write!(
+            choice,
+            " <small>(choice no. {})</small>",
+            item.rejected.len() + 1
+        );
+    }
+
+    let explanation = match item.explanation.trim() {
+        "" => "<span class=\"missing\">Not explained</span>".into(),
+        text => escape(text),
+    };
+    format!("<tr><td>{title}<td>{choice}<td>{explanation}\n")
+}
+
+fn definition(guarantee: Guarantee) -> String {
+    format!("<dt>{}<dd>{}\n", guarantee.name(), guarantee.meaning())
+}
+
+/// Lists the missing evidence for invariants. The table of the write-up shows everything else that is missing.
+fn missing(checklist: &Checklist) -> String {
+    let mut html = String::new();
+    for gap in checklist.gaps() {
+        if let Gap::Evidence(_) = gap {
+            let _ = writeln!(
+                html,
+                "<p class=\"missing\">Missing: {}.</p>",
+                escape(&gap.to_string())
+            );
+        }
+    }
+    html
+}
+
+// The evidence for behaviours
+
+fn behaviours(rows: &[Row<'_>]) -> String {
+    let is_behaviour = |row: &&Row<'_>| is_basic(row.task) && row.task.name != Some(GROWTH);
+    rows.iter().filter(is_behaviour).map(recording).collect()
+}
+
+fn further_tasks(rows: &[Row<'_>]) -> String {
+    let recordings: String = rows
+        .iter()
+        .filter(|row| !is_basic(row.task))
+        .map(recording)
+        .collect();
+    if recordings.is_empty() {
+        return String::new();
+    }
+    format!("<h2>Optional parts</h2>\n{recordings}")
+}
+
+/// Returns the section about one run: where it comes from, and the logs at the moment of each goal.
+fn recording(row: &Row<'_>) -> String {
+    let mut html = format!("<section>\n<h3>{}</h3>\n", row.title());
+    let Some(evidence) = row.evidence() else {
+        let why = match &row.item.status {
+            Status::Rejected(why) => format!("The run does not count: {}.", escape(why)),
+            Status::Missing | Status::Shown => "No run was handed in.".into(),
+        };
+        return format!("{html}<p class=\"missing\">{why}</p>\n</section>\n");
+    };
+
+    let _ = writeln!(
+        html,
+        "<p class=\"origin\">{}</p>\n<div class=\"moments\">",
+        origin(row)
+    );
+    for (goal, line) in zip(&evidence.goals, evidence.lines()) {
+        let logs = pictures::logs(&evidence.observed, goal.position);
+        let _ = writeln!(
+            html,
+            "<figure>\n<figcaption>{}</figcaption>\n{logs}</figure>",
+            escape(&line)
+        );
+    }
+    html + "</div>\n</section>\n"
+}
+
+fn origin(row: &Row<'_>) -> String {
+    match (
+        row.task.solution.map(|solution| &solution.run),
+        &row.item.recorded_on,
+    ) {
+        (Some(Source::Recorded(recording)), Some(system)) => format!(
+            "<b>Recorded, not replayed.</b> From {}: <code>{}</code>",
+            escape(system),
+            escape(&recording.command)
+        ),
+        _ => "A session in the web lab, which a check plays again.".into(),
+    }
+}
+
+// The evidence for the invariants
+
+fn invariants(rows: &[Row<'_>]) -> String {
+    if shown(rows).next().is_none() {
+        return "<p class=\"missing\">No run was handed in.</p>\n".into();
+    }
+    [
+        findings_table(rows),
+        charts(rows),
+        commits_table(rows),
+        applied_table(rows),
+    ]
+    .concat()
+}
+
+fn findings_table(rows: &[Row<'_>]) -> String {
+    let mut html = String::from("<table class=\"facts\">\n<tr><th>Run");
+    for invariant in Invariant::ALL {
+        let _ = write!(html, "<th>{}", invariant.statement());
+    }
+    for (row, evidence) in shown(rows) {
+        let _ = write!(html, "\n<tr><td>{}", row.title());
+        for finding in &evidence.findings {
+            let _ = match finding {
+                Finding::Holds(what) => write!(html, "<td>✓ {}", escape(what)),
+                Finding::Violated(how) => write!(html, "<td class=\"missing\">✗ {}", escape(how)),
+                Finding::Missing(why) => {
+                    write!(html, "<td class=\"missing\">Missing: {}", escape(why))
+                }
+            };
+        }
+    }
+    html + "\n</table>\n"
+}
+
+fn charts(rows: &[Row<'_>]) -> String {
+    let sizes = shown(rows).map(|(_, evidence)| evidence.observed.stream.servers.len() as u64);
+    let mut html = format!(
+        "<h3>Term, commitIndex and matchIndex over time</h3>\n\
+         <p class=\"origin\">On the left is the term of each server; a gap means that it is down. On the right is what the \
+         leader knows: its <span class=\"key commit\">commitIndex</span>, and the matchIndex of each follower; a gap means \
+         that there is no leader. {}</p>\n",
+        pictures::chart_legend(sizes.max().unwrap_or(0))
+    );
+    for (row, evidence) in shown(rows) {
+        let observed = &evidence.observed;
+        let indexes = match &evidence.findings[1] {
+            Finding::Missing(why) => {
+                format!("<p class=\"missing\">Missing: {}.</p>\n", escape(why))
+            }
+            Finding::Holds(_) | Finding::Violated(_) => pictures::commit_chart(observed),
+        };
+        let _ = writeln!(
+            html,
+            "<figure class=\"charts\">\n<figcaption>{}</figcaption>\n{}{indexes}</figure>",
+            row.title(),
+            pictures::term_chart(observed)
+        );
+    }
+    html
+}
+
+/// Returns the advances of commitIndex in one run: that of Figure 8 if possible, where the leader's term matters.
+fn commits_table(rows: &[Row<'_>]) -> String {
+    let with_commits =
+        shown(rows).filter(|(_, evidence)| !evidence.observed.figures.commits.is_empty());
+    let Some((row, evidence)) =
+        with_commits.min_by_key(|(row, _)| row.task.name != Some("figure-8"))
+    else {
+        return String::new();
+    };
+    let commits = &evidence.observed.figures.commits;
+    let listed = &commits[commits.len().saturating_sub(TABLE_ROWS_MAX)..];
+
+    let mut html = format!(
+        "<section>\n<h3>Advances of commitIndex in run {} ({} of {})</h3>\n<table class=\"facts\">\n\
+         <tr><th>Time<th>Leader<th>commitIndex<th>Term of the entry<th>matchIndex (for the leader: its own disk)<th>Copies\n",
+        row.number,
+        listed.len(),
+        grouped(evidence.observed.figures.advances)
+    );
+    html.extend(listed.iter().map(commit_row));
+    html + "</table>\n</section>\n"
+}
+
+fn commit_row(commit: &Commit) -> String {
+    let mut copies = 0;
+    let mut matched = Vec::new();
+    for (server, index) in &commit.matched {
+        let text = format!("{}: {index}", escape(server));
+        if *index >= commit.to {
+            copies += 1;
+            matched.push(format!("<b>{text}</b>"));
+        } else {
+            matched.push(text);
+        }
+    }
+
+    format!(
+        "<tr><td>{}<td>{}, term {}<td>{} → {}<td>{}<td>{}<td>{copies} of {}, quorum {}\n",
+        seconds(commit.at_us),
+        escape(&commit.server),
+        commit.term,
+        commit.from,
+        commit.to,
+        commit.entry_term,
+        matched.join(" · "),
+        matched.len(),
+        commit.quorum
+    )
+}
+
+/// Returns the applied entries of one run: that with the truncated entry if possible, where the logs have differed.
+fn applied_table(rows: &[Row<'_>]) -> String {
+    let Some((row, evidence)) =
+        shown(rows).min_by_key(|(row, _)| row.task.name != Some("truncated"))
+    else {
+        return String::new();
+    };
+    let observed = &evidence.observed;
+    let applied = invariants::applied(observed);
+
+    let mut html = format!(
+        "<section>\n<h3>What each server has applied in run {}</h3>\n<table class=\"facts\">\n<tr><th>Index",
+        row.number
+    );
+    for server in &observed.stream.servers {
+        let _ = write!(html, "<th>{}", escape(server));
+    }
+    for (index, entries) in applied
+        .iter()
+        .skip(applied.len().saturating_sub(TABLE_ROWS_MAX))
+    {
+        let _ = write!(html, "\n<tr><td>{index}");
+        for server in &observed.stream.servers {
+            let _ = match entries.get(server) {
+                Some(entry) => {
+                    let content = escape(&pictures::content(observed, entry));
+                    write!(html, "<td>{content} (term {})", entry.term)
+                }
+                None => write!(html, "<td>–"),
+            };
+        }
+    }
+    html + "\n</table>\n</section>\n"
+}
+
+// The transcript of growing
+
+fn growth(rows: &[Row<'_>]) -> String {
+    let Some(row) = rows.iter().find(|row| row.task.name == Some(GROWTH)) else {
+        return "<p>This part is not required.</p>\n".into();
+    };
+    let mut html = recording(row);
+    let Some(evidence) = row.evidence() else {
+        return html;
+    };
+
+    html += "<section>\n<table class=\"facts\">\n<tr><th>Time<th>Step<th>Voters<th>Learners<th>Quorum<th>Failures tolerated\
+             <th>Committed at<th>Any two majorities share\n";
+    for step in Growth::of(&evidence.observed).steps {
+        let configuration = step.configuration;
+        let members = &configuration.members;
+        let _ = writeln!(
+            html,
+            "<tr><td>{}<td>{}<td>{}<td>{}<td>{} of {}<td>{}<td>{}<td>at least {}",
+            seconds(configuration.at),
+            escape(&step.change),
+            escape(&members.voters.join(" ")),
+            escape(&members.learners.join(" ")),
+            members.quorum(),
+            members.voters.len(),
+            members.tolerates(),
+            configuration.committed_at.map_or("never".into(), seconds),
+            step.min_overlap()
+        );
+    }
+    html + "</table>\n<p>✓ There was no moment with two disjoint majorities. Until a configuration is committed, servers may \
+            still decide by the one before it, so the last column compares the majorities of both.</p>\n</section>\n"
+}

@@ -22,6 +22,8 @@ pub type States<'a> = BTreeMap<&'a String, &'a ServerState>;
 pub struct Observed {
     /// Name and version of the system, unless the servers are raftlab's own.
     pub system: Option<String>,
+    /// True if a load has run. Most of its steps then have no event.
+    pub is_loaded: bool,
     /// Events, with the states of the servers.
     pub stream: Stream,
     /// Flags of the servers: those of the first start, and then each change.
@@ -101,6 +103,7 @@ impl Observed {
 
         Observed {
             system: record.setup.system.clone(),
+            is_loaded: !record.monitoring.load.is_empty(),
             settings: settings(record),
             confirmed: confirmed_writes(report),
             crashes: crashes(record),
@@ -212,19 +215,13 @@ fn configurations(record: &Record, stream: &Stream) -> Vec<Configuration> {
         members: initial.clone(),
     }];
 
+    let mut last_reported = BTreeMap::new();
     for line in &record.monitoring.events {
         let Some(members) = Members::of(&line.event) else {
             continue;
         };
-        // A server reports the initial configuration, too: when it starts, or after it has truncated a later one.
-        let is_initial = members.since.unwrap_or(0) == 0
-            && members.voters == initial.voters
-            && members.learners.is_empty();
-        let is_known = all.iter().any(|known| known.members == members);
-        if members.voters.is_empty() || is_known || (is_initial && members.since.is_some()) {
-            continue;
-        }
-        if is_initial && all.len() == 1 {
+        let previous = last_reported.insert(&line.event.server, members.clone());
+        if !is_new(&members, previous.as_ref().unwrap_or(&initial), &all) {
             continue;
         }
 
@@ -243,6 +240,22 @@ fn configurations(record: &Record, stream: &Stream) -> Vec<Configuration> {
         });
     }
     all
+}
+
+/// Returns whether a server that goes from the configuration `previous` to `members` is the first to do so. The first of
+/// the `known` configurations is the initial one.
+fn is_new(members: &Members, previous: &Members, known: &[Configuration]) -> bool {
+    let is_same = |a: &Members, b: &Members| a.voters == b.voters && a.learners == b.learners;
+    let is_unknown = known.iter().all(|other| other.members != *members);
+    match (members.since, known) {
+        // Without indexes, only the order tells a new configuration from an old one that has the same members.
+        (None, [.., last]) => is_same(previous, &last.members) && !is_same(members, previous),
+        // A server that has not joined yet reports no voters.
+        (Some(0), [initial, ..]) => {
+            is_unknown && !members.voters.is_empty() && !is_same(members, &initial.members)
+        }
+        _ => is_unknown,
+    }
 }
 
 /// Returns the time at which a server with the configuration `members` at `index` first knew that it is committed.

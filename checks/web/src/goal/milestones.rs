@@ -1,6 +1,6 @@
 //! The few events of a run to which facts look back, or ahead: elections, crashes of leaders, and lost writes.
 
-use raftlab_viewer::stream::{Kind, LogEntry, Mark, Role, ServerState};
+use raftlab_viewer::stream::{Kind, LogEntry, Role, ServerState};
 
 use super::moment::{contains, writes};
 use crate::observed::{Observed, Transition};
@@ -52,6 +52,19 @@ impl Milestones {
         let Transition {
             position, event, ..
         } = transition;
+
+        // Look at states and not at marks, because the first election of real servers may precede their first sample.
+        for (name, state) in &event.after {
+            let is_new = self.elections.iter().all(|known| known.term != state.term);
+            if state.role == Role::Leader && is_new {
+                self.elections.push(Election {
+                    at: event.at,
+                    leader: name.clone(),
+                    term: state.term,
+                });
+            }
+        }
+
         let Some(server) = &event.server else {
             return;
         };
@@ -60,14 +73,6 @@ impl Milestones {
         else {
             return;
         };
-
-        if event.mark == Some(Mark::Election) {
-            self.elections.push(Election {
-                at: event.at,
-                leader: server.clone(),
-                term: after.term,
-            });
-        }
 
         // An orderly stop is an event of the same kind, but it is not in the list of crashes.
         let mut crashes = observed.crashes.iter();

@@ -207,15 +207,3 @@ impl Gap<'_> {
         }
     }
 }
-
-impl std::fmt::Display for Gap<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Gap::Run(task) => write!(f, "a run for “{}”", task.behaviour),
-            Gap::Choice(task) => write!(f, "a guarantee for “{}”", task.behaviour),
-            Gap::RightChoice(task) => write!(f, "the right guarantee for “{}”", task.behaviour),
-            Gap::Explanation(task) => write!(f, "an explanation of “{}”", task.behaviour),
-            Gap::Evidence(invariant) => write!(f, "evidence for “{}”", invariant.statement),
-        }
-    }
-}

@@ -10,7 +10,7 @@ use raftlab_judge::journals::Commit;
 use raftlab_units::format::{grouped, seconds};
 use raftlab_viewer::{escape, fill};
 
-use super::checklist::{Checklist, Gap, TaskItem};
+use super::checklist::{Checklist, TaskItem};
 use super::growth::Growth;
 use super::invariants::{self, Finding, Invariant};
 use super::review::{Evidence, Review, Status, Task};
@@ -163,9 +163,13 @@ fn summary(checklist: &Checklist) -> String {
 
 fn write_up_row(row: &Row<'_>) -> String {
     let item = row.item;
-    let title = row.title();
+    let mut title = row.title();
     if item.status != Status::Shown {
         return format!("<tr><td>{title}<td colspan=\"2\" class=\"missing\">Not shown\n");
+    }
+
+    if item.recorded_on.is_some() {
+        title += " <small>(recorded)</small>";
     }
 
     let mut choice = match item.guarantee {
@@ -200,14 +204,16 @@ fn definition(guarantee: Guarantee) -> String {
 /// Lists the missing evidence for invariants. The table of the write-up shows everything else that is missing.
 fn missing(checklist: &Checklist) -> String {
     let mut html = String::new();
-    for gap in checklist.gaps() {
-        if let Gap::Evidence(_) = gap {
-            let _ = writeln!(
-                html,
-                "<p class=\"missing\">Missing: {}.</p>",
-                escape(&gap.to_string())
-            );
-        }
+    for invariant in checklist
+        .invariants
+        .iter()
+        .filter(|invariant| invariant.runs == 0)
+    {
+        let statement = escape(&invariant.statement);
+        let _ = writeln!(
+            html,
+            "<p class=\"missing\">Missing: evidence for “{statement}”.</p>"
+        );
     }
     html
 }
@@ -242,20 +248,32 @@ fn recording(row: &Row<'_>) -> String {
         return format!("{html}<p class=\"missing\">{why}</p>\n</section>\n");
     };
 
-    let _ = writeln!(
-        html,
-        "<p class=\"origin\">{}</p>\n<div class=\"moments\">",
-        origin(row)
-    );
-    for (goal, line) in zip(&evidence.goals, evidence.lines()) {
-        let logs = pictures::logs(&evidence.observed, goal.position);
-        let _ = writeln!(
-            html,
-            "<figure>\n<figcaption>{}</figcaption>\n{logs}</figure>",
-            escape(&line)
+    let _ = writeln!(html, "<p class=\"origin\">{}</p>", origin(row));
+    let observed = &evidence.observed;
+    let figure = |caption: &str, position| {
+        let logs = pictures::logs(observed, position);
+        format!("<figure>\n<figcaption>{caption}</figcaption>\n{logs}</figure>\n")
+    };
+
+    if let Some(system) = &observed.system {
+        // The disks of another system tell what was written, but not when. Only the final logs are exact.
+        for line in evidence.lines() {
+            let _ = writeln!(html, "<p>{}</p>", escape(&line));
+        }
+        let caption = format!(
+            "<span class=\"missing\">Missing: the logs at those moments,</span> because {} does not record when it \
+             writes. At the end of the run, they were:",
+            escape(system)
         );
+        html += &figure(&caption, observed.stream.events.len() - 1);
+    } else {
+        html += "<div class=\"moments\">\n";
+        for (goal, line) in zip(&evidence.goals, evidence.lines()) {
+            html += &figure(&escape(&line), goal.position);
+        }
+        html += "</div>\n";
     }
-    html + "</div>\n</section>\n"
+    html + "</section>\n"
 }
 
 fn origin(row: &Row<'_>) -> String {
@@ -288,7 +306,7 @@ fn invariants(rows: &[Row<'_>]) -> String {
 }
 
 fn findings_table(rows: &[Row<'_>]) -> String {
-    let mut html = String::from("<table class=\"facts\">\n<tr><th>Run");
+    let mut html = String::from("<section>\n<table class=\"facts\">\n<tr><th>Run");
     for invariant in Invariant::ALL {
         let _ = write!(html, "<th>{}", invariant.statement());
     }
@@ -304,7 +322,7 @@ fn findings_table(rows: &[Row<'_>]) -> String {
             };
         }
     }
-    html + "\n</table>\n"
+    html + "\n</table>\n</section>\n"
 }
 
 fn charts(rows: &[Row<'_>]) -> String {
@@ -324,9 +342,15 @@ fn charts(rows: &[Row<'_>]) -> String {
             }
             Finding::Holds(_) | Finding::Violated(_) => pictures::commit_chart(observed),
         };
+        let is_loaded = observed.is_loaded;
+        let remark = if is_loaded {
+            " <small>(under load, only some steps are drawn)</small>"
+        } else {
+            ""
+        };
         let _ = writeln!(
             html,
-            "<figure class=\"charts\">\n<figcaption>{}</figcaption>\n{}{indexes}</figure>",
+            "<figure class=\"charts\">\n<figcaption>{}{remark}</figcaption>\n{}{indexes}</figure>",
             row.title(),
             pictures::term_chart(observed)
         );
@@ -430,8 +454,8 @@ fn growth(rows: &[Row<'_>]) -> String {
         return html;
     };
 
-    html += "<section>\n<table class=\"facts\">\n<tr><th>Time<th>Step<th>Voters<th>Learners<th>Quorum<th>Failures tolerated\
-             <th>Committed at<th>Any two majorities share\n";
+    html += "<section>\n<table class=\"facts figures\">\n<tr><th>Time<th>Step<th>Voters<th>Learners<th>Quorum<th>Failures tolerated\
+             <th>Committed at<th>Servers in any two majorities\n";
     for step in Growth::of(&evidence.observed).steps {
         let configuration = step.configuration;
         let members = &configuration.members;

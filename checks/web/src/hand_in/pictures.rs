@@ -11,7 +11,7 @@ use super::growth::Growth;
 use crate::observed::{Observed, States};
 
 /// Number of indexes that a picture of the logs shows.
-const COLUMNS_MAX: u64 = 7;
+const COLUMNS_MAX: u64 = 6;
 
 /// Number of colours that the style sheet has for terms, and for servers.
 const COLOURS: u64 = 7;
@@ -44,8 +44,11 @@ pub fn logs(observed: &Observed, position: usize) -> String {
     }
     for (name, state) in &states {
         let _ = write!(html, "\n<tr><th>{}<td>{}", escape(name), standing(state));
-        for index in indexes.clone() {
-            html += &cell(observed, state, index);
+        match state.log.last() {
+            Some(last) if last.index < *indexes.start() => {
+                let _ = write!(html, "<td colspan=\"3\">ends at index {}", last.index);
+            }
+            _ => html.extend(indexes.clone().map(|index| cell(observed, state, index))),
         }
     }
     html += "\n</table>\n";
@@ -90,7 +93,7 @@ pub fn content(observed: &Observed, entry: &LogEntry) -> String {
     match entry.kind {
         EntryKind::NoOp => "no-op".into(),
         EntryKind::Command => entry.value.clone(),
-        EntryKind::Session | EntryKind::Routine => "·".into(),
+        EntryKind::Session | EntryKind::Routine => "other".into(),
         EntryKind::Configuration => {
             let mut steps = Growth::of(observed).steps.into_iter();
             let step = steps.find(|step| step.configuration.members.since == Some(entry.index));

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use raftlab_cli::console::{Console, fit, wrap_words};
+use raftlab_cli::console::{Console, wrap_words};
 use raftlab_cli::{Common, WriteOut};
 use raftlab_units::{Failure, Verdict, exit};
 use raftlab_web::Cancel;
@@ -176,22 +176,34 @@ fn describe_difference(difference: &Difference) -> String {
 
 /// Returns a line about what a hand-in still lacks, if it lacks anything.
 pub fn gaps(checklist: &Checklist) -> String {
-    let gaps: Vec<_> = checklist.gaps().iter().map(short_name).collect();
-    if gaps.is_empty() {
-        return String::new();
+    match list_gaps(&checklist.gaps()).as_str() {
+        "" => String::new(),
+        list => format!("missing {}\n", wrap_words(list, 8)),
     }
-    fit(&format!("missing {}\n", gaps.join(", ")))
 }
 
-/// Names a gap in a few words.
-pub fn short_name(gap: &Gap<'_>) -> String {
-    match gap {
-        Gap::Run(task) => task.lesson.clone(),
-        Gap::Choice(task) => format!("guarantee for {}", task.lesson),
-        Gap::RightChoice(task) => format!("right guarantee for {}", task.lesson),
-        Gap::Explanation(task) => format!("explanation of {}", task.lesson),
-        Gap::Evidence(_) => gap.to_string(),
+/// Lists gaps by their kinds, as in `a run for lease; an explanation for write, election`.
+pub fn list_gaps(gaps: &[Gap<'_>]) -> String {
+    let mut by_kind: Vec<(&str, Vec<String>)> = Vec::new();
+    for gap in gaps {
+        let (kind, subject) = match gap {
+            Gap::Run(task) => ("a run", task.lesson.clone()),
+            Gap::Choice(task) => ("a guarantee", task.lesson.clone()),
+            Gap::RightChoice(task) => ("the right guarantee", task.lesson.clone()),
+            Gap::Explanation(task) => ("an explanation", task.lesson.clone()),
+            Gap::Evidence(invariant) => ("evidence", format!("“{}”", invariant.statement)),
+        };
+        match by_kind.iter_mut().find(|(known, _)| *known == kind) {
+            Some((_, subjects)) => subjects.push(subject),
+            None => by_kind.push((kind, vec![subject])),
+        }
     }
+
+    let parts: Vec<_> = by_kind
+        .iter()
+        .map(|(kind, subjects)| format!("{kind} for {}", subjects.join(", ")))
+        .collect();
+    parts.join("; ")
 }
 
 /// Returns the most important result in a few words.

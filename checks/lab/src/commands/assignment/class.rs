@@ -16,13 +16,13 @@ use raftlab_cli::{Common, WriteOut};
 use raftlab_units::untrusted::printable;
 use raftlab_units::{Failure, Verdict, exit};
 use raftlab_web::Cancel;
-use raftlab_web::hand_in::checklist::TaskItem;
+use raftlab_web::hand_in::checklist::{Gap, TaskItem};
 use raftlab_web::hand_in::grade::{self, Fingerprint, Grade, Part};
 use raftlab_web::hand_in::review::Status;
 use raftlab_web::hand_in::{self, example};
 use rayon::prelude::*;
 
-use super::check::{LIMITS, Outcome, Score, describe_choice, lines, one_line, short_name};
+use super::check::{LIMITS, Outcome, Score, describe_choice, lines, list_gaps, one_line};
 
 /// Time for the check of one file. A complete hand-in takes less than a second.
 const DURATION_MAX: Duration = Duration::from_secs(15);
@@ -316,19 +316,15 @@ impl Row {
         if grade.difference_count > 0 {
             remarks.push(format!("changed: {}", lines(grade.difference_count)));
         }
-        let gaps = grade.checklist.gaps();
-        let missing: Vec<_> = gaps
-            .iter()
-            .filter(|gap| gap.is_omission())
-            .map(short_name)
-            .collect();
+        let mut omissions = grade.checklist.gaps();
+        omissions.retain(Gap::is_omission);
         for (label, list) in [
             (
                 "does not count",
                 names(|task| matches!(task.status, Status::Rejected(_))),
             ),
             ("wrong guarantee", names(TaskItem::has_wrong_choice)),
-            ("missing", missing.join(", ")),
+            ("missing", list_gaps(&omissions)),
             (
                 "right after a hint",
                 names(|task| !task.rejected.is_empty() && !task.has_wrong_choice()),
@@ -364,9 +360,8 @@ fn table(rows: &[Row]) -> String {
     let head = ["file", "name", "verdict", "shown", "right", "extra"]
         .map(String::from)
         .to_vec();
-    let aligned = columns([head].into_iter().chain(rows.iter().map(cells)));
+    let mut text = columns([head].into_iter().chain(rows.iter().map(cells)));
 
-    let mut text = aligned;
     for row in rows {
         let remarks = [row.remarks(), row.identical.clone()].concat();
         if !remarks.is_empty() {

@@ -74,12 +74,19 @@ pub fn leader_crashes_with_uncommitted_write(now: &Moment<'_>) -> Option<String>
     // entry of its term, so a later truncation of such an entry proves that it had one.
     let mut lost_writes = now.milestones.lost_writes.iter().map(|lost| &lost.entry);
     let entry = writes(state)
-        .rfind(|entry| entry.index > now.commit && entry.term == state.term)
+        .rfind(|entry| entry.term == state.term && !is_committed(now, entry))
         .or_else(|| lost_writes.rfind(|entry| entry.term == state.term))?;
     Some(format!(
         "the leader {leader} crashes while {} at index {} is not committed",
         entry.value, entry.index
     ))
+}
+
+/// Returns whether any server knows that an entry is committed. Its index alone does not tell, because a newer leader may
+/// have committed another entry there.
+fn is_committed(now: &Moment<'_>, entry: &LogEntry) -> bool {
+    let mut states = now.after.values();
+    states.any(|state| state.commit >= entry.index && contains(state, entry))
 }
 
 pub fn crashed_leaders_write_is_truncated(now: &Moment<'_>) -> Option<String> {

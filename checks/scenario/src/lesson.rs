@@ -8,10 +8,13 @@ pub enum Line {
     Ask,
     Right,
     Wrong,
+    Until,
+    Introduce,
     Mark,
     Rewind,
     Conclude,
     Task,
+    Sizes,
     Shows,
     Guarantee,
     Goal,
@@ -20,7 +23,7 @@ pub enum Line {
 }
 
 /// Kind, usage and help text of each line.
-pub const LINES: [(Line, &str, &str); 13] = [
+pub const LINES: [(Line, &str, &str); 16] = [
     (
         Line::Say,
         "say TEXT",
@@ -41,11 +44,21 @@ pub const LINES: [(Line, &str, &str); 13] = [
         "wrong ANSWER | REASON",
         "a wrong answer, and why it is wrong",
     ),
+    (
+        Line::Until,
+        "until FACT, FACT",
+        "ends the caption above on the event with which these facts become true; the next caption goes on from there",
+    ),
+    (
+        Line::Introduce,
+        "introduce NAME, NAME",
+        "in the course, shows these symbols and offers these actions from the caption above on",
+    ),
     (Line::Mark, "mark", "remembers this moment"),
     (
         Line::Rewind,
         "rewind",
-        "returns to the last mark to try another ending; the next caption starts there",
+        "returns to the last mark to try another ending; commands between it and the next caption are not shown",
     ),
     (
         Line::Conclude,
@@ -55,7 +68,12 @@ pub const LINES: [(Line, &str, &str); 13] = [
     (
         Line::Task,
         "task TEXT",
-        "gives the learner a new cluster, like the lesson's, and plays the commands below it",
+        "gives the learner a new cluster, like the lesson's last one, and prepares it with the commands below",
+    ),
+    (
+        Line::Sizes,
+        "sizes 3, 5",
+        "the numbers of servers with which the task can be started over; 3 and 5 by default",
     ),
     (
         Line::Shows,

@@ -7,6 +7,9 @@ use raftlab_scenario::library::SCENARIOS;
 use raftlab_scenario::{Command, Load, Scenario, Syntax, lesson};
 use serde::Serialize;
 
+use crate::hand_in::REQUIRED;
+use crate::lesson::{BASIC_LESSONS, COURSE, Lesson};
+
 /// Scenarios that are not listed: they measure for minutes, which is too long in a browser.
 const LONG: [&str; 2] = ["demo", "reads"];
 
@@ -14,17 +17,40 @@ const LONG: [&str; 2] = ["demo", "reads"];
 /// and the page does not draw them anyway.
 const RATE: u32 = 20;
 
+/// Seconds that a learner needs for a slide: to read its caption, and to watch it or to answer its question.
+const SLIDE_SECONDS: usize = 20;
+
+/// Seconds that a learner needs to reach a goal of a task.
+const GOAL_SECONDS: usize = 60;
+
 /// Everything that a person can start with.
 #[derive(Debug, Serialize)]
 pub struct Catalogue {
-    /// Name and title of each lesson of the course.
-    course: Vec<(&'static str, &'static str)>,
+    /// The lessons of the course, in order.
+    pub course: Vec<CourseEntry>,
     /// Everything that can be typed, under headings.
     syntax: Vec<(&'static str, Vec<Syntax>)>,
     /// The built-in scenarios.
     pub stories: Vec<BuiltInScenario>,
     /// The entries of the gallery.
     pub rules: Vec<GalleryEntry>,
+}
+
+/// A lesson of the course.
+#[derive(Debug, Serialize)]
+pub struct CourseEntry {
+    /// Name in addresses.
+    pub name: &'static str,
+    /// Title.
+    pub title: String,
+    /// One line that says what the lesson is about.
+    pub summary: String,
+    /// Estimated duration, including the task.
+    pub minutes: usize,
+    /// True for a basic lesson, and false for an advanced one.
+    pub is_basic: bool,
+    /// True if the assignment requires its task.
+    pub is_required: bool,
 }
 
 /// A built-in scenario.
@@ -57,9 +83,10 @@ pub struct GalleryEntry {
 
 /// Returns the catalogue.
 pub fn catalogue() -> Catalogue {
-    let course = crate::lesson::COURSE
+    let course = COURSE
         .iter()
-        .map(|(name, text)| (*name, lesson_title(text)))
+        .enumerate()
+        .filter_map(|(position, (name, _))| course_entry(position, name))
         .collect();
     let stories = SCENARIOS
         .iter()
@@ -71,7 +98,7 @@ pub fn catalogue() -> Catalogue {
     let facts = crate::goal::facts().map(|fact| (fact, ""));
     let mut syntax = raftlab_scenario::syntax().to_vec();
     syntax.push(("Lessons", lesson_lines.to_vec()));
-    syntax.push(("Facts of `goal`", facts.collect()));
+    syntax.push(("Facts of `goal` and `until`", facts.collect()));
 
     Catalogue {
         course,
@@ -81,10 +108,17 @@ pub fn catalogue() -> Catalogue {
     }
 }
 
-/// Returns the comment in the first line of a lesson.
-fn lesson_title(text: &str) -> &str {
-    let first_line = text.lines().next().unwrap_or_default();
-    first_line.trim_start_matches("# ")
+fn course_entry(position: usize, name: &'static str) -> Option<CourseEntry> {
+    let lesson = Lesson::open(name).ok()?;
+    let seconds = lesson.slides.len() * SLIDE_SECONDS + lesson.goals.len() * GOAL_SECONDS;
+    Some(CourseEntry {
+        name,
+        title: lesson.title,
+        summary: lesson.summary,
+        minutes: seconds.div_ceil(60),
+        is_basic: position < BASIC_LESSONS,
+        is_required: REQUIRED.contains(&name),
+    })
 }
 
 fn built_in_scenario(name: &'static str, text: &str) -> Option<BuiltInScenario> {

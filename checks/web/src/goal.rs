@@ -1,12 +1,14 @@
 //! Goals of a task, and the moments at which a session reaches them.
 //!
-//! A goal is a list of facts that are true at one moment. No fact names a server, so a task can be solved in many ways,
-//! and with any number of servers.
+//! A goal is a list of facts that are true at one moment. The goals of the course name no server, so a task can be
+//! solved in many ways, and with any seed. A slide names the moment on which it rests with the same [`Conditions`].
 
 mod behaviours;
 mod facts;
 mod milestones;
 mod moment;
+mod named;
+mod optional;
 
 use raftlab_runner::simulated::spec;
 use raftlab_units::suggest::unknown;
@@ -15,6 +17,7 @@ use serde::Serialize;
 use self::facts::{FACTS, Fact};
 use self::milestones::Milestones;
 use self::moment::Moment;
+use self::named::NamedFact;
 use crate::observed::{Observed, Transition};
 
 /// A goal of a task.
@@ -27,8 +30,14 @@ pub struct Goal {
     /// Place in the order of goals, from 1. Goals with the same rank can be reached in any order.
     pub rank: usize,
     #[serde(skip)]
+    conditions: Conditions,
+}
+
+/// Facts and settings that must be true at the same moment.
+#[derive(Debug, Default)]
+pub(crate) struct Conditions {
     facts: Vec<Fact>,
-    #[serde(skip)]
+    named_facts: Vec<NamedFact>,
     settings: Vec<Setting>,
 }
 
@@ -51,61 +60,79 @@ pub struct Reached {
     pub evidence: String,
 }
 
-/// Returns the facts that a goal can name.
+/// Returns the facts that a goal or a slide can name.
 pub fn facts() -> impl Iterator<Item = &'static str> + Clone {
     FACTS
         .iter()
         .map(|(name, _)| *name)
+        .chain(named::patterns())
         .chain(["with FLAG VALUE"])
 }
 
 impl Goal {
-    /// Parses a goal of the form `SENTENCE | CONDITION, CONDITION`. A condition is either the name of a fact, such as
-    /// `a leader is elected`, or a setting that the servers must have, such as `with read-mode lease`. Without a
-    /// sentence, the conditions serve as one.
+    /// Parses a goal of the form `SENTENCE | CONDITION, CONDITION`. Without a sentence, the conditions serve as one.
     pub(crate) fn parse(line: &str, rank: usize) -> Result<Goal, String> {
         let (sentence, conditions) = match line.split_once('|') {
             Some((sentence, conditions)) => (sentence.trim().into(), conditions),
             None => (format!("Show that {line}."), line),
         };
-        let mut goal = Goal {
+        Ok(Goal {
             text: sentence,
             hint: String::new(),
             rank,
-            facts: Vec::new(),
-            settings: Vec::new(),
-        };
+            conditions: Conditions::parse(conditions)?,
+        })
+    }
+}
 
-        for part in conditions.split(',').map(str::trim) {
+impl Conditions {
+    /// Parses conditions that are separated by commas. Each is a fact, such as `a leader is elected` or `n1 is down`,
+    /// or a setting that the servers must have, such as `with read-mode lease`.
+    pub(crate) fn parse(text: &str) -> Result<Conditions, String> {
+        let mut conditions = Conditions::default();
+        for part in text.split(',').map(str::trim) {
             let words: Vec<_> = part.split(' ').collect();
             if let ["with", name, value] = words[..] {
                 // Refuse a flag or a value that the servers do not know.
                 spec::settings(&[format!("--{name}"), value.into()])
                     .map_err(|failure| failure.message)?;
-                goal.settings.push(Setting {
+                conditions.settings.push(Setting {
                     name: name.into(),
                     value: value.into(),
                 });
             } else if let Some((_, fact)) = FACTS.iter().find(|(name, _)| *name == part) {
-                goal.facts.push(*fact);
+                conditions.facts.push(*fact);
+            } else if let Some(fact) = NamedFact::parse(part) {
+                conditions.named_facts.push(fact);
             } else {
                 return Err(unknown("fact", part, facts()));
             }
         }
-        Ok(goal)
+        Ok(conditions)
     }
 
-    /// Returns the evidence for all facts and settings, or `None` if one of them is not true at this moment.
+    /// Returns for each event of a run whether the conditions are true after it.
+    pub(crate) fn truth_by_event(&self, observed: &Observed) -> Vec<bool> {
+        let mut truth = Vec::new();
+        for_each_moment(observed, |now| truth.push(self.evidence(now).is_some()));
+        truth
+    }
+
+    /// Returns the evidence for all facts, or `None` if a condition is not true at this moment.
     fn evidence(&self, now: &Moment<'_>) -> Option<String> {
         let mut evidence = Vec::new();
         for fact in &self.facts {
             evidence.push(fact(now)?);
         }
+        for fact in &self.named_facts {
+            evidence.push(fact.evidence(now)?);
+        }
+
+        // Settings are no part of the evidence, because the goal's sentence names them.
         for Setting { name, value } in &self.settings {
             if now.observed.flag(&format!("--{name}"), now.event.at)? != value {
                 return None;
             }
-            evidence.push(format!("{name} {value}"));
         }
 
         evidence.retain(|part| !part.is_empty());
@@ -116,8 +143,18 @@ impl Goal {
 /// Returns for each goal the first moment at which a run reaches it, if it does. A goal counts only from the time
 /// `from_us` on, and only after all goals of lower ranks have been reached.
 pub(crate) fn reached(goals: &[Goal], observed: &Observed, from_us: u64) -> Vec<Option<Reached>> {
-    let milestones = Milestones::of(observed);
     let mut results = vec![None; goals.len()];
+    for_each_moment(observed, |now| {
+        if now.event.at >= from_us {
+            reach_due_goals(goals, now, &mut results);
+        }
+    });
+    results
+}
+
+/// Calls `visit` for each event of a run, in order.
+fn for_each_moment(observed: &Observed, mut visit: impl FnMut(&Moment<'_>)) {
+    let milestones = Milestones::of(observed);
     let mut commit = 0;
 
     observed.for_each_transition(|transition| {
@@ -127,7 +164,7 @@ pub(crate) fn reached(goals: &[Goal], observed: &Observed, from_us: u64) -> Vec<
             before,
             after,
         } = transition;
-        let now = Moment {
+        visit(&Moment {
             observed,
             milestones: &milestones,
             position,
@@ -135,16 +172,12 @@ pub(crate) fn reached(goals: &[Goal], observed: &Observed, from_us: u64) -> Vec<
             before,
             after,
             commit,
-        };
-        if event.at >= from_us {
-            reach_due_goals(goals, &now, &mut results);
-        }
+        });
 
         for state in event.after.values() {
             commit = commit.max(state.commit);
         }
     });
-    results
 }
 
 /// Enters into `results` the open goals that are true at this moment, unless an open goal has a lower rank. One event
@@ -160,7 +193,7 @@ fn reach_due_goals(goals: &[Goal], now: &Moment<'_>, results: &mut [Option<Reach
             return;
         }
 
-        match goal.evidence(now) {
+        match goal.conditions.evidence(now) {
             Some(evidence) if !evidence_used.contains(&evidence) => {
                 evidence_used.push(evidence.clone());
                 *result = Some(Reached {

@@ -10,6 +10,17 @@ use crate::goal::Reached;
 use crate::lesson::Lesson;
 use crate::{Cancel, Refused, session};
 
+/// Lessons whose tasks the assignment requires.
+pub const REQUIRED: [&str; 7] = [
+    "write",
+    "election",
+    "truncated",
+    "survives",
+    "minority",
+    "figure-8",
+    "membership",
+];
+
 /// Start of the element with the sessions.
 const SESSIONS: &str = "<script type=\"application/json\" id=\"sessions\">";
 

@@ -1,12 +1,19 @@
 //! Lessons: scenarios with captions, a question and a task. [`raftlab_scenario::lesson`] lists their lines.
 
+mod introductions;
+mod scene;
+
+use std::ops::Range;
+
 use raftlab_runner::simulated::spec;
 use raftlab_scenario::lesson::Line;
 use raftlab_scenario::{Command, Scenario};
 use raftlab_units::suggest::unknown;
 use serde::Serialize;
 
-use crate::goal::{self, Goal, Reached};
+pub use self::introductions::{ACTIONS, SYMBOLS};
+pub use self::scene::Scene;
+use crate::goal::{self, Conditions, Goal, Reached};
 use crate::guarantee::Guarantee;
 use crate::observed::Observed;
 use crate::session::{self, Session};
@@ -19,9 +26,12 @@ macro_rules! course {
 /// Names and texts of the lessons of the course, in order.
 #[rustfmt::skip]
 pub const COURSE: &[(&str, &str)] = course!(
-    "write", "election", "truncated", "survives", "minority", "commit-index", "figure-8", "membership", "slow-disk",
-    "flapping", "snapshot", "pre-vote", "reads", "lease", "bypassed"
+    "why", "write", "election", "truncated", "survives", "minority", "commit-index", "figure-8", "membership",
+    "slow-disk", "flapping", "snapshot", "pre-vote", "reads", "lease", "bypassed"
 );
+
+/// Number of basic lessons, with which the [`COURSE`] begins. The others are advanced.
+pub const BASIC_LESSONS: usize = 9;
 
 /// Maximum number of slides. Each has a copy of the commands before it.
 const SLIDES_MAX: usize = 100;
@@ -31,6 +41,8 @@ const SLIDES_MAX: usize = 100;
 pub struct Lesson {
     /// First line of the comment at the top.
     pub title: String,
+    /// The rest of that comment.
+    pub summary: String,
     /// Slides, in order. If there is a task, it is the last.
     pub slides: Vec<Slide>,
     /// The behaviour that a solution of the task shows. By default, this is the title.
@@ -41,6 +53,8 @@ pub struct Lesson {
     pub guarantee_hint: String,
     /// Goals of the task, in the order in which they must be reached.
     pub goals: Vec<Goal>,
+    /// Numbers of servers with which the task can be started over.
+    pub sizes: Vec<u8>,
     text: String,
 }
 
@@ -55,8 +69,20 @@ pub struct Slide {
     pub answers: Vec<Answer>,
     /// All commands up to the end of this slide.
     pub scenario: String,
-    /// Number of those commands that precede this slide.
-    earlier: usize,
+    /// The [`SYMBOLS`] and [`ACTIONS`] that are new on this slide.
+    pub introduces: Vec<&'static str>,
+    /// Those that the learner has met, up to and including this slide. Outside of the course this is `None`, which
+    /// stands for all of them.
+    pub introduced: Option<Vec<&'static str>>,
+    /// Positions of the slide's own commands among those of `scenario`.
+    #[serde(skip)]
+    commands: Range<usize>,
+    /// True if the slide goes on from the one before it, and false at the start or after a `rewind`.
+    #[serde(skip)]
+    continues: bool,
+    /// What is true on the event on which the slide rests.
+    #[serde(skip)]
+    until: Option<Conditions>,
     /// Number of the caption's line, from 1.
     line: usize,
 }
@@ -82,7 +108,8 @@ pub struct Answer {
     pub text: String,
     /// True if it is right.
     pub is_right: bool,
-    reason: String,
+    /// Explanation, which is shown when the answer is chosen.
+    pub reason: String,
 }
 
 impl Lesson {
@@ -93,10 +120,13 @@ impl Lesson {
     /// The first mistake, with its line.
     pub fn open(source: &str) -> Result<Lesson, Refused> {
         let text = text_of(source)?;
-        let title = session::parse(text)?.title().to_string();
+        let about = session::parse(text)?.about;
+        let (title, summary) = about.split_once('\n').unwrap_or((&about, ""));
         let mut lesson = Lesson {
-            behaviour: title.clone(),
-            title,
+            title: title.into(),
+            summary: summary.trim().replace('\n', " "),
+            behaviour: title.into(),
+            sizes: vec![3, 5],
             text: text.into(),
             ..Lesson::default()
         };
@@ -105,7 +135,7 @@ impl Lesson {
         let mut commands_at_mark = 0;
         // A `rewind` takes back the commands since the last `mark`, but only for later slides. So it closes the current
         // slide, whose scenario then no longer follows `commands`.
-        let mut is_slide_closed = false;
+        let mut is_slide_closed = true;
         for (number, line) in (1..).zip(text.lines()) {
             match Line::parse(line) {
                 Some((Line::Mark, _)) => commands_at_mark = commands.len(),
@@ -121,7 +151,8 @@ impl Lesson {
                     lesson
                         .add(kind, rest, number, commands.len())
                         .map_err(|why| Refused::at(number, &why))?;
-                    if lesson.slides.len() > slides_before {
+                    if let Some(new_slide) = lesson.slides.get_mut(slides_before) {
+                        new_slide.continues = !is_slide_closed;
                         is_slide_closed = false;
                     }
                 }
@@ -134,10 +165,12 @@ impl Lesson {
 
             if !is_slide_closed && let Some(slide) = lesson.slides.last_mut() {
                 slide.scenario = commands.join("\n");
+                slide.commands.end = commands.len();
             }
         }
 
         lesson.validate()?;
+        introductions::accumulate(source, &mut lesson.slides);
         Ok(lesson)
     }
 
@@ -162,14 +195,21 @@ impl Lesson {
             text: text.into(),
             answers: Vec::new(),
             scenario: String::new(),
-            earlier,
+            introduces: Vec::new(),
+            introduced: None,
+            commands: earlier..earlier,
+            continues: false,
+            until: None,
             line,
         };
 
         match kind {
-            Line::Shows | Line::Guarantee | Line::Goal | Line::Also if !is_in_task => {
+            Line::Sizes | Line::Shows | Line::Guarantee | Line::Goal | Line::Also
+                if !is_in_task =>
+            {
                 return Err("this line belongs below a `task`".into());
             }
+            Line::Sizes => self.sizes = parse_sizes(text)?,
             Line::Shows => self.behaviour = text.into(),
             Line::Guarantee => {
                 let (names, hint) = text.split_once('|').unwrap_or((text, ""));
@@ -190,17 +230,28 @@ impl Lesson {
                 Some(goal) => goal.hint = text.into(),
                 None => return Err("a hint belongs below a `goal`".into()),
             },
+            Line::Introduce => self
+                .last_slide()?
+                .introduces
+                .extend(introductions::parse(text)?),
 
-            // All remaining kinds add a slide or an answer, and neither may follow the task.
+            // All remaining kinds add or end a slide, or add an answer, and none of that may follow the task.
             _ if is_in_task => return Err("the task ends a lesson: move this line above it".into()),
             Line::Say => self.slides.push(slide(SlideKind::Say)),
             Line::Ask => self.slides.push(slide(SlideKind::Ask)),
             Line::Conclude => self.slides.push(slide(SlideKind::Conclude)),
             Line::Task => self.slides.push(slide(SlideKind::Task)),
+            Line::Until => self.last_slide()?.until = Some(Conditions::parse(text)?),
             // Only `right` and `wrong` are left.
             _ => self.add_answer(text, kind == Line::Right)?,
         }
         Ok(())
+    }
+
+    fn last_slide(&mut self) -> Result<&mut Slide, &'static str> {
+        self.slides
+            .last_mut()
+            .ok_or("this line belongs below a caption")
     }
 
     /// Adds an answer of the form `TEXT | REASON` to the question on the last slide.
@@ -252,7 +303,6 @@ impl Lesson {
         {
             let (up, rest) = task.scenario.split_once('\n').unwrap_or_default();
             task.scenario = format!("{up}\nseed {seed}\n{rest}");
-            task.earlier += 1;
         }
         self
     }
@@ -305,6 +355,12 @@ fn new_cluster<'a>(commands: &[&'a str]) -> Vec<&'a str> {
         Some(up) => vec![up, "wait 500ms"],
         None => Vec::new(),
     }
+}
+
+/// Parses numbers of servers that are separated by commas.
+fn parse_sizes(text: &str) -> Result<Vec<u8>, &'static str> {
+    let sizes: Result<_, _> = text.split(',').map(|size| size.trim().parse()).collect();
+    sizes.map_err(|_| "expected numbers of servers, such as `sizes 3, 5`")
 }
 
 /// Returns the text of a lesson, given either that text or a name in the [`COURSE`].

@@ -14,11 +14,13 @@
 //! | [`session`] | plays a session in the simulator |
 //! | [`search`] | continues a session in the model checker |
 //! | [`lesson`], [`goal`] | the course, and the check of its tasks |
+//! | [`example`] | a model solution of each task |
 //! | [`hand_in`] | the page with a learner's solutions |
 //! | `page/` | HTML, CSS and JavaScript, around `raftlab-viewer`; start with `session.js` and `lab.js` |
 
 pub mod catalogue;
 mod code;
+pub mod example;
 pub mod goal;
 pub mod guarantee;
 pub mod hand_in;
@@ -52,15 +54,18 @@ const MODULES: &[viewer::Module] = &[
     ("#page/hand-in.js", include_str!("page/hand-in.js")),
     ("#page/home.js", include_str!("page/home.js")),
     ("#page/lab.js", include_str!("page/lab.js")),
+    ("#page/latencies.js", include_str!("page/latencies.js")),
     ("#page/learner.js", include_str!("page/learner.js")),
     ("#page/lesson.js", include_str!("page/lesson.js")),
     ("#page/main.js", include_str!("page/main.js")),
     ("#page/menus.js", include_str!("page/menus.js")),
+    ("#page/reading.js", include_str!("page/reading.js")),
     ("#page/recorded.js", include_str!("page/recorded.js")),
     ("#page/rules.js", include_str!("page/rules.js")),
     ("#page/scenario.js", include_str!("page/scenario.js")),
     ("#page/screen.js", include_str!("page/screen.js")),
     ("#page/session.js", include_str!("page/session.js")),
+    ("#page/task.js", include_str!("page/task.js")),
     ("#page/turns.js", include_str!("page/turns.js")),
     ("#page/widgets.js", include_str!("page/widgets.js")),
 ];
@@ -81,7 +86,8 @@ pub enum Call {
     Lesson,
     /// [`hand_in::page`]
     HandIn,
-    /// [`session::play`], with the goals of the lesson that it has [reached](lesson::Lesson::reached).
+    /// [`session::play`], with the goals of the lesson that it has [reached](lesson::Lesson::reached), and the
+    /// [scenes](lesson::Lesson::scenes) of its slides.
     Play,
     /// [`session::report`], as the text of an HTML file.
     Page,
@@ -165,7 +171,9 @@ pub fn answer(
         Call::Play => {
             let mut session = session::play(scenario, cancel)?;
             if !lesson.is_empty() {
-                session.reached = lesson::Lesson::open(lesson)?.reached(&session);
+                let lesson = lesson::Lesson::open(lesson)?;
+                session.reached = lesson.reached(&session);
+                session.scenes = lesson.scenes(scenario, &session)?;
             }
             serde_json::to_string(&session)
         }

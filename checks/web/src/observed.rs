@@ -9,7 +9,7 @@ use raftlab_judge::journals::Figures;
 use raftlab_runner::record::ChangeKind;
 use raftlab_runner::report::configurations::Members;
 use raftlab_runner::{Record, Report};
-use raftlab_scenario::Fault;
+use raftlab_scenario::{Command, Fault};
 use raftlab_viewer::stream::{Event, ServerState, Stream};
 use raftlab_workload::operation::Action;
 use serde::{Deserialize, Serialize};
@@ -32,6 +32,21 @@ pub struct Observed {
     pub configurations: Vec<Configuration>,
     /// The terms of each server, and the advances of commitIndex.
     pub figures: Figures,
+    /// Results of the scenario's `measure` lines.
+    pub measurements: Vec<Measurement>,
+}
+
+/// The speed of reads under a load.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Measurement {
+    /// Time at which the load ended.
+    pub at: u64,
+    /// Value of the servers' flag `--read-mode`.
+    pub read_mode: String,
+    /// Ratio of reads to writes.
+    pub reads: (u32, u32),
+    /// Median latency of a read, in milliseconds.
+    pub read_ms: f64,
 }
 
 /// Flags with which a server was started.
@@ -97,13 +112,48 @@ impl Observed {
             commit.at_us = record.since_start(commit.at_us);
         }
 
-        Observed {
+        let mut observed = Observed {
             settings: settings(record),
             confirmed: confirmed_writes(report),
             crashes: crashes(record),
             configurations: configurations(record, &stream),
             figures,
             stream,
+            measurements: Vec::new(),
+        };
+        observed.add_measurements(record);
+        observed
+    }
+
+    /// Adds the result of each `measure` line. The record has neither its time nor the read mode of that time.
+    fn add_measurements(&mut self, record: &Record) {
+        let statements = record
+            .setup
+            .scenario
+            .iter()
+            .flat_map(|scenario| &scenario.statements);
+        let mut rows = record.measured.rows.clone();
+        for (statement, span) in statements.zip(&record.steps) {
+            let Command::Measure(measure) = &statement.command else {
+                continue;
+            };
+            let row = rows.iter_mut().find(|row| row.includes(measure));
+            let Some(row) = row.filter(|row| !row.samples.is_empty()) else {
+                continue;
+            };
+
+            let sample = row.samples.remove(0);
+            let at = record.since_start(span.until_us);
+            let started_us = record.since_start(span.from_us);
+            self.measurements.push(Measurement {
+                at,
+                read_mode: self
+                    .flag("--read-mode", started_us)
+                    .unwrap_or("index")
+                    .into(),
+                reads: measure.load.reads,
+                read_ms: sample.read_p50_ms,
+            });
         }
     }
 

@@ -52,6 +52,8 @@ pub struct Session {
     pub all_events_from: u64,
     /// Result for each goal, if the session is an attempt at a task.
     pub reached: Vec<Option<crate::goal::Reached>>,
+    /// For each slide of the lesson, the events that it plays, if this session is the scenario of that slide.
+    pub scenes: Vec<Option<crate::lesson::Scene>>,
 }
 
 /// A line of a scenario, and when it was carried out.
@@ -123,6 +125,7 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
         end,
         all_events_from,
         reached: Vec::new(),
+        scenes: Vec::new(),
     })
 }
 

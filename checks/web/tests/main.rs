@@ -5,6 +5,7 @@ mod lessons;
 mod limits;
 mod searches;
 mod sessions;
+mod tasks;
 
 use raftlab_runner::Verdict;
 use raftlab_viewer::stream::Event;

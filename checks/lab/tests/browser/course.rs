@@ -13,6 +13,7 @@ use crate::page::{END, ENTER, Lab, Page, TAB};
 /// the first server in that role, and `Pre-vote = off` changes a setting.
 #[rustfmt::skip]
 const ATTEMPTS: [(&str, &str); COURSE.len()] = [
+    ("Write", "n1 > Crash, Write, n2 > Crash, Write"),
     ("Write, Follower > Crash, Down > Start again", "Follower > Crash, Write, Down > Start again"),
     ("Leader > Crash, Down > Start again", "Leader > Isolate, Heal all"),
     ("n2 > Isolate, n2 > Write through it", "n2 > Isolate, n2 > Write through it, Heal all"),

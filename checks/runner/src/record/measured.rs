@@ -80,15 +80,11 @@ pub struct Interval {
 impl Measured {
     /// Adds the sample of a window.
     pub fn add(&mut self, measure: Measure, sample: Sample) {
-        let Measure { name, load } = measure;
-        let is_same = |row: &&mut Row| {
-            row.name == name && row.load.reads == load.reads && row.load.clients == load.clients
-        };
-        match self.rows.iter_mut().find(is_same) {
+        match self.rows.iter_mut().find(|row| row.includes(&measure)) {
             Some(row) => row.samples.push(sample),
             None => self.rows.push(Row {
-                name,
-                load,
+                name: measure.name,
+                load: measure.load,
                 samples: vec![sample],
             }),
         }
@@ -138,6 +134,11 @@ impl Measured {
 }
 
 impl Row {
+    /// Returns whether the sample of a measurement belongs in this row.
+    pub fn includes(&self, Measure { name, load }: &Measure) -> bool {
+        self.name == *name && self.load.reads == load.reads && self.load.clients == load.clients
+    }
+
     /// Returns the interval of a figure over all windows that have it. `None` if none has.
     pub fn interval(&self, figure: fn(&Sample) -> Option<f64>) -> Option<Interval> {
         Interval::of(&self.samples.iter().filter_map(figure).collect::<Vec<_>>())

@@ -3,8 +3,8 @@
 use raftlab_units::format::float;
 use raftlab_viewer::stream::{Kind, LogEntry, Mark, Request, Role, ServerState};
 
-use super::behaviours;
 use super::moment::{Actor, Moment, last_index, writes};
+use super::{behaviours, optional};
 
 /// A function that returns the evidence if a fact is true. The evidence for an absence is empty.
 pub type Fact = fn(&Moment<'_>) -> Option<String>;
@@ -23,68 +23,77 @@ pub const FACTS: &[(&str, Fact)] = &[
     ("the majority confirms a write meanwhile", behaviours::majority_confirms_write_meanwhile),
     ("the cluster grows from 3 to 4 voters", behaviours::cluster_grows_to_4),
     ("the cluster grows from 4 to 5 voters", behaviours::cluster_grows_to_5),
+    ("a follower times out while the leader waits for its disk", optional::timeout_during_slow_sync),
+    ("a leader outlasts a very slow write", optional::leader_outlasts_slow_write),
+    ("a log has moved to a fast disk", optional::log_has_moved),
+    ("a server that is down misses a snapshot with new members", optional::down_server_misses_snapshot),
+    ("a snapshot brings a new configuration", optional::snapshot_brings_configuration),
+    ("a returning server deposes the leader", optional::returning_server_deposes_leader),
+    ("a returning server has kept its term", optional::returning_server_has_kept_term),
+    ("reads through the log are measured", optional::log_reads_are_measured),
+    ("reads with ReadIndex are measured", optional::index_reads_are_measured),
+    ("reads with a lease are measured", optional::lease_reads_are_measured),
+    ("a replaced leader has a skewed clock", optional::replaced_leader_has_skewed_clock),
+    ("most of the first servers are in a minority", optional::founders_are_in_minority),
     ("a write is confirmed", write_is_confirmed),
     ("a write is not confirmed", write_is_not_confirmed),
     ("a read is answered", read_is_answered),
     ("a read is stale", read_is_stale),
     ("a write is committed", write_is_committed),
-    (
-        "a later leader commits an old write",
-        old_write_is_committed,
-    ),
+    ("a waiting write gets its majority", waiting_write_is_committed),
+    ("a later leader commits an old write", old_write_is_committed),
     ("a write is truncated", write_is_truncated),
     ("a minority accepts a write", minority_accepts_write),
-    (
-        "a write is stuck one copy short of a majority",
-        write_is_stuck,
-    ),
+    ("a write is stuck one copy short of a majority", write_is_stuck),
     ("a leader is elected", leader_is_elected),
     ("a leader steps down", leader_steps_down),
+    ("no server leads", no_server_leads),
     ("two servers call themselves leader", two_leaders),
     ("a candidate lacks a committed entry", candidate_lacks_entry),
-    (
-        "a cut-off server is terms ahead of the leader",
-        isolated_server_is_ahead,
-    ),
     ("all logs are equal", logs_are_equal),
     ("a voter is added", voter_is_added),
     ("a voter is removed", voter_is_removed),
-    (
-        "a snapshot brings a new configuration",
-        snapshot_brings_configuration,
-    ),
     ("a server is down", server_is_down),
+    ("most servers are down", most_servers_are_down),
     ("no server is down", no_server_is_down),
     ("only disks are faulty", only_disks_are_faulty),
     ("no link is cut", no_link_is_cut),
-    (
-        "a follower times out while the leader waits for its disk",
-        timeout_during_slow_sync,
-    ),
-    ("all disks are slow", all_disks_are_slow),
     ("no disk is slow", no_disk_is_slow),
 ];
 
 // Requests of clients
 
 fn write_is_confirmed(now: &Moment<'_>) -> Option<String> {
-    answer(now, |request| request.is_write && request.is_done)
+    let write = ended_request(now).filter(|request| request.is_write && request.is_done)?;
+    Some(format!(
+        "“{}” is confirmed after {}",
+        write.text,
+        milliseconds(write.took_us)
+    ))
 }
 
 fn write_is_not_confirmed(now: &Moment<'_>) -> Option<String> {
-    answer(now, |request| request.is_write && !request.is_done)
+    let write = ended_request(now).filter(|request| request.is_write && !request.is_done)?;
+    Some(format!("“{}” is not confirmed", write.text))
 }
 
 fn read_is_answered(now: &Moment<'_>) -> Option<String> {
-    answer(now, |request| !request.is_write && request.is_done)
+    let read = ended_request(now).filter(|request| !request.is_write && request.is_done)?;
+    let answer = read.answer.as_ref()?;
+    Some(format!(
+        "a read returns “{answer}” after {}",
+        milliseconds(read.took_us)
+    ))
 }
 
-/// Describes the answer that a client gets in this event, if its request matches.
-fn answer(now: &Moment<'_>, matches: fn(&Request) -> bool) -> Option<String> {
+/// Returns the request that ends in this event, with or without success.
+fn ended_request<'a>(now: &Moment<'a>) -> Option<&'a Request> {
     let request = now.event.request.as_ref()?;
-    let answer = request.answer.as_ref()?;
-    let milliseconds = float(request.took_us) / 1000.0;
-    matches(request).then(|| format!("{}: {answer} ({milliseconds:.0} ms)", request.text))
+    request.answer.is_some().then_some(request)
+}
+
+fn milliseconds(micros: u64) -> String {
+    format!("{:.0} ms", float(micros) / 1000.0)
 }
 
 /// A stale read is the only way in which the answer to a request violates a property.
@@ -99,9 +108,19 @@ fn write_is_committed(now: &Moment<'_>) -> Option<String> {
     let Actor { name, after, .. } = now.actor()?;
     let entry = newly_committed(now, after).next_back()?;
     Some(format!(
-        "{name} commits {} in term {}",
-        entry.value, after.term
+        "a majority has {}, so {name} advances commitIndex to {}",
+        entry.value, after.commit
     ))
+}
+
+/// A write has waited if a fault has ended between its start and its commit.
+fn waiting_write_is_committed(now: &Moment<'_>) -> Option<String> {
+    let Actor { name, after, .. } = now.actor()?;
+    let entry = newly_committed(now, after).next()?;
+    let appended_us = now.append_time(name, entry)?;
+    now.ended_faults()
+        .find(|fault| fault.to > Some(appended_us))?;
+    write_is_committed(now)
 }
 
 fn old_write_is_committed(now: &Moment<'_>) -> Option<String> {
@@ -110,7 +129,7 @@ fn old_write_is_committed(now: &Moment<'_>) -> Option<String> {
     let last_committed = after.log.iter().find(|last| last.index == after.commit)?;
     (after.role == Role::Leader && last_committed.term == after.term).then(|| {
         format!(
-            "{name} commits {} of term {} together with index {}, an entry of its own term {}",
+            "{name} commits {} from term {} only together with the entry at index {}, which is from its own term {}",
             entry.value, entry.term, after.commit, after.term
         )
     })
@@ -149,7 +168,7 @@ fn minority_accepts_write(now: &Moment<'_>) -> Option<String> {
     let reachable = now.reachable_voters(name);
     let voters = after.voters.len();
     (reachable <= voters / 2)
-        .then(|| format!("{name} appends {appended}, reaching {reachable} of {voters}"))
+        .then(|| format!("the leader {name} appends {appended} while it reaches only {reachable} of {voters} servers"))
 }
 
 /// A write is stuck if it needs one more copy, and the leader can reach no server that lacks it.
@@ -171,7 +190,10 @@ fn write_is_stuck(now: &Moment<'_>) -> Option<String> {
         let voters = leader.voters.len();
         let is_one_short_of_majority = copies == voters / 2;
         if is_one_short_of_majority && now.reachable_voters(name) <= copies {
-            return Some(format!("{} is on {copies} of {voters}", entry.value));
+            return Some(format!(
+                "{} at index {} is on only {copies} of {voters} servers, so commitIndex stays at {}",
+                entry.value, entry.index, leader.commit
+            ));
         }
     }
     None
@@ -185,7 +207,7 @@ fn logs_are_equal(now: &Moment<'_>) -> Option<String> {
             return None;
         }
     }
-    Some(format!("all have committed index {}", now.commit))
+    Some(format!("all servers have committed index {}", now.commit))
 }
 
 // Elections
@@ -205,29 +227,22 @@ fn leader_steps_down(now: &Moment<'_>) -> Option<String> {
     (loses_role && now.event.kind != Kind::Restart).then(|| format!("{name} steps down"))
 }
 
+fn no_server_leads(now: &Moment<'_>) -> Option<String> {
+    now.leaders().next().is_none().then(String::new)
+}
+
 fn two_leaders(now: &Moment<'_>) -> Option<String> {
     let claims: Vec<_> = now
         .leaders()
         .map(|(name, state)| format!("{name} leads term {}", state.term))
         .collect();
-    (claims.len() > 1).then(|| claims.join(", "))
+    (claims.len() > 1).then(|| claims.join(" while "))
 }
 
 fn candidate_lacks_entry(now: &Moment<'_>) -> Option<String> {
     let Actor { name, after, .. } = now.actor()?;
     let lacks_entry = after.role == Role::Candidate && last_index(after) < now.commit;
     lacks_entry.then(|| format!("{name} campaigns without index {}", now.commit))
-}
-
-fn isolated_server_is_ahead(now: &Moment<'_>) -> Option<String> {
-    let leader_term = now.leaders().map(|(_, leader)| leader.term).max()?;
-    let (name, state) = now
-        .running()
-        .find(|(name, state)| state.term > leader_term && now.reachable_voters(name) == 1)?;
-    Some(format!(
-        "{name} is in term {}, the leader in {leader_term}",
-        state.term
-    ))
 }
 
 // Membership
@@ -246,30 +261,24 @@ fn new_voter_count(now: &Moment<'_>, matches: fn(usize, usize) -> bool) -> Optio
     let before = actor.before.voters.len();
     let after = actor.after.voters.len();
     let is_match = actor.after.role == Role::Leader && matches(before, after);
-    is_match.then(|| format!("{before} → {after} voters, quorum {}", after / 2 + 1))
-}
-
-fn snapshot_brings_configuration(now: &Moment<'_>) -> Option<String> {
-    let Actor {
-        name,
-        before,
-        after,
-    } = now.actor()?;
-    let index = after.snapshot?;
-    let members = after.snapshot_members.as_ref()?;
-
-    // A snapshot that goes beyond the server's own log must have come from the leader.
-    let is_installed = index > last_index(before);
-    let was_member = !before.voters.is_empty();
-    let is_new = after.snapshot_members != before.members;
-    (is_installed && was_member && is_new)
-        .then(|| format!("{name} installs snapshot {index} with {members}"))
+    is_match.then(|| {
+        format!(
+            "the number of voters changes from {before} to {after}, and the quorum is {}",
+            after / 2 + 1
+        )
+    })
 }
 
 // Faults
 
 fn server_is_down(now: &Moment<'_>) -> Option<String> {
     now.down().map(|name| format!("{name} is down"))
+}
+
+fn most_servers_are_down(now: &Moment<'_>) -> Option<String> {
+    let servers = now.after.len();
+    let down = servers - now.running().count();
+    (down > servers / 2).then(|| format!("{down} of {servers} servers are down"))
 }
 
 fn no_server_is_down(now: &Moment<'_>) -> Option<String> {
@@ -286,22 +295,7 @@ fn no_link_is_cut(now: &Moment<'_>) -> Option<String> {
     holds.then(String::new)
 }
 
-fn timeout_during_slow_sync(now: &Moment<'_>) -> Option<String> {
-    let follower = now.actor()?.name;
-    let (leader, _) = now.before.iter().find(|(name, state)| {
-        let is_syncing = state.log.iter().any(|entry| !entry.durable);
-        state.role == Role::Leader && is_syncing && now.has_slow_disk(name)
-    })?;
-    let times_out = now.event.timeout.is_some();
-    times_out.then(|| format!("{follower} times out while {leader} waits for its disk"))
-}
-
-fn all_disks_are_slow(now: &Moment<'_>) -> Option<String> {
-    let holds = now.running().all(|(name, _)| now.has_slow_disk(name));
-    holds.then(|| "slow disks".into())
-}
-
 fn no_disk_is_slow(now: &Moment<'_>) -> Option<String> {
     let holds = now.running().all(|(name, _)| !now.has_slow_disk(name));
-    holds.then(|| "fast disks".into())
+    holds.then(String::new)
 }

@@ -66,6 +66,25 @@ impl Moment<'_> {
         faults.filter(move |fault| fault.from <= now && fault.to.is_none_or(|to| to > now))
     }
 
+    /// Returns the faults that are over.
+    pub fn ended_faults(&self) -> impl Iterator<Item = &Fault> {
+        let now = self.event.at;
+        let faults = self.observed.stream.faults.iter();
+        faults.filter(move |fault| fault.to.is_some_and(|to| to <= now))
+    }
+
+    /// Returns the time at which a server was first seen with an entry.
+    pub fn append_time(&self, name: &str, entry: &LogEntry) -> Option<u64> {
+        let has_entry = |event: &&Event| {
+            event
+                .after
+                .get(name)
+                .is_some_and(|state| contains(state, entry))
+        };
+        let event = self.observed.stream.events.iter().find(has_entry)?;
+        Some(event.at)
+    }
+
     pub fn has_slow_disk(&self, name: &String) -> bool {
         self.faults()
             .any(|fault| fault.kind == "disk" && fault.servers.contains(name))

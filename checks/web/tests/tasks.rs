@@ -1,0 +1,284 @@
+//! The tasks of the course: what solves them with any seed, and what comes close but does not.
+
+use raftlab_web::example::{self, Example};
+use raftlab_web::hand_in;
+use raftlab_web::lesson::{COURSE, Lesson};
+
+use crate::play;
+
+/// Number of learners who try each model solution.
+const LEARNERS: usize = 20;
+
+/// A button that a hint can quote.
+pub struct Button {
+    label: &'static str,
+    /// Name of the action to which it belongs.
+    pub action: &'static str,
+    /// Start of the line that it adds.
+    command: &'static str,
+}
+
+#[rustfmt::skip]
+pub const BUTTONS: [Button; 18] = [
+    Button { label: "Write", action: "write", command: "put" },
+    Button { label: "Crash", action: "crash", command: "kill" },
+    Button { label: "Start again", action: "crash", command: "start" },
+    Button { label: "Isolate", action: "isolate", command: "isolate" },
+    Button { label: "Heal all", action: "isolate", command: "heal" },
+    Button { label: "Heal all", action: "isolate", command: "start" },
+    Button { label: "Write through it", action: "through", command: "put" },
+    Button { label: "Read through it", action: "through", command: "get" },
+    Button { label: "Election timeout", action: "timeout", command: "timeout" },
+    Button { label: "Partition", action: "partition", command: "partition" },
+    Button { label: "Split the network", action: "partition", command: "partition" },
+    Button { label: "Add a server", action: "members", command: "propose add" },
+    Button { label: "Promote", action: "members", command: "propose promote" },
+    Button { label: "Very slow disk", action: "slow-disk", command: "slow-disk" },
+    Button { label: "Move to a fast disk", action: "slow-disk", command: "move-log" },
+    Button { label: "Slow clock", action: "clock", command: "skew" },
+    Button { label: "Settings", action: "settings", command: "restart all" },
+    Button { label: "Measure reads", action: "load", command: "measure" },
+];
+
+impl Button {
+    pub fn is_quoted_in(&self, text: &str) -> bool {
+        text.contains(&format!("“{}”", self.label))
+    }
+}
+
+/// The task of a lesson, as one learner gets it.
+struct Task {
+    lesson: Lesson,
+    start: String,
+}
+
+impl Task {
+    fn new(name: &str, learner: usize) -> Task {
+        let seed = hand_in::seed(&format!("Learner {learner}"));
+        let lesson = Lesson::open(name).expect(name).seeded(seed);
+        let start = lesson.slides.last().expect("a task").scenario.clone();
+        Task { lesson, start }
+    }
+
+    /// Starts the task over with another number of servers.
+    fn resized(mut self, size: u8) -> Task {
+        self.start
+            .replace_range(.."up 3".len(), &format!("up {size}"));
+        self
+    }
+
+    /// Returns the number of goals that stay open after these lines, which may also be separated by semicolons.
+    fn open_goals(&self, lines: &str) -> usize {
+        let scenario = example::continued(&self.start, &lines.replace("; ", "\n")).expect(lines);
+        let reached = self.lesson.reached(&play(&scenario));
+        reached.iter().filter(|goal| goal.is_none()).count()
+    }
+}
+
+/// Returns the model solutions, and one of the opening task, which is in no hand-in.
+fn solutions() -> impl Iterator<Item = Example> {
+    let opening = Example {
+        lesson: "why",
+        words: String::new(),
+        steps: vec![
+            "kill n1\nwait 6s\nput x 1 to leader\nwait 1s",
+            "kill n2\nput x 2\nwait 4s",
+        ],
+    };
+    example::all().chain([opening])
+}
+
+#[test]
+fn every_task_of_a_hand_in_has_an_example_with_an_explanation() {
+    let names = COURSE.iter().map(|(name, _)| *name);
+    let in_hand_in = names.filter(|name| !Lesson::open(name).expect(name).guarantees.is_empty());
+    assert!(in_hand_in.eq(example::all().map(|example| example.lesson)));
+
+    for Example { words, .. } in example::all() {
+        assert!((100..=280).contains(&words.chars().count()), "{words}");
+    }
+}
+
+#[test]
+fn the_examples_solve_their_tasks_for_every_learner() {
+    for example in solutions() {
+        for learner in 0..LEARNERS {
+            let open = Task::new(example.lesson, learner).open_goals(&example.steps.join("\n"));
+            assert_eq!(open, 0, "{}, learner {learner}", example.lesson);
+        }
+    }
+}
+
+/// The page shows only the hint of the first open goal, so each hint alone must get its goal ticked.
+#[test]
+fn each_step_of_an_example_follows_the_hint_of_its_goal_and_reaches_that_goal() {
+    for Example { lesson, steps, .. } in solutions() {
+        let task = Task::new(lesson, 0);
+        let goals = &task.lesson.goals;
+        assert_eq!(steps.len(), goals.len(), "{lesson}");
+
+        for (index, goal) in goals.iter().enumerate() {
+            let quoted: Vec<_> = BUTTONS
+                .iter()
+                .filter(|button| button.is_quoted_in(&goal.hint))
+                .collect();
+            for line in steps[index]
+                .lines()
+                .filter(|line| !line.starts_with("wait"))
+            {
+                let is_advised = quoted.iter().any(|button| line.starts_with(button.command));
+                assert!(is_advised, "{lesson}: {line}");
+            }
+
+            let open = task.open_goals(&steps[..=index].join("\n"));
+            assert!(open < goals.len() - index, "{lesson}: {}", goal.text);
+        }
+    }
+}
+
+/// The page lets 4 s pass after each click, unless the learner is quicker.
+#[test]
+fn the_examples_also_work_for_a_learner_who_watches_every_action_to_its_end() {
+    for example in solutions() {
+        let mut lines = Vec::new();
+        for line in example.steps.iter().flat_map(|step| step.lines()) {
+            lines.push(line);
+            if !line.starts_with("wait") && !line.starts_with("skew") {
+                lines.push("wait 4s");
+            }
+        }
+
+        for learner in 0..3 {
+            let open = Task::new(example.lesson, learner).open_goals(&lines.join("\n"));
+            assert_eq!(open, 0, "{}, learner {learner}", example.lesson);
+        }
+    }
+}
+
+#[test]
+fn every_task_can_be_solved_with_each_size_that_it_offers() {
+    for example in solutions() {
+        let lesson = Lesson::open(example.lesson).expect(example.lesson);
+        for &size in &lesson.sizes {
+            let mut lines = example.steps.join("\n");
+            if size == 3 {
+                lines = lines.replace("kill {follower-3}", "");
+                lines = lines
+                    .replace(",{follower-1} |", " | {follower-1},")
+                    .replace(", {", ",{");
+                lines = lines.replace(",{follower-3},{follower-4}", "");
+            } else {
+                lines = lines.replace("add n4", "add n6");
+            }
+
+            let open = Task::new(example.lesson, 0)
+                .resized(size)
+                .open_goals(&lines);
+            assert_eq!(open, 0, "{} with {size} servers", example.lesson);
+        }
+    }
+}
+
+#[test]
+fn an_example_solves_no_task_whose_behaviour_it_does_not_show() {
+    // Many sessions apply a write everywhere, or replace a leader, on their way. Near misses test these two tasks.
+    let tasks = || example::all().map(|example| example.lesson).skip(2);
+
+    let mut also_solved = Vec::new();
+    for example in example::all() {
+        let session = play(&example.scenario(1).expect(example.lesson));
+        for task in tasks().filter(|task| *task != example.lesson) {
+            let lesson = Lesson::open(task).expect(task);
+            if !lesson.reached_from(&session.observed, 0).contains(&None) {
+                also_solved.push((example.lesson, task));
+            }
+        }
+    }
+
+    // These two examples really do begin with what the other task demands.
+    assert_eq!(
+        also_solved,
+        [("figure-8", "commit-index"), ("bypassed", "membership")]
+    );
+}
+
+/// For each lesson, lines that come close to a solution.
+#[rustfmt::skip]
+const NEAR_MISSES: &[(&str, &str)] = &[
+    ("why", "kill {follower-1}; put x 1; wait 4s; put x 2; wait 4s"),
+    ("write", "kill {follower-1}; put x 1; wait 4s"),
+    ("election", "kill {first-leader}; wait 8s"),
+    ("election", "kill {follower-1}; wait 4s; start all; wait 4s"),
+    // The entry is truncated without a crash, or the crash comes too late.
+    ("truncated", "isolate {first-leader}; put x 1 to {first-leader}; wait 8s; heal; wait 4s"),
+    ("truncated", "isolate {first-leader}; put x 1 to {first-leader}; wait 8s; heal; wait 4s; kill leader; wait 4s; start all; wait 4s"),
+    ("truncated", "put x 1; wait 1s; kill {first-leader}; wait 8s; start all; wait 4s"),
+    ("survives", "put x 1; wait 1s; isolate {first-leader}; wait 8s"),
+    ("survives", "kill {first-leader}; wait 8s; put x 1; wait 1s"),
+    ("minority", "isolate {first-leader}; put x 1 to {first-leader}; wait 8s; heal; wait 2s; put x 2; wait 2s"),
+    ("minority", "isolate {first-leader}; wait 8s; put x 1 to leader; wait 2s"),
+    ("commit-index", "kill {follower-1}; kill {follower-2}; put x 1; wait 2s; start all; wait 2s"),
+    // The session stays in its first term.
+    ("figure-8", "kill {follower-1}; kill {follower-2}; kill {follower-3}; put x 1; wait 1s; start all; wait 4s"),
+    ("figure-8", "put x 1; wait 1s; kill {first-leader}; wait 8s; put x 2; wait 1s"),
+    ("membership", "propose add n4; wait 1s; propose add n5; wait 4s"),
+    ("membership", "add n4; remove {follower-1}; add n5; wait 1s"),
+    ("slow-disk", "slow-disk {first-leader} 2500ms; isolate {first-leader}; put x 1 to {first-leader}; wait 8s"),
+    ("slow-disk", "slow-disk {first-leader} 200ms; put x 1; wait 8s"),
+    ("flapping", "restart all --election-timeout 5s; slow-disk leader 200ms; put x 1; wait 2s; move-log leader; restart all --election-timeout 1s; put x 2; wait 2s"),
+    ("flapping", "restart all --election-timeout 5s; wait 1s; slow-disk leader 2500ms; put x 1; wait 6s; heal; wait 1s; restart all --election-timeout 1s; put x 2; wait 2s"),
+    ("snapshot", "kill {follower-1}; put x 1; put x 2; put x 3; put x 4; put x 5; wait 2s; start all; wait 2s"),
+    ("snapshot", "kill {follower-1}; propose add n4; wait 2s; start all; wait 2s"),
+    // Only one of the two settings is tried, or the leader itself is cut off.
+    ("pre-vote", "isolate follower; wait 4s; heal; wait 4s"),
+    ("pre-vote", "restart all --pre-vote true; wait 1s; isolate follower; wait 4s; heal; wait 4s"),
+    ("pre-vote", "isolate leader; wait 8s; heal; wait 2s; restart all --pre-vote true; wait 1s; isolate follower; wait 4s; heal; wait 2s"),
+    ("reads", "get x; wait 1s; restart all --read-mode index; get x; wait 1s; restart all --read-mode lease; get x; wait 1s"),
+    ("reads", "measure all: 2 clients for 200ms reads 9:1 keys 1; restart all --read-mode index; restart all --read-mode lease; wait 1s"),
+    ("lease", "isolate {first-leader}; wait 8s; put x 2 to leader; wait 1s; get x to {first-leader}; wait 4s"),
+    ("bypassed", "partition n1 | n2,n3; put x 1 to n1; wait 4s"),
+    ("bypassed", "grow 5; partition n4,n5 | n1,n2,n3; put x 1 to n4; wait 4s"),
+];
+
+#[test]
+fn a_near_miss_solves_no_task() {
+    for (name, lines) in NEAR_MISSES {
+        for learner in 0..3 {
+            assert_ne!(
+                Task::new(name, learner).open_goals(lines),
+                0,
+                "{name}: {lines}"
+            );
+        }
+    }
+}
+
+#[test]
+fn going_from_5_to_6_voters_and_back_is_no_growth_from_3_to_5() {
+    let task = Task::new("membership", 0).resized(5);
+    assert_eq!(task.open_goals("add n6; wait 1s; remove n6; wait 1s"), 2);
+}
+
+#[test]
+fn waiting_reaches_no_goal_and_neither_does_a_cluster_with_other_rules() {
+    for example in solutions() {
+        let mut task = Task::new(example.lesson, 0);
+        let goals = task.lesson.goals.len();
+        assert_eq!(
+            task.open_goals("get y; wait 5s"),
+            goals,
+            "{}",
+            example.lesson
+        );
+
+        task.start = task
+            .start
+            .replacen("--pre-vote", "--without persist-vote --pre-vote", 1);
+        assert_eq!(
+            task.open_goals(&example.steps.join("\n")),
+            goals,
+            "{}",
+            example.lesson
+        );
+    }
+}
